@@ -41,7 +41,7 @@ def add(value: int) -> Operation:
 
 
 def send(receiver: Replica, commits: Iterable[Commit]) -> None:
-    """Hand `commits` to a correct replica, as a peer would."""
+    """Hand `commits` to a correct replica, as their authors would.  The limit on new chains applies."""
     receiver.merge(NOW, [commit.wire for commit in commits])
 
 

@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from knhk_mesh.effects import Record
@@ -23,13 +23,18 @@ from tests.commit_graphs import NOW, START_MS, Liar, accepted, add, past_of, rep
 
 
 @given(seed=st.integers(0, 2**32))
+@example(seed=30296)  # a Byzantine node begins more chains than it may send itself
 def test_accepted_sets_grow_and_converge_among_liars(seed):
     r = random.Random(seed)
     good = [replica(f"c{i}", seed) for i in range(r.randint(2, 5))]
     liars = [Liar(f"x{i}", good[0]) for i in range(r.randint(1, 4))]
-    authors = {signer(f"c{i}").agent_id for i in range(len(good))}
+    agents = {one: signer(f"c{i}").agent_id for i, one in enumerate(good)}
+    authors = set(agents.values())
     world = {}
     before = {id(one): set() for one in good}
+
+    def pass_on(source, target):
+        target.merge(NOW, [commit.wire for commit in accepted(source)], source=agents[source])
 
     def grew(node):
         now = set(node.log.accepted)
@@ -45,7 +50,7 @@ def test_accepted_sets_grow_and_converge_among_liars(seed):
             grew(node)
         elif draw < 0.5:
             source, target = r.sample(good, 2)
-            send(target, accepted(source))
+            pass_on(source, target)
             grew(target)
         else:
             commit = r.choice(liars).sign(r, list(world.values()))
@@ -60,7 +65,7 @@ def test_accepted_sets_grow_and_converge_among_liars(seed):
         for source in good:
             for target in good:
                 if source is not target:
-                    send(target, accepted(source))
+                    pass_on(source, target)
                     grew(target)
         if sizes == [(len(one.log.accepted), len(one.log.proofs)) for one in good]:
             break
