@@ -176,7 +176,7 @@ class _Table:
             return "unknown", f"{samples} samples, at least {max(1, self._options.samples_min)} are needed"
         judged = {name: most for name, most in allowed.items() if name == "p50" or self._cores_to_spare()}
         over = [
-            f"{name} {ticks[name]:.0f} ticks, the budget is {most:.0f}"
+            f"{name} {ticks[name]:.1f} ticks, the budget is {most:.1f}"
             for name, most in judged.items()
             if ticks[name] > most
         ]
