@@ -40,12 +40,10 @@ def test_what_is_told(slices, told):
     assert looks(*slices) == told
 
 
-@pytest.mark.parametrize(("priority", "idle"), [(0, 425), (5, 405)])
-def test_the_file_of_the_kernel(tmp_path, monkeypatch, priority, idle):
-    monkeypatch.setattr("os.nice", lambda _: priority)
+def test_the_file_of_the_kernel(tmp_path):
     stat = tmp_path / "stat"
     stat.write_text("cpu  100 20 30 400 5 6 7 8 90 10\ncpu0 1 1 1 1 1 1 1 1 1 1\n")
-    assert processor_ticks(stat) == Ticks(idle=idle, total=576)
+    assert processor_ticks(stat) == Ticks(idle=405, total=576)  # the 20 ticks of `nice` are not idle
     for wrong in ("", "cpu  1 2\n", "cpu  a b c d e\n"):
         stat.write_text(wrong)
         assert processor_ticks(stat) is None

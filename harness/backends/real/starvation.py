@@ -6,7 +6,6 @@ times, and checkers excuse late nodes.  This works only on Linux.  On other syst
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
@@ -18,7 +17,7 @@ IDLE_MIN = 0.1
 TELL_NS = 500_000_000
 """A longer time is reported in pieces.  So a time that lasts until the end of the run is reported, too."""
 
-_NICE, _IDLE, _WAITS_FOR_IO, _COLUMNS = 1, 3, 4, 8
+_IDLE, _WAITS_FOR_IO, _COLUMNS = 3, 4, 8
 
 
 class Ticks(NamedTuple):
@@ -31,15 +30,14 @@ class Ticks(NamedTuple):
 def processor_ticks(stat: Path = Path("/proc/stat")) -> Ticks | None:
     """Return the processors' time from /proc/stat (proc(5)); None if there is no such file.
 
-    Time of processes with a lower priority (`nice`) counts as idle, because they give way at once.  This does not hold
-    if this process has a lower priority itself.  The columns for guests are left out, because the first columns include
+    Time of processes with a lower priority (`nice`) is not idle.  Linux may share processors among sessions and
+    containers first, and each node has its own.  The columns for guests are left out, because the first columns include
     their time.
     """
     try:
         with stat.open() as lines:
             columns = [int(one) for one in lines.readline().split()[1 : 1 + _COLUMNS]]
-        gave_way = columns[_NICE] if os.nice(0) <= 0 else 0
-        return Ticks(columns[_IDLE] + columns[_WAITS_FOR_IO] + gave_way, sum(columns))
+        return Ticks(columns[_IDLE] + columns[_WAITS_FOR_IO], sum(columns))
     except (OSError, ValueError, IndexError):
         return None
 
