@@ -237,8 +237,8 @@ def timed_sweep(
         return EXIT_UNKNOWN
     cores = os.cpu_count() or 1
     jobs = jobs or (cores if has_virtual_time(where.backend) else max(1, cores // CORES_A_RUN))
-    swept = sweep_for(seconds, [Lane(chosen, jobs, dask=dask)], store=store, keep_all=keep_all)
-    say(swept.state(), *swept.unreached, *(f"lost: {one}" for one in swept.lost), f"details: {knhk('report', store)}")
+    swept = sweep_for(seconds, Lane(chosen, jobs, dask=dask), store=store, keep_all=keep_all)
+    say(*swept.lines(), *(f"lost: {one}" for one in swept.lost), f"details: {knhk('report', store)}")
     if swept.unstored is not None:
         say(f"not stored: {swept.unstored}", file=sys.stderr)
     if swept.interrupted:

@@ -59,6 +59,7 @@ def test_the_report_says_what_is_new_what_is_gone_and_what_comes_and_goes(nightl
 
     assert nightly(TINY + WRONG) == EXIT_INVALID
     assert all("in tiny: new" in text and "✗ Night of 2026-01-01: 1 distinct failure" in text for text in said())
+    assert all("✗ simulator" in text for text in said())
     assert nightly(TINY) == EXIT_VALID
     assert all("gone ●○" in text and "✓ Night of 2026-01-02: no failure" in text for text in said())
     lines = (tmp_path / "nights" / NIGHTS).read_text().splitlines()
@@ -68,7 +69,32 @@ def test_the_report_says_what_is_new_what_is_gone_and_what_comes_and_goes(nightl
     assert all("comes and goes: in 2 of 3 nights ●○●" in text for text in said())
     nights = [one for one in read_lines(tmp_path / "nights" / NIGHTS, Night) if one.subject == "knhk_mesh"]
     assert [one.next_seed for one in nights] == sorted({one.next_seed for one in nights})
-    assert nights[1].figures["expected verdicts, %"] == 100 and nights[2].figures["seeds a second"] > 0
+    assert nights[1].figures["expected verdicts, %"] == 100 and nights[2].figures["seeds a second, simulator"] > 0
+
+
+@pytest.mark.parametrize("interrupted", [False, True])
+def test_real_nodes_run_before_all_other_work(nightly, monkeypatch, interrupted):
+    begun = []
+
+    def sweep_for(seconds, lane, **_):
+        begun.extend({where.backend for _, where in lane.campaigns})
+        return timed_sweep.Swept(seeds=1, interrupted=interrupted)
+
+    monkeypatch.setattr(night, "REAL", ("baseline",))
+    monkeypatch.setattr(night, "sweep_for", sweep_for)
+    monkeypatch.setattr(night, "_begin_laws", lambda store: begun.append("laws"))
+    assert nightly(TINY) == (EXIT_INVALID if interrupted else EXIT_VALID)
+    assert begun == (["local", "laws"] if interrupted else ["local", "laws", "sim"])
+
+
+def test_the_report_counts_the_situations(nightly, tmp_path):
+    nightly(TINY + 'requires.situations = ["one-victim"]')
+    assert "seeds that reached one-victim: 0" in (tmp_path / "nights/latest/report/index.html").read_text()
+
+
+def test_a_night_without_a_campaign_that_fits_is_red(nightly, capsys):
+    assert nightly(TINY + 'cluster.observe = ["telemetry"]') == EXIT_INVALID
+    assert "its backends offer: tiny" in capsys.readouterr().out
 
 
 def test_an_installed_harness_has_a_canary_of_its_own(tmp_path, monkeypatch):

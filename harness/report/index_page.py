@@ -36,7 +36,13 @@ def index_page(overview: Overview) -> str:
 def _parts(night: Compared) -> Iterator[Markup]:
     """The result of each part of the night, and the failures of the night before that this night has not seen."""
     classes = {True: "valid", False: "invalid", None: "soft"}
-    rows = [[tag("span", f"{SIGNS[one.ok]} {one.name}", class_=classes[one.ok]), one.said] for one in night.parts]
+    rows = [
+        [
+            tag("span", f"{SIGNS[one.ok]} {one.name}", class_=classes[one.ok]),
+            tag("a", one.said, href=f"../{one.details}") if one.details else one.said,
+        ]
+        for one in night.parts
+    ]
     yield table(["part", "result"], rows)
     if night.gone:
         yield tag("h2", "Not seen tonight")
@@ -59,7 +65,7 @@ def _trends(night: Compared) -> Iterator[Markup]:
 
 
 def _failure(one: Failure, night: Compared | None) -> Markup:
-    newest = one.runs[-1]
+    newest = max(one.runs, key=lambda run: run.when)
     campaigns = ", ".join(dict.fromkeys(run.campaign for run in one.runs))
     runs = len(one.runs) + one.alike
     times = "once" if runs == 1 else f"{runs} times since {min(run.when for run in one.runs)}"
@@ -75,7 +81,7 @@ def _failure(one: Failure, night: Compared | None) -> Markup:
         tag("p", one.message),
         lines(one.schedule) if one.schedule else None,
         command(one.repeat),
-        tag("p", f"Seen {times}, last on {newest.backend} at {max(run.when for run in one.runs)}", class_="soft"),
+        tag("p", f"Seen {times}; last stored on {newest.backend} at {newest.when}", class_="soft"),
     )
 
 

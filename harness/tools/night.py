@@ -2,6 +2,8 @@
 
 A night must also find a canary, which is a known bug.  Otherwise a night without failures would prove nothing.
 
+Real nodes run first, and alone.  Beside other work they are late, even if that work has the lowest priority.
+
 Each night has its own store, beside those of earlier nights, and one line in nights.jsonl.  The report compares the
 lines.
 """
@@ -39,7 +41,6 @@ from harness.tools.corpus import CORPUS, read_entry, relapse
 from harness.tools.mutants import LAUNCHER, hunt, marks
 from harness.tools.render import failing_anomalies
 from harness.tools.smallest import SMALLEST, fingerprint
-from harness.tools.sweep import LOWEST_PRIORITY
 from harness.tools.timed_sweep import Lane, Swept, sweep_for
 
 NIGHTS = "nights.jsonl"
@@ -49,11 +50,13 @@ STORES_KEPT = 7
 """So many stores of earlier nights are kept.  The lines of all nights stay."""
 CANARY = "reads_from_a_cache"
 CANARY_SEEDS = 20
-REAL = ("baseline", "halves", "kills", "ticks")
+REAL = ("baseline", "halves", "kills", "ticks", "telemetry")
 """The campaigns that run the reference mesh also on real nodes.  Any other mesh runs all campaigns there."""
+REAL_SHARE = 0.25
+"""The share of a night for real nodes, if the mesh also runs in the simulator."""
 REPEATED_MAX = 50
-PYTEST_INTERRUPTED = 2
-"""The exit code of pytest after SIGINT."""
+INTERRUPTED = (2, -signal.SIGINT)
+"""The exit codes after SIGINT: of pytest, and of a Python that has not started pytest yet."""
 RUN_PYTEST = """
 import pytest, signal, sys
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -71,11 +74,15 @@ TRENDS = {
 
 
 class Part(msgspec.Struct, frozen=True):
-    """The result of one part of a night, such as "sweep".  `ok` is None if it tested nothing.  `said` says more."""
+    """The result of one part of a night, such as "canary".  `ok` is None if it tested nothing.
+
+    `said` says more, and `details` names a file in the night's store that says everything.
+    """
 
     name: str
     ok: bool | None
     said: str
+    details: str = ""
 
 
 class Night(msgspec.Struct, frozen=True, kw_only=True):
@@ -104,27 +111,37 @@ def run_night(nights: Path, *, seconds: float, subject: Path | None, bugs: Path,
     until = time.monotonic() + seconds
     mesh = read_subject(subject).name
     earlier = [one for one in read_lines(nights / NIGHTS, Night) if one.subject == mesh]
-    lanes, missing, left_out = _lanes(subject, jobs)
+    real, simulated, left_out = _lanes(subject, jobs)
     store = nights / _name()
     try:
         store.mkdir(parents=True)
     except OSError as error:
         raise BadInput(str(store), "", f"cannot be written: {error.strerror}") from None
+    parts = [_canary(bugs), _corpus(subject)]
+    known = _still_there(nights / earlier[-1].name, store, subject) if earlier else set()
+    first_seed = earlier[-1].next_seed if earlier else 0
+    sweeps: dict[str, Swept] = {}
+
+    def sweep(name: str, lane: Lane, share: float) -> None:
+        if lane.campaigns and not any(one.interrupted for one in sweeps.values()):
+            for_s = max(1.0, share * (until - time.monotonic()))
+            say(f"{name}: {len(lane.campaigns)} campaigns for {for_s:.0f} s")
+            sweeps[name] = sweep_for(for_s, lane, store=store, first_seed=first_seed)
+            parts.append(_sweep_part(name, sweeps[name]))
+
+    sweep("real nodes", real, REAL_SHARE if simulated.campaigns else 1.0)
     laws = _begin_laws(store) if subject is None else None
     try:
-        parts = [_canary(bugs), _corpus(subject)]
-        known = _still_there(nights / earlier[-1].name, store, subject) if earlier else set()
-        first_seed = earlier[-1].next_seed if earlier else 0
-        swept = sweep_for(max(1.0, until - time.monotonic()), lanes, store=store, first_seed=first_seed)
+        sweep("simulator", simulated, 1.0)
     finally:
-        laws_part = _end_laws(laws, store)
+        parts.append(_end_laws(laws, store))
     night = Night(
         name=store.name,
         subject=mesh,
-        next_seed=max(first_seed, swept.last_seed + 1),
-        failures=sorted(known | set(swept.failures)),
-        parts=[*parts, laws_part, _sweep_part(swept, left_out), *missing],
-        figures=_figures(store, swept),
+        next_seed=max([first_seed, *(one.last_seed + 1 for one in sweeps.values())]),
+        failures=sorted(known.union(*(one.failures for one in sweeps.values()))),
+        parts=[*parts, *left_out],
+        figures=_figures(store, sweeps),
     )
     with (nights / NIGHTS).open("ab") as stream:
         stream.write(msgspec.json.encode(night) + b"\n")
@@ -140,27 +157,28 @@ def _name() -> str:
     return datetime.now(UTC).strftime(NAME)
 
 
-def _lanes(subject: Path | None, jobs: int) -> tuple[list[Lane], list[Part], int]:
-    """Return the campaigns that a night sweeps: one lane for the simulator, and one for real nodes.
+def _lanes(subject: Path | None, jobs: int) -> tuple[Lane, Lane, list[Part]]:
+    """Return the campaigns that a night sweeps: one lane for real nodes, and one for the simulator.
 
-    Also return the backends that are missing here, and how many campaigns the others cannot run.
+    Also return what is left out: backends that are missing here, and campaigns that the others cannot run.
     """
     everything = list(bundled().values())
-    simulated, others = possible(everything, where_to("sim", subject))
+    simulated, _ = possible(everything, where_to("sim", subject))
     some = everything if subject is not None else [campaign_file(Path(name)) for name in REAL]
     real: list[tuple[Campaign, Where]] = []
-    missing = []
+    left_out = []
     for backend in ("local", "docker"):
         where = where_to(backend, subject)
         problem = BACKENDS[backend].missing(where.subject)
         if problem is not None:
-            missing.append(Part(backend, None, f"left out: {problem}"))
+            left_out.append(Part(backend, None, f"left out: {problem}"))
             continue
-        found, lacks = possible(some, where)
-        real += found
-        others += lacks
-    lanes = [Lane(simulated, jobs, gives_way=True), Lane(real, max(1, jobs // CORES_A_RUN))]
-    return [one for one in lanes if one.campaigns], missing, len(others)
+        real += possible(some, where)[0]
+    fitting = {campaign.name for campaign, _ in (*real, *simulated)}
+    if unfit := sorted(set(bundled()) - fitting):
+        said = f"left out, because they need more than the mesh or its backends offer: {', '.join(unfit)}"
+        left_out.append(Part("other campaigns", None if fitting else False, said))
+    return Lane(real, max(1, jobs // CORES_A_RUN)), Lane(simulated, jobs), left_out
 
 
 def _canary(bugs: Path) -> Part:
@@ -209,12 +227,13 @@ def _begin_laws(store: Path) -> subprocess.Popen[bytes] | None:
     command = [sys.executable, "-c", RUN_PYTEST, "tests", "-m", "hypothesis", "-q", "-rf", "-p", "no:cacheprovider"]
     with (store / LAWS_SAID).open("wb") as said:
         return subprocess.Popen(
-            ["nice", "-n", str(LOWEST_PRIORITY), *command],
+            command,
             cwd=ROOT,
             env={**os.environ, **marks(), "HYPOTHESIS_PROFILE": "nightly", "COLUMNS": "200"},
+            stdin=subprocess.DEVNULL,
             stdout=said,
             stderr=subprocess.STDOUT,
-            start_new_session=True,  # Ctrl-C interrupts the sweep, and `_end_laws` this
+            process_group=0,  # Ctrl-C interrupts the sweep, and `_end_laws` this
         )
 
 
@@ -231,30 +250,29 @@ def _end_laws(process: subprocess.Popen[bytes] | None, store: Path) -> Part:
     lines = (store / LAWS_SAID).read_text(errors="replace").splitlines() or ["nothing said"]
     failed = [line for line in lines if line.startswith(("FAILED", "ERROR"))]
     passed = re.search(r"(\d+) passed", lines[-1])
-    if failed or (passed is None and process.returncode != PYTEST_INTERRUPTED):
-        return Part("laws", False, "; ".join(failed) or lines[-1])
+    if failed or (passed is None and process.returncode not in INTERRUPTED):
+        return Part("laws", False, "; ".join(failed) or lines[-1], LAWS_SAID)
     if passed is None:
         return Part("laws", None, "no property was tried to the end in this time")
     return Part("laws", True, f"{passed[1]} properties held, with 20,000 examples each")
 
 
-def _sweep_part(swept: Swept, left_out: int) -> Part:
-    said = swept.state()
-    if left_out:
-        said += f"; campaigns that do not fit: {left_out}"
+def _sweep_part(name: str, swept: Swept) -> Part:
+    said = "; ".join(swept.lines())
     if swept.interrupted:
         said += "; interrupted"
     if swept.lost:
         said += f"; {len(swept.lost)} batches were lost, the first: {swept.lost[0]}"
     whole = not swept.lost and not swept.unreached and not swept.interrupted and swept.seeds > 0
-    return Part("sweep", whole, "; ".join([said, *swept.unreached]))
+    return Part(name, whole and not swept.failures, said)
 
 
-def _figures(store: Path, swept: Swept) -> dict[str, float]:
+def _figures(store: Path, sweeps: dict[str, Swept]) -> dict[str, float]:
     runs = read_lines(store / COUNTED, Counted)
+    seeds = sum(one.seeds for one in sweeps.values())
     figures = {
-        "expected verdicts, %": 100 * sum(not one.fingerprint for one in runs) / max(1, swept.seeds),
-        "seeds a second": swept.rate,
+        "expected verdicts, %": 100 * sum(not one.fingerprint for one in runs) / max(1, seeds),
+        **{f"seeds a second, {name}": one.rate for name, one in sweeps.items()},
     }
     measured: dict[str, list[float]] = {}
     for one in runs:

@@ -96,7 +96,7 @@ class SweepResult(msgspec.Struct, frozen=True):
         head = f"{self.campaign}: {self.seeds} seeds, {len(self.unexpected)} not as expected"
         head += f", {self.virtual_s / 3600:.2f} virtual hours in {self.wall_s:.0f} s of work"
         if self.situations:
-            head += "; seeds that reached " + ", ".join(f"{name}: {count}" for name, count in self.situations.items())
+            head += f"; {reached_line(self.situations)}"
         explained = [*self.unreached, *self.smallest, *(line for one in self.unexpected for line in one.lines)]
         lines = [head, *(f"  {line}" for line in explained)]
         return lines if self.unstored is None else [*lines, f"  not stored: {self.unstored}"]
@@ -147,6 +147,10 @@ def count_situations(campaign: Campaign, results: Iterable[SeedResult]) -> dict[
     """Return how many of the results reached each situation that the campaign requires."""
     reached = Counter(name for one in results for name in one.situations)
     return {name: reached[name] for name in campaign.requires.situations}
+
+
+def reached_line(situations: dict[str, int]) -> str:
+    return "seeds that reached " + ", ".join(f"{name}: {count}" for name, count in situations.items())
 
 
 def unreached(campaign: str, seeds: int, situations: dict[str, int]) -> list[str]:

@@ -32,7 +32,7 @@ from harness.tools.progress import state_of
 from harness.tools.render import failing_anomalies
 from harness.tools.shrink import BUDGET_S, targets
 from harness.tools.smallest import AT_ONCE_S, find_smallest, fingerprint, knhk
-from harness.tools.sweep import SeedResult, run_batch, unreached
+from harness.tools.sweep import SeedResult, reached_line, run_batch, unreached
 from harness.tools.workers import Processes, Workers, dask_cluster
 
 BATCH_S = 5.0
@@ -67,10 +67,10 @@ class _Course:
     spent_s: float = 0.0
     reached: Counter[str] = field(default_factory=Counter)
 
-    def unreached(self) -> list[str]:
-        """One line with the required situations that no seed reached.  Nothing if only few seeds have run."""
-        required = {name: self.reached[name] for name in self.campaign.requires.situations}
-        return unreached(self.campaign.name, self.runs, required)
+    @property
+    def situations(self) -> dict[str, int]:
+        """For each situation that the campaign requires, the number of seeds that reached it."""
+        return {name: self.reached[name] for name in self.campaign.requires.situations}
 
 
 @dataclass
@@ -113,7 +113,8 @@ class Lane:
 class Swept:
     """What a sweep has done.  `failures` has a stored run for each fingerprint, and `lost` the work without a result.
 
-    `unreached` has a line for each campaign that never reached a situation that it requires.
+    `situations` counts the seeds that reached each required situation.  `unreached` has a line for each campaign that
+    never reached one.  `not_run` counts the campaigns whose turn did not come.
     """
 
     begun: float = 0.0
@@ -124,6 +125,8 @@ class Swept:
     failures: dict[str, str] = field(default_factory=dict)
     lost: list[str] = field(default_factory=list)
     unreached: list[str] = field(default_factory=list)
+    situations: Counter[str] = field(default_factory=Counter)
+    not_run: int = 0
     unstored: str | None = None
     interrupted: bool = False
 
@@ -139,24 +142,34 @@ class Swept:
             f"virtual hours: {self.virtual_s / 3600:.1f}; distinct failures: {len(self.failures)}"
         )
 
+    def lines(self) -> list[str]:
+        """The state, and what the sweep has reached and missed."""
+        lines = [self.state()]
+        if self.not_run:
+            lines.append(f"campaigns for which the time was too short: {self.not_run}")
+        if self.situations:
+            lines.append(reached_line(self.situations))
+        return [*lines, *self.unreached]
 
-def sweep_for(
-    seconds: float, lanes: Sequence[Lane], *, store: Path, first_seed: int = 0, keep_all: bool = False
-) -> Swept:
-    """Run new seeds of all campaigns in `lanes` until the time is over, or until Ctrl-C.
+
+def sweep_for(seconds: float, lane: Lane, *, store: Path, first_seed: int = 0, keep_all: bool = False) -> Swept:
+    """Run new seeds of all campaigns in `lane` until the time is over, or until Ctrl-C.
 
     With `keep_all`, every run is stored.
     """
-    sweep = _Sweep(seconds, lanes, store, keep_all)
+    sweep = _Sweep(seconds, lane, store, keep_all)
     try:
         with ExitStack() as stack:
-            for lane in sweep.lanes:
-                lane.begin(stack, store, first_seed)
+            for one in sweep.lanes:
+                one.begin(stack, store, first_seed)
             sweep.run()
     except KeyboardInterrupt:
         sweep.swept.interrupted = True
     sweep.swept.ended = time.monotonic()
-    sweep.swept.unreached = [line for lane in sweep.lanes for course in lane.courses for line in course.unreached()]
+    for course in lane.courses:
+        sweep.swept.not_run += not course.runs
+        sweep.swept.situations.update(course.situations)
+        sweep.swept.unreached += unreached(course.campaign.name, course.runs, course.situations)
     return sweep.swept
 
 
@@ -165,16 +178,16 @@ def _repeats(where: Where) -> bool:
 
 
 class _Sweep:
-    def __init__(self, seconds: float, lanes: Sequence[Lane], store: Path, keep_all: bool) -> None:
+    def __init__(self, seconds: float, lane: Lane, store: Path, keep_all: bool) -> None:
         self.swept = Swept()
         self._seconds = seconds
         self._until = 0.0
         self._store = store
         self._keep_all = keep_all
         # Failures are stored and shrunk here.  They go first, so a mesh that always fails does not pile them up.
-        near = [one for one in lanes if one.dask is None and all(_repeats(where) for _, where in one.campaigns)]
-        self._home = near[0] if near else Lane([], gives_way=True)
-        self.lanes = [self._home, *(one for one in lanes if one is not self._home)]
+        near = lane.dask is None and all(_repeats(where) for _, where in lane.campaigns)
+        self._home = lane if near else Lane([], gives_way=True)
+        self.lanes = [lane] if near else [self._home, lane]
         self._kinds: dict[tuple[str, ...], _Kind] = {}
 
     def run(self) -> None:
