@@ -219,3 +219,13 @@ def test_a_process_whose_node_raises_ends_with_that_line(capsys, tmp_path, own):
     code, told = run(capsys, tmp_path, tmp_path / "short.toml", own(text), "--backend", "local")
     assert code == 1
     assert f"crashed: exit 70: node: mesh_{tmp_path.name}:Node.submit: ZeroDivisionError: division by zero" in told
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_write_that_takes_effect_during_the_final_reads_is_not_called_lost(capsys, tmp_path, seed):
+    """The writes time out in the pause.  After the heal, all roots are equal until the first disk has written."""
+    (tmp_path / "paused.toml").write_text(
+        CAMPAIGN + 'objects = 6\n[[faults]]\nfault = "pause"\nnodes = [0, 1, 2]\nrequired = false\n'
+    )
+    _, said = run(capsys, tmp_path, tmp_path / "paused.toml", EXAMPLE / "subject.toml", "--seed", str(seed))
+    assert re.search(r"\bvalid +set_full", said) and "invalid" not in said, said

@@ -36,10 +36,10 @@ SECOND = 1_000_000_000
 _Step = tuple[Sequence[int], Ask]
 
 
-def _one_root(answers: dict[int, Answer]) -> bool:
-    """Return whether all nodes have sent their root, and all roots are equal."""
+def _common_root(answers: dict[int, Answer]) -> str | None:
+    """Return the root that all nodes have sent.  None if a node has sent another root, or none."""
     roots = {answer.value["root"] if answer.outcome == "ok" else None for answer in answers.values()}
-    return len(roots) == 1 and None not in roots
+    return roots.pop() if len(roots) == 1 else None
 
 
 def _words(answer: Answer) -> str:
@@ -72,6 +72,7 @@ class Runner:
         self._abandoned = ""
         self._next_op = max((operation.id for operation in plan.operations), default=-1) + 1
         self._quiesce_by = 0
+        self._root_before_reads: str | None = None
 
     def run(self) -> None:
         """Run every phase of the plan, from the load to the last reads.  The backend is stopped in any case."""
@@ -188,7 +189,8 @@ class Runner:
 
     def _polled(self, answers: dict[int, Answer]) -> None:
         now = self._backend.now()
-        if _one_root(answers):
+        self._root_before_reads = _common_root(answers)
+        if self._root_before_reads is not None:
             self._final("")
         elif now >= self._quiesce_by:
             self._explain()
@@ -217,6 +219,9 @@ class Runner:
 
     def _final(self, note: str) -> None:
         self._recorder.phase("final", self._backend.now(), note)
+        self._final_reads()
+
+    def _final_reads(self) -> None:
         core = self._plan.core
         reads: list[_Step] = [(core, Ask(entry.name, entry.type, "read")) for entry in self._plan.objects]
         self._final_steps(reads, self._final_digest)
@@ -225,14 +230,17 @@ class Runner:
         self._survey(self._plan.core, Ask("", "", "digest"), final=True, done=self._digested)
 
     def _digested(self, answers: dict[int, Answer]) -> None:
-        """Ask for the roots again if they are no longer equal, then ask for certificates.
+        """Ask for certificates.  If a root has changed during the reads, first wait for equal roots and read again.
 
-        A Byzantine node can send a commit that it held back at any time.  Some core nodes may have got one since the
-        last poll.
+        A write that timed out can still take effect.  A Byzantine node can send a commit that it held back.
         """
-        now = self._backend.now()
-        if now < self._quiesce_by and not _one_root(answers):
+        now, root = self._backend.now(), _common_root(answers)
+        if now < self._quiesce_by and root is None:
             self._backend.call_at(now + self._poll_ns(), self._final_digest)
+            return
+        if now < self._quiesce_by and root != self._root_before_reads:
+            self._root_before_reads = root
+            self._backend.call_at(now + self._poll_ns(), self._final_reads)
             return
         kept: list[_Step] = []
         for node in self._plan.core:
