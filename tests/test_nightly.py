@@ -5,7 +5,7 @@ import re
 import signal
 import time
 from pathlib import Path
-from shutil import copy
+from shutil import copy, rmtree
 from subprocess import PIPE, Popen
 
 import pytest
@@ -13,7 +13,7 @@ import yaml
 
 from harness.backends.registry import BACKENDS
 from harness.cli import build_parser, main
-from harness.errors import EXIT_INVALID, EXIT_VALID
+from harness.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_VALID
 from harness.node import Answer, Persist
 from harness.plan.campaign import parse_campaign
 from harness.plan.reading import read_lines
@@ -87,6 +87,22 @@ def test_real_nodes_run_before_all_other_work(nightly, monkeypatch, interrupted)
     assert begun == (["local", "laws"] if interrupted else ["local", "laws", "sim"])
 
 
+@pytest.mark.parametrize("missing", ["campaign", "store"])
+def test_a_failure_that_was_not_tested_is_not_called_gone(nightly, tmp_path, missing):
+    latest = tmp_path / "nights" / "latest"
+    nightly(TINY + WRONG)
+    if missing == "store":
+        rmtree(latest.resolve())
+    nightly(TINY.replace("tiny", "other") if missing == "campaign" else TINY)
+    assert "expected invalid: not tested" in (latest / "report" / "summary.md").read_text()
+
+
+def test_a_night_that_breaks_off_does_not_leave_the_last_report_as_its_own(nightly, tmp_path):
+    assert nightly(TINY) == EXIT_VALID
+    assert nightly("no campaign") == EXIT_BAD_INPUT
+    assert [one.parent.name for one in tmp_path.glob("nights/*/report")] == ["20260101T010000Z"]
+
+
 def test_the_report_counts_the_situations(nightly, tmp_path):
     nightly(TINY + 'requires.situations = ["one-victim"]')
     assert "seeds that reached one-victim: 0" in (tmp_path / "nights/latest/report/index.html").read_text()
@@ -126,9 +142,9 @@ def test_the_failures_of_the_last_night_are_repeated(tmp_path, monkeypatch):
     failed = run_seed(campaign, 0, where, None)
     fingerprint, _ = timed_sweep.keep(campaign, failed, where, tmp_path / "last", until=0.0)
     for last, tonight in (("last", "tonight"), ("tonight", "tomorrow")):
-        assert night._still_there(tmp_path / last, tmp_path / tonight, subject) == {fingerprint}
+        assert night._still_there(tmp_path / last, tmp_path / tonight, subject) == {fingerprint: (campaign.name, "sim")}
         assert [one.fingerprint for one in map(read_run, run_directories(tmp_path / tonight))] == [fingerprint]
-    assert night._still_there(tmp_path / "last", tmp_path / "fixed", None) == set()
+    assert night._still_there(tmp_path / "last", tmp_path / "fixed", None) == {}
 
 
 def test_a_night_that_would_find_nothing_is_red(nightly, tmp_path, capsys):

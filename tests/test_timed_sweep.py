@@ -2,6 +2,7 @@
 
 import os
 import signal
+import time
 from shutil import rmtree
 
 import pytest
@@ -72,6 +73,23 @@ def test_of_equal_failures_one_is_kept_and_the_others_are_counted(sweep, tmp_pat
     assert f"Seen {len(counted(tmp_path)) + 1} times" in (store / "report" / "index.html").read_text()
 
 
+def interrupts_and_cleans_up_slowly(_campaign, _result, _where, store, _until):
+    try:
+        time.sleep(0.2)
+        os.kill(os.getppid(), signal.SIGINT)
+        time.sleep(60)
+    finally:
+        time.sleep(0.3)
+        store.with_name("cleaned").touch()
+
+
+def test_an_interrupted_sweep_waits_for_its_workers_and_names_what_has_failed(sweep, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(timed_sweep, "keep", interrupts_and_cleans_up_slowly)
+    assert sweep(TINY + WRONG) == EXIT_INTERRUPTED
+    assert (tmp_path / "cleaned").exists()
+    assert "failed, but not shrunk to the end: tiny seed 0" in capsys.readouterr().out
+
+
 def dies_once(*arguments):
     marker = arguments[0].shows
     if not os.path.exists(marker):  # noqa: PTH110
@@ -113,9 +131,10 @@ def test_all_histories_are_kept_and_judged_again(sweep, tmp_path, capsys):
     assert any(line.startswith(f"{second.parent}: ") and "campaign" in line for line in lines)
 
 
-def test_a_run_that_cannot_be_stored_is_no_success(sweep, tmp_path, capsys):
+@pytest.mark.parametrize("options", [[], ["--keep-all"]])
+def test_a_run_that_cannot_be_stored_is_no_success(sweep, tmp_path, capsys, options):
     (tmp_path / "store").write_text("")
-    assert sweep(TINY, "--keep-all") == EXIT_BAD_INPUT
+    assert sweep(TINY, *options) == EXIT_BAD_INPUT
     output = capsys.readouterr()
     assert "distinct failures: 0" in output.out and "not stored: " in output.err
 

@@ -66,7 +66,9 @@ def compared(store: Path) -> Compared | None:
 
 def _when(failure: str, nights: list[Night]) -> str:
     """Say whether a failure is new, is gone, was there in each of the last nights, or comes and goes."""
-    there = [failure in one.failures for one in nights]
+    if failure in nights[-1].untested:
+        return "not tested"
+    there = [failure in one.failures for one in nights if failure not in one.untested]
     since = there[there.index(True) :]
     pattern = "".join("●" if one else "○" for one in there)
     if sum(there) == 1 and there[-1]:

@@ -146,12 +146,18 @@ class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     fingerprint: str = ""
 
 
-def count_run(store: Path, run: Counted) -> None:
-    """Append one line to counted.jsonl, so that the report can count a run that is not stored."""
-    with suppress(OSError):  # the verdict is not affected, and the report counts fewer runs
+def count_run(store: Path, run: Counted) -> str | None:
+    """Append one line to counted.jsonl, so that the report can count a run that is not stored.
+
+    Return the reason if the line cannot be written.
+    """
+    try:
         store.mkdir(parents=True, exist_ok=True)
         with (store / COUNTED).open("ab", buffering=0) as stream:  # one write, because several processes append
             stream.write(msgspec.json.encode(run) + b"\n")
+    except OSError as error:
+        return f"{store / COUNTED}: cannot be written: {error.strerror}"
+    return None
 
 
 def seeds_run(store: Path, campaign: str) -> set[int]:

@@ -16,6 +16,7 @@ import signal
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from shutil import rmtree
@@ -88,13 +89,16 @@ class Part(msgspec.Struct, frozen=True):
 class Night(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one night: a line of nights.jsonl.  `name` is the directory of its store, and `subject` the mesh.
 
-    `failures` are fingerprints, and `figures` the numbers whose trends the report shows.
+    `failures` are fingerprints, and `seen_in` has the campaign and the backend of each.  `untested` are failures of
+    the night before that this night could not have seen.  `figures` are the numbers whose trends the report shows.
     """
 
     name: str
     subject: str
     next_seed: int
     failures: list[str]
+    seen_in: dict[str, tuple[str, str]] = {}
+    untested: list[str] = []
     parts: list[Part]
     figures: dict[str, float]
 
@@ -109,6 +113,8 @@ def run_night(nights: Path, *, seconds: float, subject: Path | None, bugs: Path,
     `subject` is the file of the mesh, or None for the reference mesh.  Old stores are removed.  Raises BadInput.
     """
     until = time.monotonic() + seconds
+    with suppress(OSError):  # if this night breaks off, a workflow must not publish the last report as the new one
+        (nights / LATEST).unlink()
     mesh = read_subject(subject).name
     earlier = [one for one in read_lines(nights / NIGHTS, Night) if one.subject == mesh]
     real, simulated, left_out = _lanes(subject, jobs)
@@ -118,7 +124,7 @@ def run_night(nights: Path, *, seconds: float, subject: Path | None, bugs: Path,
     except OSError as error:
         raise BadInput(str(store), "", f"cannot be written: {error.strerror}") from None
     parts = [_canary(bugs), _corpus(subject)]
-    known = _still_there(nights / earlier[-1].name, store, subject) if earlier else set()
+    known = _still_there(nights / earlier[-1].name, store, subject) if earlier else {}
     first_seed = earlier[-1].next_seed if earlier else 0
     sweeps: dict[str, Swept] = {}
 
@@ -135,11 +141,14 @@ def run_night(nights: Path, *, seconds: float, subject: Path | None, bugs: Path,
         sweep("simulator", simulated, 1.0)
     finally:
         parts.append(_end_laws(laws, store))
+    seen_in = known | {failure: place for one in sweeps.values() for failure, place in one.failures.items()}
     night = Night(
         name=store.name,
         subject=mesh,
         next_seed=max([first_seed, *(one.last_seed + 1 for one in sweeps.values())]),
-        failures=sorted(known.union(*(one.failures for one in sweeps.values()))),
+        failures=sorted(seen_in),
+        seen_in=seen_in,
+        untested=[one for one in _untested(earlier[-1], store) if one not in seen_in] if earlier else [],
         parts=[*parts, *left_out],
         figures=_figures(store, sweeps),
     )
@@ -201,23 +210,34 @@ def _corpus(subject: Path | None) -> Part:
     return Part("known bugs", not back, f"back: {'; '.join(back)}" if back else f"none of {len(entries)} is back")
 
 
-def _still_there(last: Path, store: Path, subject: Path | None) -> set[str]:
-    """Repeat the smallest schedules of the last night.  Store those that fail again, and return their fingerprints."""
+def _still_there(last: Path, store: Path, subject: Path | None) -> dict[str, tuple[str, str]]:
+    """Repeat the smallest schedules of the last night.  Store those that fail again, and return them as `seen_in`."""
     where = where_to("sim", subject)
-    found: set[str] = set()
+    found: dict[str, tuple[str, str]] = {}
     for path in sorted(last.glob(f"*/*-*/{SMALLEST}/{PLAN}"))[:REPEATED_MAX]:
         try:
             plan = read_plan(path)
             anomalies = failing_anomalies(execute(plan, subject=where.subject).verdict)
             seen = fingerprint(plan, anomalies, "invalid")
             if anomalies and seen not in found:
-                found.add(seen)
+                found[seen] = plan.campaign, where.backend
                 run = RunDirectory.in_store(store, plan.campaign, plan.seed)
                 for directory in (run, RunDirectory(run.path / SMALLEST)):  # the next night repeats the second
                     execute(plan, subject=where.subject, directory=directory)
         except BadInput as error:
             say(f"cannot be repeated: {error}")
     return found
+
+
+def _untested(last: Night, store: Path) -> list[str]:
+    """Return the failures of `last` whose campaign has not run on their backend tonight.
+
+    Return all if the store of `last` is missing, because their smallest schedules were not repeated then.
+    """
+    if not store.with_name(last.name).is_dir():
+        return last.failures
+    tested = {(one.campaign, one.backend) for one in read_lines(store / COUNTED, Counted)}
+    return [one for one in last.failures if last.seen_in.get(one) not in tested]
 
 
 def _begin_laws(store: Path) -> subprocess.Popen[bytes] | None:
@@ -263,7 +283,9 @@ def _sweep_part(name: str, swept: Swept) -> Part:
         said += "; interrupted"
     if swept.lost:
         said += f"; {len(swept.lost)} batches were lost, the first: {swept.lost[0]}"
-    whole = not swept.lost and not swept.unreached and not swept.interrupted and swept.seeds > 0
+    if swept.unstored:
+        said += f"; not stored: {swept.unstored}"
+    whole = swept.seeds > 0 and not (swept.lost or swept.unreached or swept.interrupted or swept.unstored)
     return Part(name, whole and not swept.failures, said)
 
 

@@ -211,9 +211,9 @@ def worker_pool(jobs: int, *, gives_way: bool = False) -> Iterator[ProcessPoolEx
         try:
             yield pool
         except BaseException:
-            pool.shutdown(wait=False, cancel_futures=True)
             for child in active_children():
                 child.terminate()
+            pool.shutdown(cancel_futures=True)  # waits until the processes have removed their unfinished runs
             raise
 
 

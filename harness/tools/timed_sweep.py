@@ -111,10 +111,11 @@ class Lane:
 
 @dataclass
 class Swept:
-    """What a sweep has done.  `failures` has a stored run for each fingerprint, and `lost` the work without a result.
+    """What a sweep has done.  `failures` has the campaign and the backend that first showed each fingerprint.
 
-    `situations` counts the seeds that reached each required situation.  `unreached` has a line for each campaign that
-    never reached one.  `not_run` counts the campaigns whose turn did not come.
+    `unshrunk` has the failed runs that have no fingerprint yet, and `lost` the work without a result.  `situations`
+    counts the seeds that reached each required situation.  `unreached` has a line for each campaign that never reached
+    one.  `not_run` counts the campaigns whose turn did not come.
     """
 
     begun: float = 0.0
@@ -122,7 +123,8 @@ class Swept:
     seeds: int = 0
     virtual_s: float = 0.0
     last_seed: int = 0
-    failures: dict[str, str] = field(default_factory=dict)
+    failures: dict[str, tuple[str, str]] = field(default_factory=dict)
+    unshrunk: list[str] = field(default_factory=list)
     lost: list[str] = field(default_factory=list)
     unreached: list[str] = field(default_factory=list)
     situations: Counter[str] = field(default_factory=Counter)
@@ -144,7 +146,7 @@ class Swept:
 
     def lines(self) -> list[str]:
         """The state, and what the sweep has reached and missed."""
-        lines = [self.state()]
+        lines = [self.state(), *(f"failed, but not shrunk to the end: {one}" for one in self.unshrunk)]
         if self.not_run:
             lines.append(f"campaigns for which the time was too short: {self.not_run}")
         if self.situations:
@@ -263,18 +265,21 @@ class _Sweep:
             self._count_later(kind)
             return
         kind.searches += 1
+        what = f"{course.campaign.name} seed {result.seed}"
+        swept.unshrunk.append(what)
 
         def then(found: tuple[str, str]) -> None:
             kind.fingerprint, kept = found
+            swept.unshrunk.remove(what)
             if kind.fingerprint in swept.failures:
                 self._count(course, msgspec.structs.replace(result, kept=kept), kind.fingerprint)
             else:
-                swept.failures[kind.fingerprint] = kept
-                say(f"{course.campaign.name} seed {result.seed}: {kind.fingerprint}", f"  {knhk('show', Path(kept))}")
+                swept.failures[kind.fingerprint] = course.campaign.name, course.where.backend
+                say(f"{what}: {kind.fingerprint}", f"  {knhk('show', Path(kept))}")
             self._count_later(kind)
 
         arguments = course.campaign, result, course.where, self._store, self._until
-        self._home.waiting.append(_Work(f"{course.campaign.name}, seed {result.seed}", keep, arguments, then))
+        self._home.waiting.append(_Work(what, keep, arguments, then))
 
     def _count_later(self, kind: _Kind) -> None:
         while kind.fingerprint is not None and kind.later:
@@ -295,7 +300,7 @@ class _Sweep:
             figures=result.figures,
             fingerprint=fingerprint,
         )
-        count_run(self._store, run)
+        self.swept.unstored = count_run(self._store, run) or self.swept.unstored
 
 
 def keep(campaign: Campaign, result: SeedResult, where: Where, store: Path, until: float) -> tuple[str, str]:
