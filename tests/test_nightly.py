@@ -95,6 +95,8 @@ def test_a_failure_that_was_not_tested_is_not_called_gone(nightly, tmp_path, mis
         rmtree(latest.resolve())
     nightly(TINY.replace("tiny", "other") if missing == "campaign" else TINY)
     assert "expected invalid: not tested" in (latest / "report" / "summary.md").read_text()
+    nightly(TINY)
+    assert "expected invalid: gone ●○\n" in (latest / "report" / "summary.md").read_text()
 
 
 def test_a_night_that_breaks_off_does_not_leave_the_last_report_as_its_own(nightly, tmp_path):

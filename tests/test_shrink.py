@@ -45,7 +45,8 @@ def test_a_few_events_are_left_and_show_the_same(last_to_arrive_wins, registers)
 
 
 def test_runs_with_one_cause_have_one_fingerprint(last_to_arrive_wins, registers):
-    found = {fingerprint(shrunk(plan_of(registers, seed), ANOMALY).plan, [ANOMALY], "invalid") for seed in range(2)}
+    plans = [shrunk(plan_of(registers, seed), ANOMALY).plan for seed in range(2)]
+    found = {fingerprint(plan, execute(plan).verdict) for plan in plans}
     assert len(found) == 1
 
 

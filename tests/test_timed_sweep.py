@@ -3,17 +3,21 @@
 import os
 import signal
 import time
+from contextlib import ExitStack
 from shutil import rmtree
 
 import pytest
 
 from harness.cli import main
 from harness.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from harness.plan.campaign import parse_campaign
 from harness.plan.reading import read_lines
-from harness.run.store import COUNTED, HISTORY, VERDICT, Counted
+from harness.run.store import COUNTED, HISTORY, VERDICT, Counted, count_run
+from harness.run.where import SIMULATOR
 from harness.tools import timed_sweep
 from harness.tools.sweep import run_batch
-from harness.tools.timed_sweep import Swept
+from harness.tools.timed_sweep import Lane, Swept
+from tests.test_own_mesh import NODE
 
 TINY = """
 name = "tiny"
@@ -57,6 +61,21 @@ def test_an_interrupted_sweep_goes_on_with_the_next_seeds(sweep, tmp_path, monke
     assert sweep() == EXIT_VALID
     seeds = [one.seed for one in counted(tmp_path)]
     assert len(seeds) > first and sorted(seeds) == list(range(len(seeds)))
+
+
+def test_each_campaign_goes_on_after_its_own_seeds(tmp_path):
+    count_run(tmp_path, Counted(campaign="first", backend="sim", seed=0, virtual_s=1.0))
+    lane = Lane([(parse_campaign(TINY.replace("tiny", name), source=name), SIMULATOR) for name in ("first", "second")])
+    with ExitStack() as stack:
+        lane.begin(stack, tmp_path, 0)
+    assert [next(one.seeds) for one in lane.courses] == [1, 0]
+
+
+def test_a_crash_is_known_by_its_exception(sweep, tmp_path, capsys):
+    (tmp_path / "divides.py").write_text(NODE.replace("def start(self, now): pass", "def start(self, now): 1 / 0"))
+    (tmp_path / "subject.toml").write_text('name = "mine"\npython = "divides:Node"\ntypes = ["gset"]\n')
+    assert sweep(TINY, "--subject", str(tmp_path / "subject.toml")) == EXIT_INVALID
+    assert "crashes/node-crashed (ZeroDivisionError)" in capsys.readouterr().out
 
 
 def test_of_equal_failures_one_is_kept_and_the_others_are_counted(sweep, tmp_path, capsys):

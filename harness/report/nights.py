@@ -52,13 +52,14 @@ def compared(store: Path) -> Compared | None:
         return None
     nights = nights[: names.index(store.resolve().name) + 1]
     nights = [one for one in nights if one.subject == nights[-1].subject][-NIGHTS_MAX:]
-    tonight, last = nights[-1], nights[-2:-1]
+    tonight = nights[-1]
+    left_open = [one for last in nights[-2:-1] for one in (*last.failures, *last.untested)]
     times = [datetime.strptime(one.name, NAME).replace(tzinfo=UTC) for one in nights]
     return Compared(
         title=f"{SIGNS[not tonight.red]} Night of {times[-1]:%Y-%m-%d}",
         parts=tonight.parts,
         seen={one: _when(one, nights) for one in tonight.failures},
-        gone={one: _when(one, nights) for night in last for one in night.failures if one not in tonight.failures},
+        gone={one: _when(one, nights) for one in left_open if one not in tonight.failures},
         times=[one.timestamp() for one in times],
         trends=[Trend(name, [one.figures.get(name) for one in nights]) for name in tonight.figures],
     )
@@ -69,6 +70,8 @@ def _when(failure: str, nights: list[Night]) -> str:
     if failure in nights[-1].untested:
         return "not tested"
     there = [failure in one.failures for one in nights if failure not in one.untested]
+    if not any(there):  # it was seen before the nights that are compared
+        return "gone"
     since = there[there.index(True) :]
     pattern = "".join("●" if one else "○" for one in there)
     if sum(there) == 1 and there[-1]:

@@ -64,7 +64,7 @@ class StoredRun(NamedTuple):
     def fingerprint(self) -> str:
         """A text that is equal for runs whose failures have the same cause, as far as their smallest schedules tell."""
         shown = self.smallest or self
-        return fingerprint(shown.plan, failing_anomalies(shown.verdict), self.verdict.validity)
+        return fingerprint(shown.plan, shown.verdict)
 
 
 def explaining_first(verdict: Verdict) -> list[CheckResult]:

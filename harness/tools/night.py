@@ -89,8 +89,8 @@ class Part(msgspec.Struct, frozen=True):
 class Night(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one night: a line of nights.jsonl.  `name` is the directory of its store, and `subject` the mesh.
 
-    `failures` are fingerprints, and `seen_in` has the campaign and the backend of each.  `untested` are failures of
-    the night before that this night could not have seen.  `figures` are the numbers whose trends the report shows.
+    `failures` are fingerprints, and `seen_in` has the campaign and the backend of each.  `untested` has the same for
+    earlier failures that this night could not have seen.  `figures` are the numbers whose trends the report shows.
     """
 
     name: str
@@ -98,7 +98,7 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
     next_seed: int
     failures: list[str]
     seen_in: dict[str, tuple[str, str]] = {}
-    untested: list[str] = []
+    untested: dict[str, tuple[str, str]] = {}
     parts: list[Part]
     figures: dict[str, float]
 
@@ -142,13 +142,14 @@ def run_night(nights: Path, *, seconds: float, subject: Path | None, bugs: Path,
     finally:
         parts.append(_end_laws(laws, store))
     seen_in = known | {failure: place for one in sweeps.values() for failure, place in one.failures.items()}
+    untested = _untested(earlier[-1], store) if earlier else {}
     night = Night(
         name=store.name,
         subject=mesh,
         next_seed=max([first_seed, *(one.last_seed + 1 for one in sweeps.values())]),
         failures=sorted(seen_in),
         seen_in=seen_in,
-        untested=[one for one in _untested(earlier[-1], store) if one not in seen_in] if earlier else [],
+        untested={failure: place for failure, place in untested.items() if failure not in seen_in},
         parts=[*parts, *left_out],
         figures=_figures(store, sweeps),
     )
@@ -217,9 +218,9 @@ def _still_there(last: Path, store: Path, subject: Path | None) -> dict[str, tup
     for path in sorted(last.glob(f"*/*-*/{SMALLEST}/{PLAN}"))[:REPEATED_MAX]:
         try:
             plan = read_plan(path)
-            anomalies = failing_anomalies(execute(plan, subject=where.subject).verdict)
-            seen = fingerprint(plan, anomalies, "invalid")
-            if anomalies and seen not in found:
+            verdict = execute(plan, subject=where.subject).verdict
+            seen = fingerprint(plan, verdict)
+            if failing_anomalies(verdict) and seen not in found:
                 found[seen] = plan.campaign, where.backend
                 run = RunDirectory.in_store(store, plan.campaign, plan.seed)
                 for directory in (run, RunDirectory(run.path / SMALLEST)):  # the next night repeats the second
@@ -229,15 +230,16 @@ def _still_there(last: Path, store: Path, subject: Path | None) -> dict[str, tup
     return found
 
 
-def _untested(last: Night, store: Path) -> list[str]:
-    """Return the failures of `last` whose campaign has not run on their backend tonight.
+def _untested(last: Night, store: Path) -> dict[str, tuple[str, str]]:
+    """Return the failures that `last` left open, and whose campaign has not run on their backend tonight.
 
     Return all if the store of `last` is missing, because their smallest schedules were not repeated then.
     """
+    left_open = last.untested | last.seen_in
     if not store.with_name(last.name).is_dir():
-        return last.failures
+        return left_open
     tested = {(one.campaign, one.backend) for one in read_lines(store / COUNTED, Counted)}
-    return [one for one in last.failures if last.seen_in.get(one) not in tested]
+    return {failure: place for failure, place in left_open.items() if place not in tested}
 
 
 def _begin_laws(store: Path) -> subprocess.Popen[bytes] | None:

@@ -6,6 +6,7 @@ when its time is over, or when it is interrupted.
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -15,7 +16,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from checkers.verdict import Anomaly, Validity
+from checkers.verdict import Anomaly, Verdict
 from faults.kinds.kind import LinksFault
 from faults.planned import At, PlannedFault, Trigger
 from harness.backends.kind import in_checkout
@@ -154,16 +155,21 @@ def schedule_lines(plan: Plan) -> list[str]:
     return lines if more <= 0 else [*lines[:EVENTS_SHOWN], f"    and {more} more"]
 
 
-def fingerprint(plan: Plan, anomalies: Sequence[str], validity: Validity) -> str:
+def fingerprint(plan: Plan, verdict: Verdict) -> str:
     """Return a text that is equal for failures that look alike, so that each distinct failure is reported once.
 
     `plan` is the smallest schedule of a failure.  The text has the first anomaly, then the kinds of operations and
-    faults in `plan`, in order, if there are few.  Without an anomaly, it has the verdict `validity` instead.
+    faults in `plan`, in order, if there are few.  Without an anomaly, it has the validity instead.  Crashes differ by
+    the name of their exception, because many need no fault at all.
     """
+    anomalies = failing_anomalies(verdict)
     if not anomalies:
-        return f"{plan.campaign}: {validity}, expected {plan.expect.validity}"
+        return f"{plan.campaign}: {verdict.validity}, expected {plan.expect.validity}"
     target = targets(anomalies)[0]
-    if size(plan) > EVENTS_SHOWN:
+    crashes = [one.message for result in verdict.results if result.checker == "crashes" for one in result.anomalies]
+    if crashes and (exception := re.search(r"\w+(Error|Exception)\b", crashes[0])):
+        target += f" ({exception[0]})"
+    if not 0 < size(plan) <= EVENTS_SHOWN:
         return target
     events: list[PlannedOperation | PlannedFault] = [*plan.operations, *plan.faults]
     kinds = [_kind(one) for one in sorted(events, key=_time)]

@@ -15,21 +15,21 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import ExitStack
 from dataclasses import dataclass, field
-from itertools import count, islice
+from itertools import count, filterfalse, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import msgspec
 
+from checkers.verdict import Verdict
 from harness.backends.registry import has_virtual_time
 from harness.output import say
 from harness.plan.campaign import Campaign
 from harness.plan.compiler import compile_campaign
 from harness.run.execution import execute
-from harness.run.store import Counted, RunDirectory, count_run, remove_run, seeds_run
+from harness.run.store import VERDICT, Counted, RunDirectory, count_run, remove_run, seeds_run
 from harness.run.where import Where
 from harness.tools.progress import state_of
-from harness.tools.render import failing_anomalies
 from harness.tools.shrink import BUDGET_S, targets
 from harness.tools.smallest import AT_ONCE_S, find_smallest, fingerprint, knhk
 from harness.tools.sweep import SeedResult, reached_line, run_batch, unreached
@@ -106,7 +106,7 @@ class Lane:
         )
         for one, where in self.campaigns:
             done = seeds_run(store, one.name)
-            self.courses.append(_Course(one, where, (seed for seed in count(first_seed) if seed not in done)))
+            self.courses.append(_Course(one, where, filterfalse(done.__contains__, count(first_seed))))
 
 
 @dataclass
@@ -319,8 +319,7 @@ def keep(campaign: Campaign, result: SeedResult, where: Where, store: Path, unti
             remove_run(path)
             raise
     budget_s = max(AT_ONCE_S, min(BUDGET_S, until - time.monotonic()))
-    anomalies = result.anomalies
-    found = find_smallest(plan, anomalies, where=where, beside=path, budget_s=budget_s)
+    found = find_smallest(plan, result.anomalies, where=where, beside=path, budget_s=budget_s)
     if found is not None:
-        plan, anomalies = found.outcome.plan, failing_anomalies(found.outcome.verdict)
-    return fingerprint(plan, anomalies, result.validity), str(path)
+        return fingerprint(found.outcome.plan, found.outcome.verdict), str(path)
+    return fingerprint(plan, msgspec.json.decode((path / VERDICT).read_bytes(), type=Verdict)), str(path)
