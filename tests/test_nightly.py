@@ -163,6 +163,7 @@ def test_a_night_that_would_find_nothing_is_red(nightly, tmp_path, capsys):
         ("12 passed in 9.0s", 2, True),
         ("no tests ran in 1.0s", 2, None),
         ("1 failed, 12 passed in 9.0s", 1, False),
+        ("..F...", 2, False),
         ("ImportError: hypothesis", 1, False),
     ],
 )
@@ -175,10 +176,26 @@ def test_what_the_laws_have_found_is_read_from_their_last_lines(last_line, code,
     assert part.ok is ok and ("test_y" in part.said) == bool(failed)
 
 
-def test_a_night_that_ignores_interrupts_can_still_end_the_laws(monkeypatch, tmp_path):
+LOSES_AN_INTERRUPT = """
+import gc, pathlib, pytest, time
+
+def collecting(*_):
+    gc.callbacks.remove(collecting)
+    pathlib.Path("begun").touch()
+    time.sleep(100)
+
+@pytest.mark.hypothesis
+def test():
+    gc.callbacks.append(collecting)
+    gc.collect()
+    time.sleep(100)
+"""
+
+
+def test_the_laws_end_although_interrupts_are_ignored_or_lost(monkeypatch, tmp_path):
     (tmp_path / "tests").mkdir()
-    slow = "import pytest, time\n@pytest.mark.hypothesis\ndef test():\n    open('begun', 'w')\n    time.sleep(50)\n"
-    (tmp_path / "tests" / "test_slow.py").write_text(slow)
+    (tmp_path / "tests" / "test_slow.py").write_text(LOSES_AN_INTERRUPT)
+    monkeypatch.setattr(night, "ENDING_S", 4.0)
     monkeypatch.setattr(night, "ROOT", tmp_path)
     former = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:

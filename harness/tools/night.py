@@ -65,7 +65,9 @@ sys.exit(pytest.main())
 """
 """Programs that a script or `nohup` starts in the background ignore SIGINT, but `_end_laws` needs it."""
 LAWS_SAID = "laws.txt"
-ENDING_S = 60.0
+ENDING_S = 20.0
+INTERRUPTS_MAX = 6
+"""Python loses an interrupt that comes in a callback of the garbage collector, and Hypothesis has such a callback."""
 TRENDS = {
     "converged_after_ms": "convergence in ms",
     "latency_p99_ms": "99th percentile latency in ms",
@@ -263,16 +265,21 @@ def _end_laws(process: subprocess.Popen[bytes] | None, store: Path) -> Part:
     """Interrupt the property tests if they still run, and read what they have found."""
     if process is None:
         return Part("laws", None, "left out: they are of the reference mesh, and come with a checkout")
-    process.send_signal(signal.SIGINT)
-    try:
-        process.wait(ENDING_S)
-    except subprocess.TimeoutExpired:
+    for _ in range(INTERRUPTS_MAX):
+        process.send_signal(signal.SIGINT)
+        with suppress(subprocess.TimeoutExpired):
+            process.wait(ENDING_S)
+            break
+    else:
         process.kill()
         process.wait()
+        return Part("laws", False, f"pytest did not end after {INTERRUPTS_MAX} interrupts, and was killed", LAWS_SAID)
     lines = (store / LAWS_SAID).read_text(errors="replace").splitlines() or ["nothing said"]
     failed = [line for line in lines if line.startswith(("FAILED", "ERROR"))]
     passed = re.search(r"(\d+) passed", lines[-1])
-    if failed or (passed is None and process.returncode not in INTERRUPTED):
+    # A second interrupt can cut off the summary.  Then only an "F" among the dots shows a failed test.
+    interrupted = process.returncode in INTERRUPTED and not any(re.match(r"[.s]*F[.sF]*\b", line) for line in lines)
+    if failed or (passed is None and not interrupted):
         return Part("laws", False, "; ".join(failed) or lines[-1], LAWS_SAID)
     if passed is None:
         return Part("laws", None, "no property was tried to the end in this time")
