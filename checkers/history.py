@@ -18,8 +18,8 @@ an older reader can read a newer history of the same `format`.
                   `nodes`. A certificate needs `size` of them (n - f). `network` is the mesh's name. A node must detect
                   a partition within detection_ns, and be healthy again within recovery_ns after the heal. `gated`: a
                   node that is not healthy refuses local writes, too
-      subject     {name, file}: the mesh under test and the file that describes it, "" for the reference mesh; null if
-                  not recorded
+      subject     {name, file, in_project}: the mesh under test and the file that describes it, absolute and relative to
+                  the project; both are "" for the reference mesh; null if not recorded
       checks      [{name, options}]
       left_out    {name: reason} of the checks that were not possible
       network     {latency_ms, loss} without faults: the greatest one-way latency, including jitter, and the greatest
@@ -199,10 +199,19 @@ class FaultEntry(msgspec.Struct, frozen=True):
 
 
 class SubjectEntry(msgspec.Struct, frozen=True):
-    """The mesh under test, and the file that describes it; "" for the reference mesh."""
+    """The mesh under test, and the file that describes it; "" for the reference mesh.
+
+    `in_project` is the same file relative to the project's root, or "" if that is not known.
+    """
 
     name: str
     file: str = ""
+    in_project: str = ""
+
+    @property
+    def identity(self) -> tuple[str, str]:
+        """Differs between two subjects, even if they have one name.  It stays the same when the project moves."""
+        return self.name, self.in_project or self.file
 
 
 class NetworkEntry(msgspec.Struct, frozen=True):

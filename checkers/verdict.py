@@ -44,11 +44,15 @@ class Verdict(msgspec.Struct, frozen=True):
     """The results of all checkers of a run, and the worst validity among them.
 
     `notes` name the checks that were left out, and nodes whose answers broke the node contract.
+
+    `load` is set if the verdict is unknown because the machine had no idle processor.  It is "outside" if load from
+    outside the run is the only reason, so that another try may decide.  It is "own" if the run filled the machine.
     """
 
     validity: Validity
     results: list[CheckResult]
     notes: list[str] = []
+    load: Literal["outside", "own"] | None = None
 
 
 def worst(validities: Iterable[Validity]) -> Validity:

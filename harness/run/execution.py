@@ -14,13 +14,13 @@ from checkers.compose import check
 from checkers.evidence.evidence import NO_PROCESSOR
 from checkers.history import History
 from checkers.verdict import CheckResult, Verdict
-from faults.planned import PlannedFault, capabilities_needed
 from harness.backends.backend import Drift
 from harness.backends.registry import BACKENDS
 from harness.errors import BadInput, HostError, RunBroken
 from harness.output import say
 from harness.plan.campaign import Expect
 from harness.plan.plan import Plan
+from harness.run.fit import lacking as lacking
 from harness.run.header import header_for
 from harness.run.hlog import histogram_logs
 from harness.run.recorder import HistoryFull, Recorder
@@ -60,26 +60,6 @@ def meets(expect: Expect, verdict: Verdict) -> bool:
     found = {anomaly.name for result in verdict.results for anomaly in result.anomalies}
     unknown = any(result.validity == "unknown" for result in verdict.results)
     return verdict.validity == expect.validity and found == set(expect.anomalies) and not unknown
-
-
-def lacking(plan: Plan, backend: str, subject: Subject = REFERENCE) -> tuple[list[str], list[tuple[PlannedFault, str]]]:
-    """Return the capabilities that `backend` lacks for this plan, and the faults that it must skip, with the reason.
-
-    A plan that lacks a capability cannot run.  Only faults that are not required can be skipped.
-    """
-    kind = BACKENDS[backend]
-    capabilities = set(kind.capabilities(plan, subject))
-    needed = [*kind.cannot(plan, subject), *(one for one in plan.requires if one not in capabilities)]
-    skips = []
-    for planned in plan.faults:
-        wanted = [one for one in capabilities_needed(planned) if one not in capabilities]
-        if not wanted:
-            continue
-        if planned.required:
-            needed += wanted
-        else:
-            skips.append((planned, f"not possible on the {backend} backend: {', '.join(wanted)}"))
-    return sorted(set(needed)), skips
 
 
 TRIES = 3

@@ -13,10 +13,11 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from shutil import rmtree
-from typing import Self, TextIO
+from typing import Literal, Self, TextIO
 
 import msgspec
 
+from checkers.history import SubjectEntry
 from checkers.verdict import Verdict
 from harness.backends.backend import Drift
 from harness.errors import BadInput
@@ -27,11 +28,26 @@ PLAN = "plan.json"
 HISTORY = "history.jsonl"
 VERDICT = "verdict.json"
 DRIFT = "drift.json"
+RETRIED = "retried.json"
 NODES = "nodes"
 TICKS = "ticks"
 LATEST = "latest"
 COUNTED = "counted.jsonl"
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
+
+
+RetryReason = Literal["outside-load", "anomaly-not-shown"]
+RETRY_WORDS: dict[RetryReason, str] = {
+    "outside-load": "load from outside the run made the nodes late",
+    "anomaly-not-shown": "the expected anomaly did not show",
+}
+
+
+class Retried(msgspec.Struct, frozen=True):
+    """retried.json: this run was try `number` of its plan, from 1, and another try followed for `reason`."""
+
+    number: int
+    reason: RetryReason
 
 
 class RunDirectory:
@@ -134,7 +150,7 @@ def remove_run(path: Path) -> None:
 class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A run that is not stored: it has passed, or a stored run with this `fingerprint` shows the same failure.
 
-    `figures` are its measurements, for the trends over nights.
+    `figures` are its measurements, for the trends over nights.  `subject` is None in lines of 5ee419d.
     """
 
     campaign: str
@@ -144,6 +160,7 @@ class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     wall_s: float = 0.0
     figures: dict[str, float] = {}
     fingerprint: str = ""
+    subject: SubjectEntry | None = None
 
 
 def count_run(store: Path, run: Counted) -> str | None:

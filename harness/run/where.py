@@ -1,12 +1,10 @@
 """Decides on which backend and with which mesh a plan runs.  The options say this, or the history of a stored run.
 
-A replay must not silently use another mesh, because its verdict would be about the wrong program.  `possible` finds the
-campaigns that can run in a place.
+A replay must not silently use another mesh, because its verdict would be about the wrong program.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,24 +13,14 @@ import msgspec
 from checkers.history import Header, HistoryError, read_header
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.errors import BadInput
-from harness.plan.campaign import Campaign, Transport, read_campaign
-from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
-from harness.run.execution import lacking
+from harness.run.fit import SIMULATOR as SIMULATOR
+from harness.run.fit import Where as Where
+from harness.run.fit import needs as needs
+from harness.run.fit import possible as possible
 from harness.run.store import HISTORY, PLAN, find
-from harness.subject import REFERENCE, Subject, read_subject
-
-
-class Where(msgspec.Struct, frozen=True):
-    """The backend, the mesh and the transport of a run.  If `transport` is None, the campaign's first one is used."""
-
-    backend: str = "sim"
-    subject: Subject = REFERENCE
-    transport: Transport | None = None
-
-
-SIMULATOR = Where()
+from harness.subject import read_subject
 
 
 class Replay(NamedTuple):
@@ -51,29 +39,6 @@ def where_to(backend: str, subject: Path | None, transport: str | None = None) -
     if found.python and has_virtual_time(backend):  # what the file offers is its command's
         found = msgspec.structs.replace(found, offers=())
     return Where(backend, found, transport)  # type: ignore[arg-type]
-
-
-def needs(campaign: Campaign, where: Where, *, seed: int = 0, source: str) -> list[str]:
-    """Return what the campaign needs and `where` lacks: capabilities, or another transport.  Raises BadInput."""
-    fits = where.transport in (None, *campaign.cluster.transports)
-    plan = compile_campaign(campaign, seed, source=source, transport=where.transport if fits else None)
-    if not fits:
-        return [f"transport {plan.cluster.transport} ({where.transport} was asked for)"]
-    return lacking(plan, where.backend, where.subject)[0]
-
-
-def possible(paths: Iterable[Path], where: Where) -> tuple[list[tuple[Campaign, Where]], list[tuple[str, str]]]:
-    """Return the campaigns that can run at `where`, and (name, what it needs) of each other one.  Raises BadInput."""
-    campaigns: list[tuple[Campaign, Where]] = []
-    others = []
-    for path in paths:
-        campaign = read_campaign(path)
-        needed = needs(campaign, where, source=path.name)
-        if needed:
-            others.append((campaign.name, ", ".join(needed)))
-        else:
-            campaigns.append((campaign, where))
-    return campaigns, others
 
 
 def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Replay:
