@@ -32,6 +32,8 @@ class Config:
     """A node's own name, its peers, and the gossip interval and fanout of the campaign.
 
     A node must draw all its random numbers from `random`, so that a simulated run can be repeated.
+
+    `frame_bytes_max` is the size of the largest frame that the node may send: the campaign's, at most FRAME_BYTES_MAX.
     """
 
     name: str
@@ -39,6 +41,10 @@ class Config:
     interval_ns: int
     fanout: int
     random: Random
+    frame_bytes_max: int = FRAME_BYTES_MAX
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "frame_bytes_max", min(self.frame_bytes_max, FRAME_BYTES_MAX))
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +64,7 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """Send `frame`, at most FRAME_BYTES_MAX bytes, to a peer."""
+    """Send `frame`, at most `Config.frame_bytes_max` bytes, to a peer."""
 
     peer: str
     frame: bytes

@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 
 from harness.errors import BadInput
-from harness.node import FRAME_BYTES_MAX, Answer, Config, Effect, Persist, Refuse, Request, Send, SetTimer
+from harness.node import Answer, Config, Effect, Persist, Refuse, Request, Send, SetTimer
 from harness.plan.workloads import WORKLOADS
 
 CALLS = ("start", "receive", "timer", "persisted", "submit")
@@ -71,6 +71,7 @@ class CheckedNode:
     def __init__(self, node_class: type, config: Config, records: Sequence[bytes]) -> None:
         self._name = f"{node_class.__module__}:{node_class.__qualname__}"
         self._peers = frozenset(config.peers)
+        self._frame_bytes_max = config.frame_bytes_max
         self._open: set[int] = set()
         try:
             self._node = node_class(config, list(records))
@@ -99,7 +100,8 @@ class CheckedNode:
             case Send(peer, frame):
                 _need(peer in self._peers, f"Send: {peer!r} is no peer")
                 _need(isinstance(frame, bytes), f"Send: the frame is {_kind(frame)}, and not bytes")
-                _need(len(frame) <= FRAME_BYTES_MAX, f"Send: a frame of {len(frame)} bytes; at most {FRAME_BYTES_MAX}")
+                most = self._frame_bytes_max
+                _need(len(frame) <= most, f"Send: a frame of {len(frame)} bytes; at most {most}")
             case SetTimer(name, after_ns):
                 _need(isinstance(name, str), f"SetTimer: the name is {_kind(name)}, and not a text")
                 _need(isinstance(after_ns, int), f"SetTimer: after_ns is {_kind(after_ns)}, and not an integer")

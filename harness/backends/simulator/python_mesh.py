@@ -34,7 +34,8 @@ class PythonMesh:
     def _config(self, number: int, cluster: PlannedCluster, random: Random) -> own.Config:
         names = [agent.hex() for agent in self.agents]
         peers = tuple(names[:number] + names[number + 1 :])
-        return own.Config(names[number], peers, cluster.gossip_interval_ns, min(cluster.fanout, len(peers)), random)
+        fanout = min(cluster.fanout, len(peers))
+        return own.Config(names[number], peers, cluster.gossip_interval_ns, fanout, random, cluster.frame_bytes_max)
 
     def to_request(self, ask: Ask) -> Ask:
         """Return `ask` unchanged, because `PythonNode.submit` translates it."""
