@@ -124,6 +124,7 @@ small: two thousand reads of fifty thousand elements would be a hundred million 
 from __future__ import annotations
 
 import gc
+from codecs import BOM_UTF8
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -135,6 +136,8 @@ from msgspec import Meta
 HISTORY_FORMAT = 1
 FIRST_LINE = 2
 """The line of the first event.  The header is line 1."""
+LINE_BYTES_MAX = 128 << 20
+"""The longest line that is read.  The header is one line, and contains the whole plan."""
 LATENCY_MS_MAX = 1e9
 """The greatest latency of a network, eleven days one way.  It keeps computed bounds finite."""
 
@@ -401,6 +404,16 @@ def as_set_read(value: Any) -> SetRead:
         return msgspec.convert(value, SetRead)
     except msgspec.ValidationError as error:
         raise HistoryError(f"a set read's value: {error}") from None
+
+
+def numbered_lines(stream: BinaryIO, source: str) -> Iterator[tuple[int, bytes]]:
+    """Yield (number, line) from 1, without a byte order mark.  Raises HistoryError at a line that is too long."""
+    number = 0
+    while line := stream.readline(LINE_BYTES_MAX + 1):
+        number += 1
+        if len(line) > LINE_BYTES_MAX:
+            raise HistoryError(f"{source}: line {number}: is longer than the limit of {LINE_BYTES_MAX >> 20} MiB")
+        yield number, line.removeprefix(BOM_UTF8) if number == 1 else line
 
 
 def read_header(path: Path) -> Header:

@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+import fcntl
+import os
 import re
+import sys
+from codecs import BOM_UTF8
 from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 from typing import Any, TypeVar
 
 import msgspec
 
+from checkers.history import HistoryError, numbered_lines
 from harness.errors import BadInput
+from harness.output import say
 
 T = TypeVar("T")
 _PLACE = re.compile(r" - at `(?:key in )?\$\.?(.*)`$")
@@ -18,7 +25,7 @@ _PLACE = re.compile(r" - at `(?:key in )?\$\.?(.*)`$")
 def read_bytes(path: Path) -> bytes:
     """Return the content of a file.  Raises BadInput."""
     try:
-        return path.read_bytes()
+        return path.read_bytes().removeprefix(BOM_UTF8)
     except OSError as error:
         raise BadInput(str(path), "", f"cannot be read: {error.strerror}") from None
 
@@ -40,14 +47,57 @@ def decode(data: Any, shape: type[T], decoder: Callable[..., T], *, source: str,
 
 
 def read_lines(path: Path, shape: type[T]) -> list[T]:
-    """Read a file with one JSON object a line.  Return [] if there is no such file.  Raises BadInput."""
+    """Read a file with one JSON object a line.  Return [] if there is no such file.  Raises BadInput.
+
+    A line that is not JSON was torn by a crash or a full disk.  It is skipped, with a note on standard error.
+    """
     if not path.is_file():
         return []
+    records, torn = [], []
+    try:
+        with path.open("rb") as stream:
+            for number, line in numbered_lines(stream, str(path)):
+                if line.isspace():
+                    continue
+                if _is_torn(line):
+                    torn.append(number)
+                else:
+                    source = f"{path}: line {number}"
+                    records.append(decode(line, shape, msgspec.json.decode, source=source, kind="JSON"))
+    except OSError as error:
+        raise BadInput(str(path), "", f"cannot be read: {error.strerror}") from None
+    except HistoryError as error:
+        raise BadInput("", "", str(error)) from None
+    if torn:
+        others = f", like {len(torn) - 1} more" if len(torn) > 1 else ""
+        _note_once(f"{path}: line {torn[0]} is torn and was skipped{others}")
+    return records
 
-    def lines(data: bytes, *, type: type[list[T]]) -> list[T]:
-        return msgspec.json.Decoder(shape).decode_lines(data)
 
-    return decode(read_bytes(path), list[shape], lines, source=str(path), kind="JSON lines")  # type: ignore[valid-type]
+def _is_torn(line: bytes) -> bool:
+    try:
+        msgspec.json.decode(line, type=msgspec.Raw)
+    except (msgspec.DecodeError, RecursionError):
+        return True
+    return False
+
+
+@cache
+def _note_once(note: str) -> None:
+    say(note, file=sys.stderr)
+
+
+def append_line(path: Path, record: object) -> None:
+    """Append `record` as one line of JSON.  Several processes may do so at once.  Raises OSError.
+
+    A torn last line is ended first, so that it does not spoil the new line.
+    """
+    line = msgspec.json.encode(record) + b"\n"
+    with path.open("a+b") as stream:
+        fcntl.flock(stream, fcntl.LOCK_EX)
+        size = os.fstat(stream.fileno()).st_size
+        torn = size > 0 and os.pread(stream.fileno(), 1, size - 1) != b"\n"
+        stream.write(b"\n" + line if torn else line)
 
 
 def split_place(message: str) -> tuple[str, str]:
