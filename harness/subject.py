@@ -7,6 +7,7 @@
     transports  the transports that its links can use: quic, tcp or both
     image       the image in which the backend docker runs the command
     offers      what the mesh can do beyond the required part of the contract, see Offer
+    deadline_s  the time that bundled campaigns give the mesh to converge, if it is longer than the computed deadline
 
 Without a file, the subject is the reference mesh.
 """
@@ -15,12 +16,13 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import Literal
+from typing import Annotated, Literal
 
 import msgspec
 
 from checkers.compose import CHECKERS
 from harness.errors import BadInput
+from harness.plan import limits
 from harness.plan.campaign import Transport
 from harness.plan.plan import Plan
 from harness.plan.reading import decode, read_bytes
@@ -44,6 +46,7 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     image: str = ""
     directory: Path = msgspec.field(default_factory=Path)
     file: Path | None = None
+    deadline_s: Annotated[float, limits.DEADLINE_S] = 0.0
 
     def command_for(self, config: Path) -> list[str]:
         """Return the command that starts a node with the configuration file `config`.  It is run in `directory`."""
@@ -89,12 +92,18 @@ def _as_process(subject: Subject) -> Subject:
     return msgspec.structs.replace(subject, command=command, offers=("peers", "clock"), directory=REFERENCE.directory)
 
 
+def why_no_roster(subject: Subject) -> str | None:
+    """Return why checkers could not judge the votes and quorums of `subject`, or None if they can."""
+    wanted = {"stable": "stable writes", "events": "events", "visibility": "visibility"}
+    missing = [words for offer, words in wanted.items() if offer not in subject.offers]
+    return f"{subject.name} does not offer what quorums need ({', '.join(missing)})" if missing else None
+
+
 def lacks(plan: Plan, subject: Subject) -> list[str]:
-    """Return what `subject` lacks for this plan on any backend.  The plan can run only if it lacks nothing."""
-    missing = [f"{one.type} ({subject.name})" for one in plan.objects if one.type not in subject.types]
-    if plan.cluster.roster:  # without these, checkers could not judge votes and quorums
-        wanted = {"stable": "stable writes", "events": "events", "visibility": "visibility"}
-        missing += [f"{said} ({subject.name})" for offer, said in wanted.items() if offer not in subject.offers]
-    finding = [one for one in CHECKERS.values() if {*one.anomalies} & {*plan.expect.anomalies}]
-    missing += [f"{one.offers} ({subject.name})" for one in finding if one.offers not in ("", *subject.offers)]
-    return missing
+    """Return the reasons why `subject` cannot run this plan on any backend."""
+    types = sorted({entry.type for entry in plan.objects}.difference(subject.types))
+    reasons = [f"{subject.name} has no {' or '.join(types)}"] if types else []
+    if plan.cluster.roster and (reason := why_no_roster(subject)):
+        reasons.append(reason)
+    wanted = {checker.offers for checker in CHECKERS.values() if {*checker.anomalies} & {*plan.expect.anomalies}}
+    return reasons + [f"{subject.name} does not offer {offer}" for offer in sorted(wanted - {"", *subject.offers})]

@@ -16,10 +16,12 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
+from msgspec.structs import replace
 
 from faults.kinds import FaultSpec
 from harness.errors import BadInput
 from harness.plan import limits
+from harness.plan.bundled import CAMPAIGNS
 from harness.plan.draw import cases, draw, leaves_open, place_in_file
 from harness.plan.reading import decode, read_bytes
 from harness.plan.workloads import TypeName
@@ -174,6 +176,19 @@ class Requires(_Table, frozen=True):
     situations: tuple[str, ...] = ()
 
 
+class Fit(_Table, frozen=True):
+    """Whether the campaign fits itself to the subject and the backend, and how far.  Bundled campaigns are `enabled`.
+
+    `keep_types` are the campaign's point, so no other type stands in for them.  The `optional` parts are left out where
+    they are impossible, and the campaign then claims only `shows`.
+    """
+
+    enabled: bool = False
+    keep_types: tuple[TypeName, ...] = ()
+    optional: tuple[Literal["roster", "byzantine", "loss"], ...] = ()
+    shows: str = ""
+
+
 class Campaign(_Table, frozen=True):
     """A whole campaign.  `compiler.compile_campaign` checks that its fields fit together."""
 
@@ -189,6 +204,7 @@ class Campaign(_Table, frozen=True):
     expect: Expect = Expect()
     assumes: Assumes = Assumes()
     requires: Requires = Requires()
+    fit: Fit = Fit()
 
     @property
     def load_s(self) -> float:
@@ -216,8 +232,11 @@ class OpenCampaign(Campaign, frozen=True, kw_only=True):
 
 
 def read_campaign(path: Path) -> Campaign:
-    """Read the campaign in a TOML file.  Raises BadInput."""
-    return parse_campaign(read_bytes(path), source=path.name)
+    """Read the campaign in a TOML file.  A bundled campaign fits itself, and a copy does not.  Raises BadInput."""
+    campaign = parse_campaign(read_bytes(path), source=path.name)
+    if path.resolve().is_relative_to(CAMPAIGNS):
+        return replace(campaign, fit=replace(campaign.fit, enabled=True))
+    return campaign
 
 
 def parse_campaign(text: bytes, *, source: str) -> Campaign:

@@ -72,10 +72,14 @@ class PlannedCluster(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     limits: NodeLimits = NodeLimits()
 
 
-class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Everything that a backend and the runner need for one run."""
+class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
+    """Everything that a backend and the runner need for one run.
 
-    format: int = PLAN_FORMAT
+    `fitted` says in words what was changed or left out for the subject and the backend.  JSON omits it if it is empty.
+    The other defaults come from functions, so that JSON always has them.
+    """
+
+    format: int = msgspec.field(default_factory=lambda: PLAN_FORMAT)
     campaign: str
     shows: str
     seed: Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
@@ -89,7 +93,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     deadline: Deadline
     checks: tuple[CheckEntry, ...]
     expect: Expect
-    requires: tuple[str, ...] = ()
+    requires: tuple[str, ...] = msgspec.field(default_factory=lambda: ())
+    fitted: tuple[str, ...] = ()
 
 
 def byzantine_seats(plan: Plan) -> tuple[int, ...]:

@@ -6,13 +6,16 @@ from collections.abc import Iterable
 from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
-from faults.planned import PlannedFault, capabilities_needed
+from faults.planned import PlannedFault, all_capabilities, capabilities_needed
 from harness.backends.registry import BACKENDS
-from harness.plan.campaign import Campaign, Transport, read_campaign
+from harness.plan.campaign import Campaign, OpenCampaign, Transport, read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
-from harness.subject import REFERENCE, Subject
+from harness.run.abilities import kind_named, probe, why_lacking
+from harness.run.fitting import Fitting
+from harness.subject import REFERENCE, Subject, why_no_roster
 
 
 class Where(msgspec.Struct, frozen=True):
@@ -27,48 +30,115 @@ SIMULATOR = Where()
 
 
 def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str) -> Plan:
-    """Return the plan of `campaign` for this seed, subject and backend.  Raises BadInput."""
-    return compile_campaign(campaign, seed, source=source, transport=where.transport)
+    """Return the plan of `campaign` for this seed, subject and backend.  Raises BadInput.
+
+    If the campaign fits itself, the plan's `fitted` lists the changes.  `lacking` says whether the plan can run.
+    """
+    if not campaign.fit.enabled or replace(where, transport=None) == SIMULATOR:
+        return compile_campaign(campaign, seed, source=source, transport=where.transport)
+    written = compile_campaign(campaign, seed, source=source)  # errors name the places in the file
+    drawn = campaign.drawn(seed, source)[0] if isinstance(campaign, OpenCampaign) else campaign
+    transports = transports_for(replace(drawn, fit=campaign.fit), where)
+    transport = where.transport or transports[0]
+    fitting = Fitting(drawn, seed, where.subject, BACKENDS[where.backend].capabilities(probe(transport), where.subject))
+    plan, notes = written, fitting.notes
+    if transport not in drawn.cluster.transports:
+        notes.append(f"over {transport} instead of {written.cluster.transport}")
+    if notes or transport != written.cluster.transport:
+        fitted = replace(fitting.campaign, cluster=replace(fitting.campaign.cluster, transports=transports))
+        plan = compile_campaign(fitted, seed, source=source, transport=transport)
+    skips = {fault.id: f"no {fault.what}: {why}" for fault, why in _impossible(plan, where.backend, where.subject)[1]}
+    faults = tuple(fault for fault in plan.faults if fault.id not in skips)
+    return replace(plan, faults=faults, fitted=tuple(dict.fromkeys([*notes, *skips.values()])))
+
+
+def transports_for(campaign: Campaign, where: Where) -> tuple[Transport, ...]:
+    """Return the transports over which the campaign runs at `where`, the default first.
+
+    A campaign that fits itself also runs another subject over the transport that was asked for, or over its only one.
+    """
+    written, subject = campaign.cluster.transports, where.subject
+    if not campaign.fit.enabled or subject == REFERENCE or BACKENDS[where.backend].virtual_time:
+        return written
+    if where.transport is not None:
+        return (where.transport,)
+    return tuple(transport for transport in written if transport in subject.transports) or subject.transports
 
 
 def lacking(plan: Plan, backend: str, subject: Subject = REFERENCE) -> tuple[list[str], list[tuple[PlannedFault, str]]]:
-    """Return the capabilities that `backend` lacks for this plan, and the faults that it must skip, with the reason.
+    """Return the reasons why the plan cannot run, and the faults that must be skipped, each with its reason.
 
-    A plan that lacks a capability cannot run.  Only faults that are not required can be skipped.
+    A reason names the subject or the backend.  Only faults that are not required can be skipped.
     """
-    kind = BACKENDS[backend]
-    capabilities = set(kind.capabilities(plan, subject))
-    needed = [*kind.cannot(plan, subject), *(one for one in plan.requires if one not in capabilities)]
-    skips = []
-    for planned in plan.faults:
-        wanted = [one for one in capabilities_needed(planned) if one not in capabilities]
-        if not wanted:
-            continue
-        if planned.required:
-            needed += wanted
-        else:
-            skips.append((planned, f"not possible on the {backend} backend: {', '.join(wanted)}"))
-    return sorted(set(needed)), skips
+    reasons, skips = _impossible(plan, backend, subject)
+    return sorted({*BACKENDS[backend].cannot(plan, subject), *reasons}), skips
+
+
+def _impossible(plan: Plan, backend: str, subject: Subject) -> tuple[list[str], list[tuple[PlannedFault, str]]]:
+    """Return the part of `lacking` that follows from capabilities.  This part does not examine the machine."""
+    capabilities = set(BACKENDS[backend].capabilities(plan, subject))
+
+    def reasons(wanted: Iterable[str]) -> list[str]:
+        return sorted({why_lacking(name, plan, backend, subject) for name in wanted if name not in capabilities})
+
+    needed, skips = reasons(plan.requires), []
+    for fault in plan.faults:
+        found = reasons(capabilities_needed(fault))
+        if fault.required:
+            needed += found
+        elif found:
+            skips.append((fault, "; ".join(found)))
+    return needed, skips
 
 
 def needs(campaign: Campaign, where: Where, *, seed: int = 0, source: str) -> list[str]:
-    """Return what the campaign needs and `where` lacks: capabilities, or another transport.  Raises BadInput."""
-    fits = where.transport in (None, *campaign.cluster.transports)
-    plan = compile_campaign(campaign, seed, source=source, transport=where.transport if fits else None)
-    if not fits:
-        return [f"transport {plan.cluster.transport} ({where.transport} was asked for)"]
-    return lacking(plan, where.backend, where.subject)[0]
+    """Return the reasons why this seed of the campaign cannot run at `where`.  Raises BadInput."""
+    if where.transport not in (None, *transports_for(campaign, where)):
+        plan = compile_campaign(campaign, seed, source=source)
+        return [f"the campaign needs transport {plan.cluster.transport} ({where.transport} was asked for)"]
+    return lacking(plan_for(campaign, seed, where, source=source), where.backend, where.subject)[0]
 
 
 def possible(paths: Iterable[Path], where: Where) -> tuple[list[tuple[Campaign, Where]], list[tuple[str, str]]]:
-    """Return the campaigns that can run at `where`, and (name, what it needs) of each other one.  Raises BadInput."""
+    """Return the campaigns that can run at `where`, and (name, reasons) of each other one.  Raises BadInput."""
     campaigns: list[tuple[Campaign, Where]] = []
     others = []
     for path in paths:
         campaign = read_campaign(path)
         needed = needs(campaign, where, source=path.name)
         if needed:
-            others.append((campaign.name, ", ".join(needed)))
+            others.append((campaign.name, "; ".join(needed)))
         else:
             campaigns.append((campaign, where))
     return campaigns, others
+
+
+def fault_kinds(plan: Plan) -> dict[str, tuple[str, ...]]:
+    """Return the kinds of each fault, by the fault's id: for example ("latency", "loss") or ("power loss",)."""
+    return {fault.id: tuple(dict.fromkeys(map(kind_named, fault.fault.needs()))) for fault in plan.faults}
+
+
+def why_not(where: Where) -> dict[str, str | None]:
+    """Return every kind of fault, with the reason why it is impossible at `where`, or None if it is possible."""
+    plan = probe(where.transport or ("quic" if "quic" in where.subject.transports else "tcp"))
+    kinds = set(map(kind_named, BACKENDS[where.backend].capabilities(plan, where.subject)))
+    examples = {kind_named(name): name for name in all_capabilities() if name != "trigger"}
+    return {
+        kind: None if kind in kinds else why_lacking(name, plan, where.backend, where.subject)
+        for kind, name in examples.items()
+    }
+
+
+def situations_for(campaign: Campaign, where: Where) -> tuple[str, ...]:
+    """Return the situations that a sweep must reach.  A campaign that fits itself asks only for possible ones."""
+    if not campaign.fit.enabled:
+        return campaign.requires.situations
+    reasons, no_roster = why_not(where), why_no_roster(where.subject)
+    impossible = {
+        "cut-during-votes": no_roster or reasons["partition"],
+        "crash-between-writes": reasons["power loss"],
+        "fork-seen-by-two": no_roster or reasons["byzantine"],
+        "lies-in-recovery": no_roster or reasons["byzantine"],
+        "limit-reached": no_roster or reasons["byzantine"],
+    }
+    return tuple(name for name in campaign.requires.situations if not impossible.get(name))

@@ -30,9 +30,11 @@ def _cannot(plan: Plan, subject: Subject) -> list[str]:
     from harness.backends.docker.hosts import missing_here, overlaps
     from harness.backends.real.capabilities import subject_lacks
 
-    no_image = [] if subject.image or subject is REFERENCE else [f"containers ({subject.name} names no image)"]
-    telemetry = ["telemetry (only local processes export it)"] if "telemetry" in plan.cluster.observe else []
-    return [*subject_lacks(plan, subject), *missing_here(plan, subject), *no_image, *overlaps(plan), *telemetry]
+    no_image = [] if subject.image or subject == REFERENCE else [f"{subject.name} names no image for containers"]
+    telemetry = ["the docker backend collects no telemetry"] if "telemetry" in plan.cluster.observe else []
+    here = [f"the docker backend lacks {what}" for what in missing_here(plan, subject)]
+    together = [f"the docker backend cannot do {pair}" for pair in overlaps(plan)]
+    return [*subject_lacks(plan, subject), *here, *no_image, *together, *telemetry]
 
 
 def _missing(subject: Subject) -> str | None:

@@ -28,8 +28,9 @@ def _cannot(plan: Plan, subject: Subject) -> list[str]:
     from harness.backends.local.hosts import missing_here
     from harness.backends.real.capabilities import subject_lacks
 
-    direct = ["direct wiring"] if plan.cluster.wiring == "direct" else []
-    return [*subject_lacks(plan, subject), *missing_here(plan), *direct]
+    direct = ["the local backend has no direct wiring"] if plan.cluster.wiring == "direct" else []
+    here = [f"the local backend lacks {what}" for what in missing_here(plan)]
+    return [*subject_lacks(plan, subject), *here, *direct]
 
 
 def _missing(subject: Subject) -> str | None:

@@ -28,12 +28,12 @@ def subject_lacks(plan: Plan, subject: Subject) -> list[str]:
     cluster = plan.cluster
     missing = lacks(plan, subject)
     if cluster.transport not in subject.transports:
-        missing.append(f"{cluster.transport} ({subject.name})")
+        missing.append(f"{subject.name} has no {cluster.transport} links")
     if cluster.nodes > NODES_MAX:
-        missing.append(f"more than {NODES_MAX} nodes")
+        missing.append(f"a backend with real nodes runs at most {NODES_MAX}, not {cluster.nodes}")
     possible = LINK_CAPABILITIES[cluster.transport]
     pairs = [(a, b) for a in range(cluster.nodes) for b in range(cluster.nodes) if a != b]
     shaped = [ordinary_link(cluster, a, b) for a, b in pairs if is_shaped(cluster, a, b)]
     if any(link.loss for link in shaped) and "loss" not in possible:
-        missing.append("loss")
+        missing.append(f"a backend with real nodes has no lossy network over {cluster.transport}")
     return sorted(set(missing))

@@ -37,10 +37,11 @@ def _capabilities(plan: Plan, subject: Subject) -> tuple[str, ...]:
 
 def _cannot(plan: Plan, subject: Subject) -> list[str]:
     if _missing(subject) is not None:
-        return [f"{subject.name} (the simulator {NEEDS})"]
-    telemetry = ["telemetry (only local processes export it)"] if "telemetry" in plan.cluster.observe else []
+        return [f"{subject.name} is a command, and the simulator {NEEDS}"]
+    telemetry = ["the sim backend collects no telemetry"] if "telemetry" in plan.cluster.observe else []
     steps = {one.start.after for one in plan.faults if isinstance(one.start, Trigger)}
-    untold = [f"a trigger after accept ({subject.name})"] if subject.python and "accept" in steps else []
+    no_accept = f"{subject.name} is a Python class, which has no trigger after accept"
+    untold = [no_accept] if subject.python and "accept" in steps else []
     return [*lacks(plan, subject), *telemetry, *untold]
 
 
@@ -52,7 +53,7 @@ def _missing(subject: Subject) -> str | None:
     if subject.python:
         _class_of(subject)
         return None
-    return None if subject is REFERENCE else f"it {NEEDS}: add --knhk-backend local or docker"
+    return None if subject == REFERENCE else f"it {NEEDS}: add --knhk-backend local or docker"
 
 
 SIMULATOR = BackendKind(

@@ -1,0 +1,162 @@
+"""Changes the parts of a campaign that are not its point, so that another subject can run it.
+
+Each step changes one part and notes the change in words.  A part that the campaign's point needs stays as it is, and
+`fit.lacking` then gives the reason for the skip.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from msgspec.structs import replace
+
+from faults.kinds import FaultSpec
+from faults.kinds.byzantine import ByzantineSpec
+from faults.kinds.kill import KillSpec
+from faults.kinds.link import LinkSpec
+from faults.kinds.pause import PauseSpec
+from faults.streams import stream
+from harness.plan.campaign import Campaign, CheckSpec, NodeLimits
+from harness.plan.workloads import WORKLOADS
+from harness.subject import REFERENCE, Subject, why_no_roster
+
+REMOVES = 0.3
+"""The share of removes if a type with removes stands in for a type without."""
+LATENCY_MS = 100.0
+"""The latency that stands in for a link fault which the transport hides."""
+COST_CHECKS = ("work", "footprint", "ticks")
+ROSTER_CHECKS = ("quorum", "partition", "accountability")
+ROSTER_BUDGETS = ("stable_ok_min", "quorum_ok_min")
+
+
+class Fitting:
+    """One drawn campaign, fitted to a subject and the capabilities of its backend.  `notes` lists the changes."""
+
+    def __init__(self, campaign: Campaign, seed: int, subject: Subject, capabilities: Collection[str]) -> None:
+        self.campaign = campaign
+        self.notes: list[str] = []
+        self._subject = subject
+        self._capabilities = capabilities
+        self._fit_types(seed)
+        self._fit_roster()
+        self._fit_byzantine()
+        self._fit_reports()
+        self._fit_loss()
+        self._fit_deadline()
+        if subject.name != REFERENCE.name:
+            self.campaign = replace(self.campaign, faults=tuple(map(self._nearest, self.campaign.faults)))
+            self._fit_costs()
+            self._fit_availability()
+
+    def _change(self, note: str, **fields: object) -> None:
+        self.campaign = replace(self.campaign, **fields)
+        self.notes.append(note)
+
+    def _leave_out(self, note: str, **fields: object) -> None:
+        """Make a change after which the campaign claims less."""
+        self._change(note, shows=self.campaign.fit.shows or self.campaign.shows, **fields)
+
+    def _fit_types(self, seed: int) -> None:
+        """Replace each type that the subject lacks.  The seed draws among its types that have the fewest workloads."""
+        workloads = list(self.campaign.workloads)
+        types = sorted(set(self._subject.types))
+        changes: dict[str, dict[str, None]] = {}
+        for index, spec in enumerate(workloads):
+            if spec.type in types or spec.type in self.campaign.fit.keep_types:
+                continue
+            stream(seed, "fit", index).shuffle(types)
+            chosen = min(types, key=[workload.type for workload in workloads].count)
+            removes = (spec.removes or min(REMOVES, (1 - spec.reads) / 2)) if WORKLOADS[chosen].removes else 0.0
+            workloads[index] = replace(spec, type=chosen, removes=removes)
+            changes.setdefault(chosen, {})[spec.type] = None
+        for chosen, replaced in changes.items():
+            note = f"{chosen} instead of {', '.join(replaced)}, which {self._subject.name} does not have"
+            self._change(note, workloads=tuple(workloads))
+
+    def _fit_roster(self) -> None:
+        campaign, reason = self.campaign, why_no_roster(self._subject)
+        if not (reason and campaign.cluster.roster and "roster" in campaign.fit.optional):
+            return
+        self._leave_out(
+            f"no roster, stable writes or quorum reads: {reason}",
+            cluster=replace(campaign.cluster, roster=False, gate_local_writes=False, limits=NodeLimits()),
+            workloads=tuple(replace(spec, stable=0.0, quorum=0.0) for spec in campaign.workloads),
+            checks=tuple(
+                _without(check, ROSTER_BUDGETS) for check in campaign.checks if check.name not in ROSTER_CHECKS
+            ),
+        )
+
+    def _fit_byzantine(self) -> None:
+        campaign = self.campaign
+        others = tuple(spec for spec in campaign.faults if not isinstance(spec, ByzantineSpec))
+        possible = any(name.startswith("byzantine") for name in self._capabilities) and not why_no_roster(self._subject)
+        if not possible and others != campaign.faults and "byzantine" in campaign.fit.optional:
+            note = f"no Byzantine nodes: {self._subject.name} does not speak the protocol of the reference mesh"
+            self._leave_out(note, faults=others, load=replace(campaign.load, duration_s=campaign.load_s))
+
+    def _fit_reports(self) -> None:
+        cluster = self.campaign.cluster
+        if "resources" in cluster.observe and "events" not in self._subject.offers:
+            observe = tuple(name for name in cluster.observe if name != "resources")
+            note = f"no check of resources: {self._subject.name} does not offer events"
+            self._change(note, cluster=replace(cluster, observe=observe))
+
+    def _fit_loss(self) -> None:
+        campaign = self.campaign
+        if campaign.network.loss and "loss" not in self._capabilities and "loss" in campaign.fit.optional:
+            self._leave_out("no loss on the network: tcp hides it", network=replace(campaign.network, loss=0.0))
+
+    def _fit_deadline(self) -> None:
+        cluster, deadline_s = self.campaign.cluster, self._subject.deadline_s
+        if deadline_s > cluster.deadline_s:
+            note = f"at least {deadline_s:g} s to converge, as {self._subject.name} asks"
+            self._change(note, cluster=replace(cluster, deadline_s=deadline_s))
+
+    def _nearest(self, spec: FaultSpec) -> FaultSpec:
+        """Return the possible fault that is most like `spec`.  A required fault is the point, so it stays."""
+        if spec.required:
+            return spec
+        if spec.after is not None and "trigger" not in self._capabilities:
+            return spec
+        if spec.after is not None and spec.after.after == "accept" and self._subject.python:
+            self.notes.append(f"a trigger after persist instead of accept, which {self._subject.name} does not report")
+            spec = replace(spec, after=replace(spec.after, after="persist"))
+        if isinstance(spec, KillSpec) and f"kill-{spec.disk}" not in self._capabilities:
+            self.notes.append("a kill instead of a power loss, which needs the disks of the sim backend")
+            return replace(spec, disk="keep")
+        hidden = "latency" in self._capabilities and "loss" not in self._capabilities
+        if isinstance(spec, LinkSpec) and hidden and (spec.loss or spec.duplicate or spec.reorder):
+            self.notes.append("latency instead of loss, duplication or reordering, which tcp hides")
+            return replace(spec, loss=0.0, duplicate=0.0, reorder=0.0, latency_ms=spec.latency_ms or LATENCY_MS)
+        return spec
+
+    def _fit_costs(self) -> None:
+        """Leave out the budgets for costs.  Work and footprint are usual checks, so they still report their figures."""
+        checks = self.campaign.checks
+        if costs := [check.name for check in checks if check.name in COST_CHECKS]:
+            note = f"no budgets for {', '.join(costs)}: they were set for the reference mesh"
+            self._leave_out(note, checks=tuple(check for check in checks if check.name not in costs))
+
+    def _fit_availability(self) -> None:
+        """Move the budget for answers to the time without faults, if faults stop nodes.
+
+        The share of answers in such a run measures how fast the reference mesh writes and restarts.  Half of the share
+        stays, so that a mesh cannot pass by answering nothing.  Drawn faults may leave no time without faults.
+        """
+        stops = [spec for spec in self.campaign.faults if isinstance(spec, KillSpec | PauseSpec)]
+        checks = list(self.campaign.checks)
+        for index, check in enumerate(checks):
+            if not stops or check.name != "availability" or "ok_min" not in check.options:
+                continue
+            share = check.options["ok_min"]
+            options = _without(check, ("info_max",)).options | {"ok_min": share / 2}
+            if any(spec.required for spec in stops):
+                options.setdefault("calm_ok_min", share)
+            checks[index] = replace(check, options=options)
+            budgets = ", ".join(f"{name} {value:g}" for name, value in options.items())
+            note = f"availability {budgets}: the budget for stopped nodes was set for the reference mesh"
+            self._change(note, checks=tuple(checks))
+
+
+def _without(check: CheckSpec, names: Collection[str]) -> CheckSpec:
+    return replace(check, options={name: value for name, value in check.options.items() if name not in names})
