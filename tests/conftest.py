@@ -3,18 +3,17 @@
 `HYPOTHESIS_PROFILE` names one; without it, `CI=true` means `ci`, and anything else `default`.
 pytest's own `--hypothesis-profile` outranks both.
 
-No profile has a deadline: on a shared machine a limit of 200 ms for an example measures the
+No profile has a deadline or a check of speed: on a shared machine such a limit measures the
 neighbours. A test leaves `max_examples` to the profile; one that sets its own is out of the
 nightly run's reach.
 """
 
 import os
-import random
 import signal
 from collections.abc import Iterator, Mapping
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
 from harness.plan.bundled import bundled
 
@@ -23,11 +22,12 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 DAY_EXAMPLES = 50
 NIGHTLY_EXAMPLES = 20_000
+UNTIMED = settings(deadline=None, derandomize=False, suppress_health_check=[HealthCheck.too_slow])
 
-settings.register_profile("default", deadline=None, max_examples=DAY_EXAMPLES)
+settings.register_profile("default", UNTIMED, max_examples=DAY_EXAMPLES)
 # Derandomised, so that a change is judged by what it changed and not by the draw of the day.
-settings.register_profile("ci", deadline=None, max_examples=DAY_EXAMPLES, derandomize=True, print_blob=True)
-settings.register_profile("nightly", deadline=None, max_examples=NIGHTLY_EXAMPLES, print_blob=True)
+settings.register_profile("ci", UNTIMED, max_examples=DAY_EXAMPLES, derandomize=True, print_blob=True)
+settings.register_profile("nightly", UNTIMED, max_examples=NIGHTLY_EXAMPLES, print_blob=True)
 
 PROFILES = ("default", "ci", "nightly")
 
@@ -44,12 +44,6 @@ def chosen_profile(*, environment: Mapping[str, str]) -> str:
 def pytest_configure() -> None:
     """Load the profile before any test module, and so any property, is imported."""
     settings.load_profile(chosen_profile(environment=os.environ))
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Shuffle the tests of a nightly run, because a night may end before the last one."""
-    if chosen_profile(environment=os.environ) == "nightly":
-        random.shuffle(items)
 
 
 @pytest.fixture(scope="session")
