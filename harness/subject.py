@@ -48,6 +48,11 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     file: Path | None = None
     deadline_s: Annotated[float, limits.DEADLINE_S] = 0.0
 
+    @property
+    def is_reference(self) -> bool:
+        """Whether this is the reference mesh, perhaps with a planted bug.  The bundled budgets were set for it."""
+        return self.file is None and not self.python and self.directory == REFERENCE.directory
+
     def command_for(self, config: Path) -> list[str]:
         """Return the command that starts a node with the configuration file `config`.  It is run in `directory`."""
         return [one.replace(CONFIG, str(config)) for one in self.command]

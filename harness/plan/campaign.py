@@ -244,7 +244,10 @@ def parse_campaign(text: bytes, *, source: str) -> Campaign:
     tables = decode(text, dict[str, Any], msgspec.toml.decode, source=source, kind="TOML")
     if not leaves_open(tables):
         return _decode(tables, source)
-    first, *_ = [_decode(case, source) for case in cases(tables, source=source)]
+    draws = cases(tables, source=source)
+    first = _decode(next(draws), source)
+    for case in draws:
+        _decode(case, source)
     return OpenCampaign(**{name: getattr(first, name) for name in Campaign.__struct_fields__}, tables=tables)
 
 

@@ -26,6 +26,7 @@ from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.load import plan_digests, plan_workload
 from harness.plan.plan import Plan, PlannedCluster, PlannedOperation, seats_of
 from harness.plan.requests import in_requests, plan_large_request
+from harness.plan.size import check_size
 from harness.plan.workloads import WORKLOADS
 
 
@@ -52,6 +53,10 @@ def compile_campaign(campaign: Campaign, seed: int, *, source: str, transport: T
     load_ns = int(campaign.load_s * SECOND)
     said = "is the whole load: no operation would begin"
     require(campaign.load.quiet_s < campaign.load_s, source, "load.quiet_s", said)
+    for index, spec in enumerate(campaign.workloads):
+        few = spec.rate * load_ns / SECOND <= limits.OPERATIONS_MAX
+        require(few, source, f"workloads[{index}].rate", f"plans more than {limits.OPERATIONS_MAX} operations")
+    check_size(campaign, source)
     faults = _faults(campaign, cluster, seed, load_ns, source)
     liars = seats_of(faults)
     correct = tuple(node for node in range(cluster.nodes) if node not in liars)
@@ -113,8 +118,6 @@ def _objects(campaign: Campaign, correct: tuple[int, ...], source: str) -> list[
     require(bool(campaign.workloads), source, "workloads", said)
     for index, spec in enumerate(campaign.workloads):
         place = f"workloads[{index}]"
-        few = spec.rate * campaign.load_s <= limits.OPERATIONS_MAX
-        require(few, source, f"{place}.rate", f"plans more than {limits.OPERATIONS_MAX} operations")
         require(spec.reads + spec.removes <= 1, source, f"{place}.reads", "reads and removes add up to at most 1")
         for share in ("stable", "quorum"):
             certified = campaign.cluster.roster or not getattr(spec, share)

@@ -11,7 +11,8 @@ Lists that stand in both places are joined.  Each draw has its own random stream
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections import ChainMap
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 from faults.streams import stream
@@ -57,20 +58,25 @@ def draw(tables: dict[str, Any], seed: int, *, source: str) -> dict[str, Any]:
 def cases(tables: dict[str, Any], *, source: str) -> Iterator[dict[str, Any]]:
     """Yield draws to check the whole campaign.
 
-    Together they contain both ends of every range, and every value of every `one_of`.
+    Together they contain both ends of every range, and every value of every `one_of`.  Places at the same depth of
+    `one_of` cannot hide each other, so one draw tries a case of each.  More places thus need no more draws.
     """
-    waiting: list[dict[str, float]] = [{}]
+    waiting: list[ChainMap[str, float]] = [ChainMap()]
     known: set[str] = set()
+    others: dict[tuple[int, int], dict[str, float]] = {}  # (depth, case) -> the luck of each new place
+
+    def luck(place: str, count: int) -> float:
+        if place not in known:
+            known.add(place)
+            for case in range(1, count):
+                others.setdefault((place.count("one_of["), case), {})[place] = min(case / (count - 1), ALMOST_ONE)
+        return chosen.get(place, 0.0)
+
     while waiting:
         chosen = waiting.pop()
-
-        def luck(place: str, count: int, chosen: dict[str, float] = chosen) -> float:
-            if place not in known:
-                known.add(place)
-                waiting.extend({**chosen, place: min(case / (count - 1), ALMOST_ONE)} for case in range(1, count))
-            return chosen.get(place, 0.0)
-
         yield _filled(tables, "", luck, source)
+        waiting.extend(map(chosen.new_child, others.values()))
+        others.clear()
 
 
 def place_in_file(tables: dict[str, Any], place: str) -> str:
@@ -106,7 +112,9 @@ def _filled(value: Any, place: str, luck: Luck, source: str) -> Any:
     values = value["one_of"]
     always = isinstance(values, list) and any(not isinstance(one, dict) or "chance" not in one for one in values)
     require(always, source, f"{dot}one_of", "is a list with one or more values that have no `chance`")
-    left = [at for at, one in enumerate(values) if _is_there(one, f"{dot}one_of[{at}]", luck, source)]
+    left: Sequence[int] = range(len(values))
+    if dict in map(type, values):  # only a table can have a chance
+        left = [at for at in left if _is_there(values[at], f"{dot}one_of[{at}]", luck, source)]
     at = left[int(luck(f"{dot}one_of", len(left)) * len(left))]
     chosen = _filled(_without_chance(values[at]), f"{dot}one_of[{at}]", luck, source)
     return _joined(rest, chosen, f"{dot}one_of[{at}]", source) if rest else chosen

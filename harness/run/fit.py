@@ -58,7 +58,7 @@ def transports_for(campaign: Campaign, where: Where) -> tuple[Transport, ...]:
     A campaign that fits itself also runs another subject over the transport that was asked for, or over its only one.
     """
     written, subject = campaign.cluster.transports, where.subject
-    if not campaign.fit.enabled or subject == REFERENCE or BACKENDS[where.backend].virtual_time:
+    if not campaign.fit.enabled or subject.is_reference or BACKENDS[where.backend].virtual_time:
         return written
     if where.transport is not None:
         return (where.transport,)

@@ -18,7 +18,7 @@ from faults.kinds.pause import PauseSpec
 from faults.streams import stream
 from harness.plan.campaign import Campaign, CheckSpec, NodeLimits
 from harness.plan.workloads import WORKLOADS
-from harness.subject import REFERENCE, Subject, why_no_roster
+from harness.subject import Subject, why_no_roster
 
 REMOVES = 0.3
 """The share of removes if a type with removes stands in for a type without."""
@@ -43,7 +43,7 @@ class Fitting:
         self._fit_reports()
         self._fit_loss()
         self._fit_deadline()
-        if subject.name != REFERENCE.name:
+        if not subject.is_reference:
             self.campaign = replace(self.campaign, faults=tuple(map(self._nearest, self.campaign.faults)))
             self._fit_costs()
             self._fit_availability()
