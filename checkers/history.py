@@ -3,7 +3,8 @@
 A history has JSON lines in UTF-8.  The first line is the header, each further line is one event; `kind` names the kind.
 Events are only appended.  They refer to each other by operation, not by line.  If the writer was killed, the last line
 may be incomplete.  It is ignored and reported.  Any other unreadable line is an error.  Unknown fields are ignored, so
-an older reader can read a newer history of the same `format`.
+an older reader can read a newer history of the same `format`.  A byte order mark, CRLF, and blank lines at the end are
+accepted.
 
     header
       format      1
@@ -127,6 +128,7 @@ import gc
 from codecs import BOM_UTF8
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from itertools import accumulate
 from pathlib import Path
 from typing import Annotated, Any, BinaryIO, Literal, TextIO
 
@@ -136,8 +138,13 @@ from msgspec import Meta
 HISTORY_FORMAT = 1
 FIRST_LINE = 2
 """The line of the first event.  The header is line 1."""
-LINE_BYTES_MAX = 128 << 20
+LINE_BYTES_MAX = 256 << 20
 """The longest line that is read.  The header is one line, and contains the whole plan."""
+DEPTH_MAX = 100
+"""The deepest nesting of lists and tables that is read.  Code that walks a value needs a call for each level."""
+TOO_DEEP = f"it is nested deeper than the limit of {DEPTH_MAX} levels"
+_DEPTH_CHANGE = dict(zip(b"[{]}", (1, 1, -1, -1), strict=True))
+_NOT_STRUCTURE = bytes(set(range(256)) - set(b'[{]}"'))
 LATENCY_MS_MAX = 1e9
 """The greatest latency of a network, eleven days one way.  It keeps computed bounds finite."""
 
@@ -406,6 +413,15 @@ def as_set_read(value: Any) -> SetRead:
         raise HistoryError(f"a set read's value: {error}") from None
 
 
+def is_too_deep(json: bytes) -> bool:
+    """Whether a JSON text has more than DEPTH_MAX levels.  Brackets in strings do not count."""
+    if len(json) <= 2 * DEPTH_MAX or json.count(b"[") + json.count(b"{") <= DEPTH_MAX:
+        return False
+    structure = json.replace(b"\\\\", b"").replace(b'\\"', b"").translate(None, _NOT_STRUCTURE)
+    brackets = b"".join(structure.replace(b'""', b"").split(b'"')[::2])
+    return DEPTH_MAX + 1 in accumulate(map(_DEPTH_CHANGE.__getitem__, brackets))
+
+
 def numbered_lines(stream: BinaryIO, source: str) -> Iterator[tuple[int, bytes]]:
     """Yield (number, line) from 1, without a byte order mark.  Raises HistoryError at a line that is too long."""
     number = 0
@@ -419,7 +435,7 @@ def numbered_lines(stream: BinaryIO, source: str) -> Iterator[tuple[int, bytes]]
 def read_header(path: Path) -> Header:
     """The header of a history file.  Raises HistoryError if it is unreadable, and OSError if there is no file."""
     with path.open("rb") as stream:
-        return _header(stream.readline(), path)
+        return _header(numbered_lines(stream, path.name), path)
 
 
 @contextmanager
@@ -445,14 +461,17 @@ def read_history(path: Path) -> History:
 
 
 def _read(stream: BinaryIO, path: Path) -> History:
-    header = _header(stream.readline(), path)
+    lines = numbered_lines(stream, path.name)
+    header = _header(lines, path)
     known = {entry.index for entry in header.nodes}
     if not header.core or not known.issuperset(header.core):
         raise HistoryError(f"{path.name}: line 1: core: is to name some of the nodes, and names {header.core}")
     events: list[Event] = []
     torn = None
     references, strings = _References(header), _Strings()
-    for number, line in enumerate(stream, FIRST_LINE):
+    for number, line in lines:
+        if is_too_deep(line):
+            raise HistoryError(f"{path.name}: line {number}: {TOO_DEEP}")
         try:
             events.append(_decode_event(line))
             strings.share_in(events[-1])
@@ -460,17 +479,24 @@ def _read(stream: BinaryIO, path: Path) -> History:
             if problem is not None:
                 raise HistoryError(f"{path.name}: line {number}: {problem}")
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
+            if line.isspace() and all(rest.isspace() for _, rest in lines):
+                break
             if line.endswith(b"\n"):
                 raise HistoryError(f"{path.name}: line {number}: {error}") from None
             torn = f"{path.name}: line {number} is torn and was passed over"
     return History(header=header, events=events, torn=torn)
 
 
-def _header(line: bytes, path: Path) -> Header:
+def _header(lines: Iterator[tuple[int, bytes]], path: Path) -> Header:
     try:
+        _, line = next(lines, (1, b""))
+        if is_too_deep(line):
+            raise HistoryError(f"{path.name}: line 1: is no header: {TOO_DEEP}")
         header = _decode_header(line)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
         raise HistoryError(f"{path.name}: line 1: is no header: {error}") from None
+    except MemoryError:
+        raise HistoryError(f"{path.name}: line 1: is too large for the memory that this process may use") from None
     if header.format != HISTORY_FORMAT:
         raise HistoryError(f"{path.name}: line 1: format {header.format}, this reader knows {HISTORY_FORMAT}")
     return header

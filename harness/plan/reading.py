@@ -5,8 +5,9 @@ from __future__ import annotations
 import fcntl
 import os
 import re
+import resource
 import sys
-from codecs import BOM_UTF8
+from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
@@ -14,20 +15,40 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from checkers.history import HistoryError, numbered_lines
-from harness.errors import BadInput
+from checkers.history import DEPTH_MAX, LINE_BYTES_MAX, TOO_DEEP, HistoryError, is_too_deep, numbered_lines
+from harness.errors import BadInput, require
 from harness.output import say
 
 T = TypeVar("T")
 _PLACE = re.compile(r" - at `(?:key in )?\$\.?(.*)`$")
+TOML_BYTES_MAX = 1 << 20
+JSON_BYTES_MAX = LINE_BYTES_MAX
+NO_MEMORY = "is too large for the memory that this process may use"
+_CHUNK_BYTES = 1 << 20
+_DEEP_KEY = re.compile(rb"""(?:\.[ \t]*+(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+){%d}""" % DEPTH_MAX)
+"""A dotted key of TOML with too many parts.  The parser's memory grows with the square of their number."""
 
 
-def read_bytes(path: Path) -> bytes:
-    """Return the content of a file.  Raises BadInput."""
+def read_bytes(path: Path, *, bytes_max: int | None = None) -> bytes:
+    """Return the content of a file, without a byte order mark.  Raises BadInput.
+
+    By default, a file *.json may have JSON_BYTES_MAX, and any other TOML_BYTES_MAX.
+    """
+    limit = bytes_max or (JSON_BYTES_MAX if path.suffix == ".json" else TOML_BYTES_MAX)
+    too_large = f"is larger than the limit of {limit / (1 << 20):g} MiB"
+    data = bytearray()
     try:
-        return path.read_bytes().removeprefix(BOM_UTF8)
+        require(path.stat().st_size <= limit, str(path), "", too_large)
+        with path.open("rb") as stream:
+            while chunk := stream.read(_CHUNK_BYTES):  # a pipe or a device has no size
+                data += chunk
+                require(len(data) <= limit, str(path), "", too_large)
+        require(not data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)), str(path), "", "is UTF-16; save it as UTF-8")
+        return bytes(data).removeprefix(BOM_UTF8)
     except OSError as error:
         raise BadInput(str(path), "", f"cannot be read: {error.strerror}") from None
+    except MemoryError:
+        raise BadInput(str(path), "", NO_MEMORY) from None
 
 
 def decode(data: Any, shape: type[T], decoder: Callable[..., T], *, source: str, kind: str) -> T:
@@ -36,14 +57,26 @@ def decode(data: Any, shape: type[T], decoder: Callable[..., T], *, source: str,
     The error names `source`, and `kind`, such as "TOML".
     """
     try:
+        require(not _too_deep(data, decoder), source, "", f"is not {kind}: {TOO_DEEP}")
         return decoder(data, type=shape)
     except msgspec.ValidationError as error:
         place, problem = split_place(str(error))
         words = _words(shape, place) if problem.startswith("Invalid") else []
         problem += f"; one of {', '.join(words)}" if words else ""
         raise BadInput(source, place, problem) from None
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+    except (msgspec.DecodeError, ValueError) as error:  # ValueError: invalid UTF-8, or a number with too many digits
         raise BadInput(source, "", f"is not {kind}: {error}") from None
+    except RecursionError:
+        raise BadInput(source, "", f"is not {kind}: {TOO_DEEP}") from None
+    except MemoryError:
+        raise BadInput(source, "", NO_MEMORY) from None
+
+
+def _too_deep(data: Any, decoder: Callable[..., Any]) -> bool:
+    text = data.encode() if isinstance(data, str) else data
+    if decoder is msgspec.toml.decode:
+        return bool(_DEEP_KEY.search(text)) or is_too_deep(msgspec.json.encode(decoder(text)))
+    return decoder is msgspec.json.decode and is_too_deep(text)
 
 
 def read_lines(path: Path, shape: type[T]) -> list[T]:
@@ -55,6 +88,7 @@ def read_lines(path: Path, shape: type[T]) -> list[T]:
         return []
     records, torn = [], []
     try:
+        require_memory_for(path)
         with path.open("rb") as stream:
             for number, line in numbered_lines(stream, str(path)):
                 if line.isspace():
@@ -68,17 +102,29 @@ def read_lines(path: Path, shape: type[T]) -> list[T]:
         raise BadInput(str(path), "", f"cannot be read: {error.strerror}") from None
     except HistoryError as error:
         raise BadInput("", "", str(error)) from None
+    except MemoryError:
+        records.clear()
+        raise BadInput(str(path), "", NO_MEMORY) from None
     if torn:
         others = f", like {len(torn) - 1} more" if len(torn) > 1 else ""
         _note_once(f"{path}: line {torn[0]} is torn and was skipped{others}")
     return records
 
 
+def require_memory_for(path: Path) -> None:
+    """Raise BadInput if a file is larger than half of the memory that this process may use.  Raises OSError."""
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    allowed, _ = resource.getrlimit(resource.RLIMIT_AS)
+    if allowed != resource.RLIM_INFINITY:
+        memory = min(memory, allowed)
+    require(2 * path.stat().st_size <= memory, str(path), "", f"{NO_MEMORY} ({memory >> 20} MiB)")
+
+
 def _is_torn(line: bytes) -> bool:
     try:
         msgspec.json.decode(line, type=msgspec.Raw)
     except (msgspec.DecodeError, RecursionError):
-        return True
+        return not is_too_deep(line)
     return False
 
 
@@ -110,7 +156,7 @@ def split_place(message: str) -> tuple[str, str]:
 
 def _words(shape: Any, place: str) -> list[str]:
     """Return the values that the last field of `place` may have, if only certain words are allowed."""
-    field = re.findall(r"\w*[a-z]\w*", place)[-1]
+    field = next(reversed(re.findall(r"\w*[a-z]\w*", place)), "")
     _, tables = msgspec.json.schema_components([shape], schema_hook=lambda _kind: {"type": "string"})
     found = [table.get("properties", {}).get(field, {}) for table in tables.values()]
     return [word for one in found for word in one.get("enum") or one.get("items", {}).get("enum", ())]

@@ -9,12 +9,13 @@ import msgspec
 from harness.errors import BadInput
 from harness.plan.check import check_plan
 from harness.plan.plan import PLAN_FORMAT, Plan
-from harness.plan.reading import decode, read_bytes
+from harness.plan.reading import JSON_BYTES_MAX, decode, read_bytes
 
 
 def read_plan(path: Path) -> Plan:
     """Read the plan in a JSON file.  Raises BadInput."""
-    plan = decode(read_bytes(path), Plan, msgspec.json.decode, source=path.name, kind="a plan")
+    data = read_bytes(path, bytes_max=JSON_BYTES_MAX)
+    plan = decode(data, Plan, msgspec.json.decode, source=path.name, kind="a plan")
     if plan.format != PLAN_FORMAT:
         raise BadInput(path.name, "format", f"is {plan.format}, this harness reads {PLAN_FORMAT}")
     check_plan(plan, path.name)

@@ -14,7 +14,7 @@ from checkers.history import History, HistoryError, read_history
 from checkers.verdict import Validity, Verdict
 from harness.errors import BadInput, require
 from harness.plan.campaign import Expect
-from harness.plan.reading import decode, read_bytes
+from harness.plan.reading import NO_MEMORY, decode, read_bytes, require_memory_for
 from harness.run.execution import meets
 from harness.run.header import contradiction
 from harness.run.store import HISTORY, VERDICT
@@ -47,11 +47,15 @@ class Judged(NamedTuple):
 def stored_history(path: Path) -> History:
     """Read a history.  Raises BadInput."""
     try:
+        require_memory_for(path)
         return read_history(path)
     except HistoryError as error:
         raise BadInput("", "", str(error)) from None
     except OSError as error:
         raise BadInput(str(path), "", f"cannot be read: {error.strerror}") from None
+    except MemoryError:
+        pass  # the end of this block frees the events
+    raise BadInput(str(path), "", NO_MEMORY)
 
 
 def judge(path: Path, names: Sequence[str] = ()) -> tuple[History, Verdict]:

@@ -103,7 +103,6 @@ def test_a_line_torn_within_a_character_is_torn(written):
     "line",
     [
         b"garbage",
-        b"",
         b"\xff\xfe",
         b"[]",
         b'{"kind":"invoke"}',
