@@ -1,16 +1,32 @@
 """The program `knhk`, also started by `python -m harness`.
 
 SIGTERM and SIGHUP end the program as SIGINT does, even while it still imports its modules.
+
+`python -m` puts the current directory first on `sys.path`, where a file msgspec.py would replace the library.  So
+imports wait until that entry is removed.
 """
 
 import sys
+from importlib.machinery import ModuleSpec, PathFinder
 
-from harness.ending import end_as_interrupted
-from harness.errors import EXIT_INTERRUPTED
+
+class _OwnPackages:
+    """Finds our packages beside this one, and nothing else there.  So a checkout works after it has moved."""
+
+    @staticmethod
+    def find_spec(name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        if name not in ("checkers", "faults", "harness", "knhk_mesh"):
+            return None
+        from pathlib import Path
+
+        return PathFinder.find_spec(name, [str(Path(__file__).resolve().parent.parent)])
 
 
 def start() -> int:
     """Run the command line as a program, and return its exit code."""
+    from harness.ending import end_as_interrupted
+    from harness.errors import EXIT_INTERRUPTED
+
     end_as_interrupted()
     try:
         from harness.cli import main
@@ -22,4 +38,7 @@ def start() -> int:
 
 
 if __name__ == "__main__":  # worker processes of a pool import this file, too
+    if not sys.flags.safe_path:
+        del sys.path[0]
+    sys.meta_path.insert(0, _OwnPackages)
     sys.exit(start())
