@@ -2,9 +2,10 @@
 
 import json
 import re
+import shlex
 from html.parser import HTMLParser
 from pathlib import Path
-from shutil import copytree, which
+from shutil import copytree, rmtree, which
 from subprocess import run
 from threading import Thread
 
@@ -197,3 +198,79 @@ def test_a_browser_finds_no_error(hostile, tmp_path):
         ended = run([*command, *options, page.as_uri()], capture_output=True, text=True, timeout=120)
         assert "</html>" in ended.stdout and "CONSOLE" not in ended.stderr, ended.stderr
         assert "<title>taken</title>" not in ended.stdout
+
+
+def copied_failure(store, to, subject=None):
+    copytree((store / "registers" / "latest").resolve(), to)
+    if subject is not None:
+        first, _, events = (to / "history.jsonl").read_text().partition("\n")
+        (to / "history.jsonl").write_text(json.dumps(json.loads(first) | {"subject": subject}) + "\n" + events)
+    return to
+
+
+def overview_of(store):
+    return json.loads(write_report(store).with_name("report.json").read_text())
+
+
+def test_only_the_pages_of_the_last_report_are_removed(store, tmp_path):
+    gone = copied_failure(store, tmp_path / "x" / "my-bug")
+    report = write_report(tmp_path).parent
+    (report / "coverage.html").write_text("mine")
+    (report / "saved.html").write_bytes((report / "x-my-bug.html").read_bytes())
+    rmtree(gone)
+    write_report(tmp_path)
+    assert {path.stem for path in report.iterdir()} == {"coverage", "saved", "index", "report", "summary"}
+
+
+@pytest.mark.parametrize("name", ["index.html", "report.json", "summary.md", "x-my-bug.html"])
+@pytest.mark.parametrize("is_link", [False, True])
+def test_a_file_of_the_user_is_not_overwritten(store, tmp_path, capsys, name, is_link):
+    copied_failure(store, tmp_path / "x" / "my-bug")
+    own = tmp_path / "report" / name
+    own.parent.mkdir()
+    if is_link:
+        own.symlink_to(tmp_path / "elsewhere")
+    own.write_text("{}")
+    assert main(["report", str(tmp_path)]) == 64
+    assert f"{own}: was not written by knhk" in capsys.readouterr().err
+    assert own.read_text() == "{}" and list(own.parent.iterdir()) == [own]
+
+
+def test_two_subjects_of_one_name_stay_apart_and_a_moved_one_does_not(store, tmp_path):
+    for name, file in enumerate(["a.toml", "a.toml", "b.toml"]):
+        subject = {"name": "mesh", "file": f"/{name}/{file}", "in_project": file}
+        last = copied_failure(store, tmp_path / "x" / str(name), subject)
+    line = {"campaign": "registers", "backend": "sim", "seed": 9, "virtual_s": 1, "subject": subject}
+    (tmp_path / "counted.jsonl").write_text(json.dumps(line | {"fingerprint": read_run(last).fingerprint}))
+    found = overview_of(tmp_path)
+    assert [(len(failure["runs"]), failure["alike"]) for failure in found["failures"]] == [(2, 0), (1, 1)]
+    assert [tally["runs"] for tally in found["campaigns"]] == [2, 2]
+    for name in ("index.html", "summary.md"):
+        assert "Subjects: mesh (a.toml), mesh (b.toml)" in (tmp_path / "report" / name).read_text()
+
+
+def test_a_repeated_try_is_counted_and_shown_with_its_reason(store, tmp_path):
+    first, _ = (copytree(store / "baseline" / "latest", tmp_path / "x" / name) for name in "12")
+    (first / VERDICT).write_text('{"validity": "unknown", "results": [], "load": "outside"}')
+    (first / "retried.json").write_text('{"number": 1, "reason": "outside-load"}')
+    found = overview_of(tmp_path)
+    (tally,) = found["campaigns"]
+    assert found["failures"] == [] and (tally["runs"], tally["passed"], tally["retried"]) == (2, 1, 1)
+    for name in ("index.html", "summary.md", "x-1.html"):
+        assert "1 was repeated, because load from outside" in (tmp_path / "report" / name).read_text()
+
+
+def test_copied_runs_have_their_own_pages_and_quoted_commands(store, tmp_path):
+    runs = [copied_failure(store, tmp_path / name) for name in ("a/b-c", "a-b/c", "x/it's `a` #bug?")]
+    copied_failure(store, tmp_path / "x" / "latest")  # as in a CI artifact
+    found = overview_of(tmp_path)
+    assert len({entry["page"] for entry in found["runs"]}) == len(found["runs"]) == 3
+    repeat = found["failures"][0]["repeat"]
+    assert shlex.split(repeat)[2:] == [str(runs[2] / "smallest")]
+    assert repeat in text_of(tmp_path / "report/index.html") and repeat in (tmp_path / "report/summary.md").read_text()
+
+
+def test_a_page_says_how_the_campaign_was_fitted(store, tmp_path):
+    plan = copied_failure(store, tmp_path / "x" / "1") / "plan.json"
+    plan.write_text(json.dumps(json.loads(plan.read_text()) | {"fitted": ["gset for <orset>"]}))
+    assert "gset for <orset>" in text_of(write_report(tmp_path).with_name("x-1.html"))

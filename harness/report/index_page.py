@@ -8,26 +8,41 @@ import msgspec
 
 from harness.report.html import Markup, asset, command, data, joined, lines, page, table, tag, validity
 from harness.report.nights import SIGNS, Compared
-from harness.report.overview import Failure, Overview, RunEntry, Tally, count, duration, headline, number, seen
+from harness.report.overview import (
+    Failure,
+    Overview,
+    RunEntry,
+    Tally,
+    count,
+    duration,
+    headline,
+    number,
+    repeated,
+    seen,
+    subjects_line,
+)
 
 
 def index_page(overview: Overview) -> str:
     night = overview.night
     charts = night is not None and len(night.times) > 1
+    subjects = overview.subjects
     return page(
         headline(overview),
         tag("h1", headline(overview)),
+        tag("p", subjects_line(overview), class_="soft"),
         *(_parts(night) if night is not None else ()),
-        *(_failure(one, night) for one in overview.failures),
+        *(_failure(one, subjects[one.subject.identity], night) for one in overview.failures),
         *(tag("p", validity("unknown"), f": {one}", class_="finding") for one in overview.unreadable),
+        *_repeated_tries(overview),
         *(_trends(night) if night is not None else ()),
         tag("h2", "Campaigns"),
         table(
-            ["campaign", "backend", "verdicts", "runs", "seeds", "virtual time"],
-            [_tally(one) for one in overview.campaigns],
+            ["subject", "campaign", "backend", "verdicts", "runs", "seeds", "virtual time"],
+            [[subjects[one.subject.identity], *_tally(one)] for one in overview.campaigns],
             numbers=3,
         ),
-        tag("details", tag("summary", count(len(overview.runs), "stored run")), _runs(overview.runs)),
+        tag("details", tag("summary", count(len(overview.runs), "stored run")), _runs(overview.runs, subjects)),
         scripts=("uPlot.iife.min.js", "trends.js") if charts else (),
         styles=("uPlot.min.css",) if charts else (),
     )
@@ -64,7 +79,14 @@ def _trends(night: Compared) -> Iterator[Markup]:
     yield table(["figure", "tonight", "median before"], rows, numbers=2)
 
 
-def _failure(one: Failure, night: Compared | None) -> Markup:
+def _repeated_tries(overview: Overview) -> Iterator[Markup]:
+    tries = [run for run in overview.runs if run.retried is not None]
+    if tries:
+        yield tag("h2", f"Repeated tries: {len(tries)}")
+        yield _runs(tries, overview.subjects)
+
+
+def _failure(one: Failure, subject: str, night: Compared | None) -> Markup:
     newest = max(one.runs, key=lambda run: run.when)
     campaigns = ", ".join(dict.fromkeys(run.campaign for run in one.runs))
     runs = len(one.runs) + one.alike
@@ -81,7 +103,7 @@ def _failure(one: Failure, night: Compared | None) -> Markup:
         tag("p", one.message),
         lines(one.schedule) if one.schedule else None,
         command(one.repeat),
-        tag("p", f"Seen {times}; last stored on {newest.backend} at {newest.when}", class_="soft"),
+        tag("p", f"Subject: {subject}. Seen {times}; last stored on {newest.backend} at {newest.when}", class_="soft"),
     )
 
 
@@ -90,19 +112,25 @@ def _tally(one: Tally) -> list[str]:
         passed = tag("span", f"✓ as expected: all {one.runs}", class_="valid")
     else:
         unknown = f", {one.unknown} unknown" if one.unknown else ""
-        sign, name = ("?", "unknown") if one.passed + one.unknown == one.runs else ("✗", "invalid")
+        unknown += f", {one.retried} repeated" if one.retried else ""
+        sign, name = ("?", "unknown") if one.passed + one.unknown + one.retried == one.runs else ("✗", "invalid")
         passed = tag("span", f"{sign} as expected: {one.passed} of {one.runs}{unknown}", class_=name)
     return [one.campaign, one.backend, passed, str(one.runs), str(one.seeds), duration(one.virtual_s)]
 
 
-def _runs(runs: Iterable[RunEntry]) -> Markup:
+def _runs(runs: Iterable[RunEntry], subjects: dict[tuple[str, str], str]) -> Markup:
     rows = [
         [
             tag("a", f"{one.campaign}, seed {one.seed}", href=one.page),
-            joined(validity(one.validity), ", as expected" if one.as_expected and one.validity != "valid" else ""),
+            subjects[one.subject.identity],
+            joined(
+                validity(one.validity),
+                ", as expected" if one.as_expected and one.validity != "valid" else "",
+                f"; {repeated(one.retried)}" if one.retried is not None else None,
+            ),
             one.backend,
             one.when,
         ]
         for one in runs
     ]
-    return table(["run", "verdict", "backend", "began"], rows)
+    return table(["run", "subject", "verdict", "backend", "began"], rows)

@@ -8,7 +8,9 @@ from statistics import median
 
 import msgspec
 
+from checkers.history import SubjectEntry
 from harness.plan.reading import read_lines
+from harness.report.stored import NOT_RECORDED
 from harness.tools.night import NAME, NIGHTS, Night, Part
 
 NIGHTS_MAX = 30
@@ -42,6 +44,7 @@ class Compared(msgspec.Struct, frozen=True, kw_only=True):
     gone: dict[str, str]
     times: list[float]
     trends: list[Trend]
+    subject: SubjectEntry = NOT_RECORDED
 
 
 def compared(store: Path) -> Compared | None:
@@ -57,6 +60,7 @@ def compared(store: Path) -> Compared | None:
     times = [datetime.strptime(one.name, NAME).replace(tzinfo=UTC) for one in nights]
     return Compared(
         title=f"{SIGNS[not tonight.red]} Night of {times[-1]:%Y-%m-%d}",
+        subject=SubjectEntry(tonight.subject),
         parts=tonight.parts,
         seen={one: _when(one, nights) for one in tonight.failures},
         gone={one: _when(one, nights) for one in left_open if one not in tonight.failures},

@@ -9,19 +9,20 @@ from pathlib import Path
 
 import msgspec
 
+from checkers.history import SubjectEntry
 from checkers.verdict import Validity
 from harness.output import plain
 from harness.plan.reading import read_lines
 from harness.report.nights import SIGNS, Compared, compared
-from harness.report.stored import StoredRun, first_anomaly, unknown_notes
-from harness.run.store import COUNTED, Counted
+from harness.report.stored import NOT_RECORDED, StoredRun, first_anomaly, unknown_notes
+from harness.run.store import COUNTED, RETRY_WORDS, Counted, Retried
 
 SUMMARY_BYTES_MAX = 1_000_000
 """GitHub takes a job summary of at most 1 MiB."""
 
 
 class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
-    """One stored run.  `page` is its file in the report."""
+    """One stored run.  `page` is its file in the report.  `retried` is set if another try followed."""
 
     campaign: str
     backend: str
@@ -31,12 +32,14 @@ class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
     as_expected: bool
     virtual_s: float
     page: str
+    subject: SubjectEntry = NOT_RECORDED
+    retried: Retried | None = None
 
 
 class Failure(msgspec.Struct, kw_only=True):
-    """Failed runs with the same cause, as far as their smallest schedules tell.  The newest run explains the failure.
+    """Failed runs of one subject with the same cause, as far as their smallest schedules tell.
 
-    `alike` counts further runs that are not stored.
+    The newest run explains the failure.  `alike` counts further runs that are not stored.
     """
 
     fingerprint: str
@@ -47,10 +50,15 @@ class Failure(msgspec.Struct, kw_only=True):
     repeat: str
     runs: list[RunEntry]
     alike: int = 0
+    subject: SubjectEntry = NOT_RECORDED
 
 
 class Tally(msgspec.Struct, kw_only=True):
-    """The runs of one campaign on one backend.  A run has passed if its verdict was expected, and is not unknown."""
+    """The runs of one subject in one campaign on one backend.
+
+    A run has passed if its verdict was expected, and is not unknown.  A try that was followed by another counts in
+    `runs` and in `retried`.
+    """
 
     campaign: str
     backend: str
@@ -59,6 +67,8 @@ class Tally(msgspec.Struct, kw_only=True):
     passed: int = 0
     unknown: int = 0
     virtual_s: float = 0.0
+    retried: int = 0
+    subject: SubjectEntry = NOT_RECORDED
 
 
 class Overview(msgspec.Struct):
@@ -73,12 +83,23 @@ class Overview(msgspec.Struct):
     unreadable: list[str]
     night: Compared | None = None
 
+    @property
+    def subjects(self) -> dict[tuple[str, str], str]:
+        """The name of each subject by its identity.  If two subjects have one name, their files tell them apart."""
+        identities = {tally.subject.identity for tally in self.campaigns}
+        if not identities and self.night is not None:
+            identities = {self.night.subject.identity}
+        names = Counter(name for name, _ in identities)
+        return {
+            (name, file): f"{name} ({file})" if file and names[name] > 1 else name for name, file in sorted(identities)
+        }
+
 
 class Collector:
     """Takes the runs of a store one at a time, and keeps only what the first page of the report shows."""
 
     def __init__(self, store: Path) -> None:
-        self._failures: dict[str, Failure] = {}
+        self._failures: dict[tuple[tuple[str, str], str], Failure] = {}
         self._runs: list[RunEntry] = []
         self._unreadable: list[str] = []
         self._night = compared(store)
@@ -94,14 +115,17 @@ class Collector:
             as_expected=run.as_expected,
             virtual_s=run.evidence.end / 1e9 if run.evidence is not None else 0.0,
             page=page,
+            subject=run.subject,
+            retried=run.retried,
         )
         self._runs.append(entry)
-        if run.as_expected and entry.validity != "unknown":
+        if run.retried is not None or (run.as_expected and entry.validity != "unknown"):
             return
-        earlier = self._failures.get(run.fingerprint)
+        key = run.subject.identity, run.fingerprint
+        earlier = self._failures.get(key)
         runs = [*(earlier.runs if earlier is not None else []), entry]
         if earlier is None or entry.when >= max(one.when for one in earlier.runs):
-            self._failures[run.fingerprint] = _failure(run, runs)
+            self._failures[key] = _failure(run, runs)
         else:
             earlier.runs = runs
 
@@ -110,12 +134,23 @@ class Collector:
 
     def overview(self) -> Overview:
         """What the runs taken so far show.  Failures are sorted by their first run, the newest first."""
-        alike = Counter(one.fingerprint for one in self._counted)
-        for one in self._failures.values():
-            one.alike = alike[one.fingerprint]
+        counted = [(self._subject_of(run), run) for run in self._counted]
+        alike = Counter((subject.identity, run.fingerprint) for subject, run in counted)
+        for key, failure in self._failures.items():
+            failure.alike = alike[key]
         failures = sorted(self._failures.values(), key=lambda one: min(run.when for run in one.runs), reverse=True)
         runs = sorted(self._runs, key=lambda one: one.when, reverse=True)
-        return Overview(failures, _tallies(runs, self._counted), runs, self._unreadable, self._night)
+        return Overview(failures, _tallies(runs, counted), runs, self._unreadable, self._night)
+
+    def _subject_of(self, run: Counted) -> SubjectEntry:
+        """A line of 5ee419d names no subject.  Its night may tell the subject, or the stored run with its failure."""
+        if run.subject is not None:
+            return run.subject
+        if self._night is not None:
+            stored = (entry.subject for entry in self._runs if entry.subject.name == self._night.subject.name)
+            return next(stored, self._night.subject)
+        alike = [failure.subject for failure in self._failures.values() if failure.fingerprint == run.fingerprint]
+        return alike[0] if len(alike) == 1 else NOT_RECORDED
 
 
 def _failure(run: StoredRun, runs: list[RunEntry]) -> Failure:
@@ -129,20 +164,24 @@ def _failure(run: StoredRun, runs: list[RunEntry]) -> Failure:
         schedule=run.schedule,
         repeat=run.repeat,
         runs=runs,
+        subject=run.subject,
     )
 
 
-def _tallies(runs: Iterable[RunEntry], counted: Iterable[Counted]) -> list[Tally]:
-    tallies: dict[tuple[str, str], Tally] = {}
-    seeds: dict[tuple[str, str], set[int]] = {}
-    every: list[RunEntry | Counted] = [*runs, *counted]
-    for one in every:
-        key = one.campaign, one.backend
-        tally = tallies.setdefault(key, Tally(campaign=one.campaign, backend=one.backend))
+def _tallies(runs: Iterable[RunEntry], counted: Iterable[tuple[SubjectEntry, Counted]]) -> list[Tally]:
+    tallies: dict[tuple[str, ...], Tally] = {}
+    seeds: dict[tuple[str, ...], set[int]] = {}
+    every: list[tuple[SubjectEntry, RunEntry | Counted]] = [*((run.subject, run) for run in runs), *counted]
+    for subject, one in every:
+        key = one.campaign, one.backend, *subject.identity
+        tally = tallies.setdefault(key, Tally(campaign=one.campaign, backend=one.backend, subject=subject))
         seeds.setdefault(key, set()).add(one.seed)
         tally.seeds = len(seeds[key])
         tally.runs += 1
         tally.virtual_s += one.virtual_s
+        if isinstance(one, RunEntry) and one.retried is not None:
+            tally.retried += 1
+            continue
         unknown = isinstance(one, RunEntry) and one.validity == "unknown"
         tally.unknown += unknown
         tally.passed += not unknown and (one.as_expected if isinstance(one, RunEntry) else not one.fingerprint)
@@ -151,23 +190,30 @@ def _tallies(runs: Iterable[RunEntry], counted: Iterable[Counted]) -> list[Tally
 
 def markdown(overview: Overview) -> str:
     """The overview as Markdown for a job summary of GitHub, cut where it would be too long for GitHub."""
-    lines = [f"## {headline(overview)}", ""]
+    lines = [f"## {headline(overview)}", "", _literal(subjects_line(overview)), ""]
+    subjects = {identity: _literal(name) for identity, name in overview.subjects.items()}
     night = overview.night
     if night is not None:
         lines += [*(f"- {SIGNS[one.ok]} {one.name}: {_literal(one.said)}" for one in night.parts), ""]
     for one in overview.failures:
         title = f"### {_literal(one.name)} in {_literal(one.runs[-1].campaign)}{seen(one, night)}"
-        lines += [title, "", _literal(one.message), ""]
-        lines += ["```", *(plain(line).replace("`", "'") for line in (*one.schedule, one.repeat)), "```", ""]
+        lines += [title, "", f"{subjects[one.subject.identity]}: {_literal(one.message)}", ""]
+        lines += [*_fenced([*one.schedule, one.repeat]), ""]
+    lines += [
+        f"- {subjects[run.subject.identity]}, {_literal(run.campaign)}, seed {run.seed}: {repeated(run.retried)}"
+        for run in overview.runs
+        if run.retried is not None
+    ]
     lines += [f"- unreadable: {_literal(one)}" for one in overview.unreadable]
     if night is not None:
         lines += [f"- not seen tonight: {_literal(name)}: {when}" for name, when in night.gone.items()]
         lines += ["", "| trend | tonight | median before |", "|---|--:|--:|"]
         lines += [f"| {one.name} | {number(one.values[-1])} | {number(one.before)} |" for one in night.trends]
-    lines += ["", "| campaign | backend | passed | runs | unknown | virtual time |", "|---|---|--:|--:|--:|--:|"]
+    lines += ["", "| subject | campaign | backend | passed | runs | unknown | virtual time | repeated tries |"]
+    lines += ["|---|---|---|--:|--:|--:|--:|--:|"]
     lines += [
-        f"| {_literal(one.campaign)} | {_literal(one.backend)} | {one.passed} | {one.runs} | {one.unknown} "
-        f"| {duration(one.virtual_s)} |"
+        f"| {subjects[one.subject.identity]} | {_literal(one.campaign)} | {_literal(one.backend)} | {one.passed} "
+        f"| {one.runs} | {one.unknown} | {duration(one.virtual_s)} | {one.retried} |"
         for one in overview.campaigns
     ]
     kept: list[str] = []
@@ -186,6 +232,17 @@ def headline(overview: Overview) -> str:
     failures = len(overview.failures) + len(overview.unreadable)
     said = f"{count(failures, 'distinct failure') if failures else 'No failure'} in {count(runs, 'run')}"
     return said if overview.night is None else f"{overview.night.title}: {said[0].lower()}{said[1:]}"
+
+
+def subjects_line(overview: Overview) -> str:
+    """The line that names all subjects of the report."""
+    names = overview.subjects.values()
+    return f"Subject{'s' if len(names) > 1 else ''}: {', '.join(names) or 'none'}"
+
+
+def repeated(retried: Retried) -> str:
+    """Why another try followed a run."""
+    return f"try {retried.number} was repeated, because {RETRY_WORDS[retried.reason]}"
 
 
 def seen(failure: Failure, night: Compared | None) -> str:
@@ -209,6 +266,12 @@ def duration(seconds: float) -> str:
 def count(number: int, what: str) -> str:
     """For example "1 run" or "2 runs"."""
     return f"{number} {what}{'' if number == 1 else 's'}"
+
+
+def _fenced(lines: list[str]) -> list[str]:
+    """A code block of Markdown.  Its fence is longer than any in the lines, so that a command stays as it is."""
+    fence = "`" + max(["``", *re.findall("`+", " ".join(lines))], key=len)
+    return [fence, *map(plain, lines), fence]
 
 
 def _literal(text: str) -> str:

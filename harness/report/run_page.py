@@ -13,7 +13,7 @@ from checkers.verdict import Anomaly, CheckResult
 from harness.report.charts import chart_data
 from harness.report.diagram import diagram
 from harness.report.html import Markup, asset, command, data, lines, page, table, tag, validity
-from harness.report.overview import count
+from harness.report.overview import count, repeated
 from harness.report.stored import StoredRun, explaining_first, first_anomaly, unknown_notes
 from harness.run.store import HISTORY, NODES, PLAN, VERDICT
 from harness.tools.smallest import knhk
@@ -34,7 +34,7 @@ def run_page(run: StoredRun) -> str:
         tag("nav", tag("a", "All runs", href="index.html")),
         tag("h1", f"{title}: ", validity(run.verdict.validity), expected),
         tag("p", run.plan.shows),
-        tag("p", f"On {run.backend}, {run.when}", class_="soft"),
+        *_circumstances(run),
         *_schedule(run),
         *_unknown(run),
         *_anomalies(run),
@@ -45,6 +45,18 @@ def run_page(run: StoredRun) -> str:
         scripts=("uPlot.iife.min.js", "charts.js") if run.evidence is not None else (),
         styles=("uPlot.min.css",),
     )
+
+
+def _circumstances(run: StoredRun) -> Iterator[Markup]:
+    name, file = run.subject.identity
+    subject = f"{name} ({file})" if file else name
+    when = f", {run.when}" if run.when != "unknown" else ""
+    yield tag("p", f"Subject: {subject}. On {run.backend}{when}", class_="soft")
+    if run.retried is not None:
+        yield tag("p", f"{repeated(run.retried).capitalize()}.")
+    if run.plan.fitted:
+        yield tag("p", "The campaign was fitted to the subject and the backend:")
+        yield tag("ul", *(tag("li", change) for change in run.plan.fitted))
 
 
 def _schedule(run: StoredRun) -> Iterator[Markup]:

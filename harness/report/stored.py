@@ -3,33 +3,50 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime
+from filecmp import cmp
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 
 from checkers.evidence.evidence import Evidence
-from checkers.history import HistoryError, read_history
+from checkers.history import FIRST_LINE, Header, HistoryError, SubjectEntry
 from checkers.verdict import Anomaly, CheckResult, Verdict
 from harness.errors import BadInput
 from harness.plan.plan import Plan
 from harness.plan.reading import decode, read_bytes
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import meets
-from harness.run.store import HISTORY, PLAN, VERDICT
+from harness.run.store import HISTORY, LATEST, PLAN, RETRIED, VERDICT, Retried
+from harness.subject import REFERENCE
+from harness.tools.judge import stored_history
 from harness.tools.render import failing_anomalies
 from harness.tools.shrink import SHRINK_BADLY, size
 from harness.tools.smallest import EVENTS_SHOWN, SMALLEST, fingerprint, knhk, schedule_lines
 
+NOT_RECORDED = SubjectEntry("not recorded")
+"""Stands for the subject of a run whose files do not name it."""
+
 
 class StoredRun(NamedTuple):
-    """A run as it was stored.  `smallest` is the run of its smallest schedule, if there is one."""
+    """A run as it was stored.  `smallest` is the run of its smallest schedule, if there is one.
+
+    `retried` is set if another try of the same plan followed.
+    """
 
     path: Path
     plan: Plan
     verdict: Verdict
     evidence: Evidence | None
     smallest: StoredRun | None = None
+    retried: Retried | None = None
+
+    @property
+    def subject(self) -> SubjectEntry:
+        if self.evidence is None:
+            return NOT_RECORDED
+        # A header of 678abb5 names no subject, but its simulator ran only the reference mesh.
+        return self.evidence.header.subject or (SubjectEntry(REFERENCE.name) if self.backend == "sim" else NOT_RECORDED)
 
     @property
     def as_expected(self) -> bool:
@@ -85,19 +102,45 @@ def unknown_notes(verdict: Verdict) -> list[str]:
 
 def run_directories(store: Path) -> list[Path]:
     """The directories of all runs in a store."""
-    return [one.parent for one in sorted(store.glob(f"*/*/{PLAN}")) if not one.parent.is_symlink()]  # `latest` is one
+    return [plan.parent for plan in sorted(store.glob(f"*/*/{PLAN}")) if not _is_alias(plan.parent)]
+
+
+def _is_alias(run: Path) -> bool:
+    """Whether `run` is a link such as `latest`, or the copy that a CI artifact has in place of that link."""
+    if run.is_symlink():
+        return True
+    if run.name != LATEST or not (run / HISTORY).is_file():
+        return False
+    others = (history for history in run.parent.glob(f"*/{HISTORY}") if history.parent != run)
+    return any(cmp(history, run / HISTORY, shallow=False) for history in others)
 
 
 def read_run(path: Path) -> StoredRun:
     """The run in a directory.  Raises BadInput if its plan, verdict or history is damaged."""
     smallest = read_run(path / SMALLEST) if (path / SMALLEST / VERDICT).is_file() else None
+    plan, verdict, evidence = read_plan(path / PLAN), _verdict(path / VERDICT), _evidence(path / HISTORY)
+    if evidence is not None and _counts_events_from_zero(evidence.header):
+        for anomaly in (anomaly for result in verdict.results for anomaly in result.anomalies):
+            anomaly.events[:] = [index + FIRST_LINE for index in anomaly.events]
     return StoredRun(
         path=path,
-        plan=read_plan(path / PLAN),
-        verdict=_verdict(path / VERDICT),
-        evidence=_evidence(path / HISTORY),
+        plan=plan,
+        verdict=verdict,
+        evidence=evidence,
+        retried=_retried(path / RETRIED),
         smallest=smallest if smallest is not None and failing_anomalies(smallest.verdict) else None,
     )
+
+
+def _counts_events_from_zero(header: Header) -> bool:
+    """Whether 678abb5 stored the run.  Its verdicts cite events by index, not by line."""
+    return header.subject is None and "machine" not in header.versions
+
+
+def _retried(path: Path) -> Retried | None:
+    if not path.is_file():
+        return None
+    return decode(read_bytes(path), Retried, msgspec.json.decode, source=str(path), kind="the record of a try")
 
 
 def _verdict(path: Path) -> Verdict:
@@ -110,6 +153,6 @@ def _evidence(path: Path) -> Evidence | None:
     if not path.is_file():
         return None
     try:
-        return Evidence(read_history(path))
+        return Evidence(stored_history(path))
     except HistoryError as error:
         raise BadInput(str(path.parent), "", str(error)) from None

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import msgspec
 
 from checkers.history import HistoryError
 from harness.errors import BadInput
+from harness.report.directory import INDEX, OVERVIEW, SUMMARY, prepare, write_whole
 from harness.report.index_page import index_page
 from harness.report.overview import Collector, markdown
 from harness.report.run_page import run_page
@@ -16,6 +18,7 @@ from harness.tools.progress import progress
 
 REPORT = "report"
 """Its directory in the store."""
+_STEM_MAX = 240
 
 
 def write_report(store: Path) -> Path:
@@ -25,24 +28,29 @@ def write_report(store: Path) -> Path:
     directory = store / REPORT
     collector = Collector(store)
     try:
-        directory.mkdir(exist_ok=True)
-        for old in directory.glob("*.html"):
-            old.unlink()
-        paths = run_directories(store)
-        for path in progress(paths, total=len(paths), what="report"):
-            page = f"{path.parent.name}-{path.name}.html"
+        pages = _pages(run_directories(store))
+        prepare(directory, pages)
+        for page, path in progress(pages.items(), total=len(pages), what="report"):
             try:
                 run = read_run(path)
-                (directory / page).write_text(run_page(run), "utf-8")
+                write_whole(directory / page, run_page(run).encode())
             except (BadInput, HistoryError) as error:
                 collector.cannot_read(path, error)
                 continue
             collector.take(run, page)
         overview = collector.overview()
-        (directory / "report.json").write_bytes(msgspec.json.encode(overview))
-        (directory / "summary.md").write_text(markdown(overview), "utf-8")
-        index = directory / "index.html"
-        index.write_text(index_page(overview), "utf-8")
+        write_whole(directory / OVERVIEW, msgspec.json.encode(overview))
+        write_whole(directory / SUMMARY, markdown(overview).encode())
+        write_whole(directory / INDEX, index_page(overview).encode())
     except OSError as error:
         raise BadInput(str(directory), "", f"cannot be written: {error.strerror}") from None
-    return index
+    return directory / INDEX
+
+
+def _pages(runs: list[Path]) -> dict[str, Path]:
+    """The runs by the names of their pages.  A user may have given any name to a run's directory."""
+    pages: dict[str, Path] = {}
+    for run in runs:
+        stem = re.sub(r"[^A-Za-z0-9._-]", "_", f"{run.parent.name}-{run.name}")[:_STEM_MAX]
+        pages[f"{stem}~{len(pages)}.html" if f"{stem}.html" in pages else f"{stem}.html"] = run
+    return pages
