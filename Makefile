@@ -13,7 +13,7 @@ VENV_PYTHON := $(VENV)/bin/python
 INSTALLED := $(VENV)/.installed
 
 .DEFAULT_GOAL := help
-.PHONY: help setup campaign simulated mutants local quorum nightly images containers toxiproxy test check lint types layers format clean environment
+.PHONY: help setup campaign simulated handful mutants local quorum nightly images containers toxiproxy test check lint types layers format clean environment
 
 help: ## this list
 	@echo "make [target] [PYTHON=python3.12] [ARGS='options for pytest']"
@@ -22,6 +22,7 @@ help: ## this list
 # The campaigns of `make quorum`: partitions, votes, certificates and Byzantine nodes.
 QUORUM_SET := minority-readonly or asymmetric or equivocators or double-voters or beyond-f or restarted-voters \
 	or telemetry
+LOCAL_HANDFUL := baseline or halves or one-way or kills or pauses
 LIARS_IN_CONTAINERS := forgers or double-voters
 
 campaign: $(INSTALLED) ## run every fault campaign once, three of them on real processes, too
@@ -29,6 +30,9 @@ campaign: $(INSTALLED) ## run every fault campaign once, three of them on real p
 
 simulated: $(INSTALLED) ## run more seeds of every campaign in the simulator (pytest harness/)
 	$(VENV_PYTHON) -m pytest harness/ -n 2 $(ARGS)
+
+handful: $(INSTALLED) toxiproxy ## run a few basic campaigns on local processes
+	$(VENV_PYTHON) -m pytest harness/ --knhk-backend local -k "$(LOCAL_HANDFUL)" $(ARGS)
 
 local: $(INSTALLED) toxiproxy ## run every campaign that local processes can do, over QUIC and over TCP
 	$(VENV_PYTHON) -m pytest harness/ --knhk-backend local $(ARGS)

@@ -14,14 +14,22 @@ def bundled() -> dict[str, Path]:
     return {path.stem: path for path in sorted(CAMPAIGNS.rglob("*.toml"), key=lambda path: path.stem)}
 
 
+def in_topic(path: Path) -> Path | None:
+    """Return the bundled campaign for a path without the topic, such as harness/campaigns/halves.toml, else None."""
+    if path.suffix != ".toml" or path.absolute().parent.parts[-2:] != CAMPAIGNS.parts[-2:]:
+        return None
+    found = bundled().get(path.stem)
+    return None if found is None or path.exists() else found
+
+
 def campaign_file(named: Path) -> Path:
     """Return the file of the campaign that a user has named: by the name of a bundled campaign, or by a path.
 
-    `named` is a path if it has a suffix or a folder, or if there is such a file.  A path is returned unchanged.  Raises
-    BadInput for the name of no bundled campaign.
+    `named` is a path if it has a suffix or a folder, or if there is such a file.  A bundled campaign's path may
+    lack the topic.  Raises BadInput for the name of no bundled campaign.
     """
     if named.suffix or named.parent != Path() or named.is_file():
-        return named
+        return in_topic(named) or named
     known = bundled()
     if named.name not in known:
         raise BadInput(str(named), "", f"is no file, and no campaign has that name; one of {', '.join(known)}")
