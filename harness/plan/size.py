@@ -19,7 +19,7 @@ from faults.kinds.link import LinkSpec
 from harness.errors import BadInput
 from harness.plan.campaign import Campaign, Cluster
 
-OPERATION_BYTES = 1500
+OPERATION_BYTES = 1800
 OBJECT_BYTES = 600
 """For each object on each core node: the final read."""
 FAULT_BYTES = 2000
