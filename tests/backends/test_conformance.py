@@ -226,10 +226,14 @@ def test_the_header_says_what_the_deadline_rests_on(outcome: Outcome) -> None:
 @pytest.mark.parametrize(
     ("fault", "transport", "needs"),
     [
-        ('fault = "link"\nloss = 0.1', "tcp", ["loss"]),
-        ('fault = "kill"\nnodes = [0]\ndisk = "torn"', "quic", ["kill-torn"]),
-        ('fault = "kill"\nnodes = [0]\ndisk = "lose-unsynced"', "tcp", ["kill-lose-unsynced"]),
-        ('fault = "pause"\nnodes = [0]\nafter = { after = "persist", node = 0, count = 3 }', "quic", ["trigger"]),
+        ('fault = "link"\nloss = 0.1', "tcp", ["the local backend has no loss faults over tcp"]),
+        ('fault = "kill"\nnodes = [0]\ndisk = "torn"', "quic", ["the local backend has no torn write faults"]),
+        ('fault = "kill"\nnodes = [0]\ndisk = "lose-unsynced"', "tcp", ["the local backend has no power loss faults"]),
+        (
+            'fault = "pause"\nnodes = [0]\nafter = { after = "persist", node = 0, count = 3 }',
+            "quic",
+            ["knhk_mesh does not offer failpoints, which triggered faults need"],
+        ),
     ],
 )
 def test_what_real_nodes_cannot_do_is_said_before_anything_runs(fault: str, transport: str, needs: list[str]) -> None:
@@ -250,7 +254,7 @@ def test_a_subject_that_does_not_tell_of_its_peers_is_given_no_fault_on_tcp_link
         campaign = parse_campaign(text.format(transport, cut).encode(), source="x")
         return lacking(compile_campaign(campaign, 0, source="x"), "local", subject)[0]
 
-    assert lacks("tcp", mute) == ["cut"]
+    assert lacks("tcp", mute) == ["knhk_mesh does not offer peers, which partition faults need"]
     assert lacks("tcp", REFERENCE) == lacks("quic", mute) == lacks("quic", REFERENCE) == []
 
 

@@ -66,5 +66,5 @@ def test_with_a_roster_a_subject_must_offer_what_its_promises_are_judged_by(camp
     plan = compile_campaign(read_campaign(bundled()[campaign]), 1, source="test")
     offers = tuple(one for one in REFERENCE.offers if one != offer)
     lacks = subject_lacks(plan, msgspec.structs.replace(REFERENCE, name="other", offers=offers))
-    assert lacks == ([f"{said} (other)"] if plan.cluster.roster else [])
+    assert lacks == ([f"other does not offer what quorums need ({said})"] if plan.cluster.roster else [])
     assert not subject_lacks(plan, REFERENCE)
