@@ -20,7 +20,7 @@ def stored(tmp_path: Path) -> Path:
     run = (tmp_path / "x" / "latest").resolve()
     header, _, events = (run / "history.jsonl").read_text().partition("\n")
     claims = json.loads(header)
-    assert (claims["backend"], claims["subject"]) == ("sim", {"name": "knhk_mesh", "file": ""})
+    assert (claims["backend"], claims["subject"]) == ("sim", {"name": "knhk_mesh", "file": "", "in_project": ""})
     claims |= {"backend": "local", "subject": {"name": "odd", "file": str(tmp_path / "odd.toml")}}
     (run / "history.jsonl").write_text(json.dumps(claims) + "\n" + events)
     return run
@@ -34,7 +34,7 @@ def replay(path: Path, *options: str) -> int:
 def test_a_run_of_another_mesh_is_never_replayed_with_ours(stored: Path, capsys, name: str) -> None:
     capsys.readouterr()
     assert replay(stored / name if name else stored) == 2
-    assert capsys.readouterr().out == "skipped: not possible on the local backend: gset (odd)\n"
+    assert capsys.readouterr().out == "skipped: odd has no gset\n"
     assert (stored.parent / "latest").resolve() == stored
 
 
@@ -52,10 +52,7 @@ def test_what_runs_instead_is_said(stored: Path, tmp_path: Path, capsys) -> None
     said = f"the stored run was of odd on local; this one is of other on local ({other})\n"
     assert said in capsys.readouterr().out
     assert replay(stored, "--backend", "sim") == 2
-    assert (
-        "this one is of odd on sim\nskipped: not possible on the sim backend: odd (the simulator needs"
-        in capsys.readouterr().out
-    )
+    assert "this one is of odd on sim\nskipped: odd is a command, and the simulator needs" in capsys.readouterr().out
 
 
 def test_a_plan_alone_runs_in_the_simulator(stored: Path, tmp_path: Path, capsys) -> None:
@@ -69,6 +66,7 @@ def test_a_history_that_names_no_subject_is_refused(stored: Path, capsys) -> Non
     header, _, events = (stored / "history.jsonl").read_text().partition("\n")
     claims = json.loads(header)
     del claims["subject"]
+    claims["capabilities"] = ["cut"]  # not those of the reference mesh
     (stored / "history.jsonl").write_text(json.dumps(claims) + "\n" + events)
     assert replay(stored) == 64
     assert "subject: is not named; --subject FILE says which mesh to run" in capsys.readouterr().err

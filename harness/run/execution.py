@@ -11,8 +11,7 @@ from dataclasses import dataclass
 import msgspec
 
 from checkers.compose import check
-from checkers.evidence.evidence import NO_PROCESSOR
-from checkers.history import History
+from checkers.history import History, HistoryWriter
 from checkers.verdict import CheckResult, Verdict
 from harness.backends.backend import Drift
 from harness.backends.registry import BACKENDS
@@ -25,7 +24,7 @@ from harness.run.header import header_for
 from harness.run.hlog import histogram_logs
 from harness.run.recorder import HistoryFull, Recorder
 from harness.run.runner import Runner
-from harness.run.store import RunDirectory
+from harness.run.store import RETRY_WORDS, Retried, RetryReason, RunDirectory
 from harness.subject import REFERENCE, Subject
 
 
@@ -66,25 +65,48 @@ TRIES = 3
 """A run on real nodes is tried at most this many times."""
 
 
-def until_decided(run: Callable[[], Outcome]) -> Outcome:
-    """Call `run`, which uses real nodes, until its verdict does not depend on chance, but at most TRIES times.
+def retry_reason(outcome: Outcome) -> RetryReason | None:
+    """Return why another try on real nodes may decide what this one did not; None if this try stands."""
+    validity = outcome.verdict.validity
+    if validity == "unknown" and outcome.verdict.load == "outside":
+        return "outside-load"
+    if validity == "valid" and outcome.plan.expect.validity == "invalid":
+        return "anomaly-not-shown"
+    return None
 
-    The verdict depends on chance if the machine was too busy to judge the nodes, or if an expected anomaly did not
-    show.
+
+def until_decided(run: Callable[[], Outcome], retried: Callable[[Retried], None] | None = None) -> Outcome:
+    """Call `run`, which uses real nodes, until there is no `retry_reason`, but at most TRIES times.
+
+    `retried` is told of each try that another one follows.
     """
     outcome = run()
-    for _ in range(TRIES - 1):
-        validity = outcome.verdict.validity
-        notes = [note for result in outcome.verdict.results for note in result.notes]
-        if validity == "unknown" and any(NO_PROCESSOR in note for note in notes):
-            why = "unknown, because the machine was busy"
-        elif validity == "valid" and outcome.plan.expect.validity == "invalid":
-            why = "the expected anomaly did not show this time"
-        else:
+    for number in range(1, TRIES):
+        reason = retry_reason(outcome)
+        if reason is None:
             break
-        say(f"{outcome.plan.campaign}: {why}; running it again", file=sys.stderr)
+        if retried is not None:
+            retried(Retried(number, reason))
+        say(f"{outcome.plan.campaign}: try {number}: {RETRY_WORDS[reason]}; running it again", file=sys.stderr)
         outcome = run()
     return outcome
+
+
+def store_outcome(outcome: Outcome, directory: RunDirectory) -> None:
+    """Store a run from memory.  Running it again would lose the failure of a subject that is not deterministic."""
+    directory.write_plan(outcome.plan)
+    unwritten = None
+    if (stream := directory.open_history()) is not None:
+        try:
+            with stream:
+                writer = HistoryWriter(stream)
+                writer.header(outcome.history.header)
+                for event in outcome.history.events:
+                    writer.append(event)
+        except OSError as error:
+            unwritten = error.strerror or str(error)
+    directory.write_histogram_logs(histogram_logs(outcome.history.events))
+    directory.finish(outcome.verdict, outcome.drift, unwritten)
 
 
 def execute(

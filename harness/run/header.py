@@ -20,6 +20,7 @@ from harness.backends.backend import Backend
 from harness.backends.registry import has_virtual_time
 from harness.plan.bounds import Allowance, deadline_on, quorum_entry
 from harness.plan.plan import Plan, byzantine_seats
+from harness.project import in_project
 from harness.run.versions import versions
 from harness.subject import REFERENCE, Subject
 
@@ -45,7 +46,7 @@ def header_for(
         campaign=plan.campaign,
         seed=plan.seed,
         backend=backend.name,
-        subject=SubjectEntry(subject.name, str(subject.file or "")),
+        subject=subject_entry(subject),
         nodes=[
             NodeEntry(index=number, agent=agent, region=plan.cluster.regions[number], byzantine=number in liars)
             for number, agent in enumerate(backend.agents())
@@ -64,6 +65,13 @@ def header_for(
         versions=versions(),
         plan=raw,
     )
+
+
+def subject_entry(subject: Subject) -> SubjectEntry:
+    """Return how stored runs name a subject."""
+    if subject.file is None:
+        return SubjectEntry(subject.name)
+    return SubjectEntry(subject.name, str(subject.file), in_project(subject.file))
 
 
 def telemetry_schema() -> dict[str, Any]:

@@ -22,7 +22,7 @@ from checkers.verdict import Verdict
 from harness.backends.backend import Drift
 from harness.errors import BadInput
 from harness.plan.plan import Plan, encode_plan
-from harness.plan.reading import read_lines
+from harness.plan.reading import append_line, decode, read_bytes, read_lines
 
 PLAN = "plan.json"
 HISTORY = "history.jsonl"
@@ -33,6 +33,7 @@ NODES = "nodes"
 TICKS = "ticks"
 LATEST = "latest"
 COUNTED = "counted.jsonl"
+_RUN = re.compile(r"\d{8}T\d{6}\.\d{6}Z-(\d+)")
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
 
 
@@ -69,7 +70,7 @@ class RunDirectory:
     def in_store(cls, store: Path, campaign: str, seed: int) -> Self:
         """Make a new directory for a run with this seed, and let the link `latest` point to it."""
         stamp = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%fZ")
-        new = cls(store / _folder(campaign) / f"{stamp}-{seed}")
+        new = cls(store / safe_name(campaign) / f"{stamp}-{seed}")
         try:
             new._point_latest()
         except OSError as error:
@@ -98,6 +99,9 @@ class RunDirectory:
         if drift is not None:
             self._write_whole(DRIFT, msgspec.json.format(msgspec.json.encode(drift), indent=1) + b"\n")
 
+    def mark_retried(self, retried: Retried) -> None:
+        self._write_whole(RETRIED, msgspec.json.encode(retried) + b"\n")
+
     def write_histogram_logs(self, logs: dict[str, str]) -> None:
         """Write each log to ticks/ under its name."""
         for name, text in logs.items():
@@ -123,13 +127,16 @@ class RunDirectory:
 
     def _point_latest(self) -> None:
         link = self.path.parent / LATEST
+        if link.exists() and not link.is_symlink():
+            return  # not our link: a CI artifact has a copy of the run here
         fresh = self.path.parent / f".{LATEST}.{os.getpid()}"
         fresh.unlink(missing_ok=True)
         fresh.symlink_to(self.path.name)
         fresh.replace(link)
 
 
-def _folder(campaign: str) -> str:
+def safe_name(campaign: str) -> str:
+    """Return a name that a file can have."""
     return _UNSAFE.sub("_", campaign).strip(".") or "campaign"
 
 
@@ -140,7 +147,7 @@ def remove_run(path: Path) -> None:
     with suppress(OSError):
         if link.is_symlink() and not link.exists():
             link.unlink()
-            left = [one.name for one in path.parent.iterdir() if one.is_dir()]
+            left = [one.name for one in path.parent.iterdir() if _RUN.fullmatch(one.name)]
             if left:
                 link.symlink_to(max(left))
             else:
@@ -170,8 +177,7 @@ def count_run(store: Path, run: Counted) -> str | None:
     """
     try:
         store.mkdir(parents=True, exist_ok=True)
-        with (store / COUNTED).open("ab", buffering=0) as stream:  # one write, because several processes append
-            stream.write(msgspec.json.encode(run) + b"\n")
+        append_line(store / COUNTED, run)
     except OSError as error:
         return f"{store / COUNTED}: cannot be written: {error.strerror}"
     return None
@@ -179,10 +185,10 @@ def count_run(store: Path, run: Counted) -> str | None:
 
 def seeds_run(store: Path, campaign: str) -> set[int]:
     """The seeds of a campaign that have a verdict in `store`.  The next sweep leaves them out."""
-    stored = (store / _folder(campaign)).glob(f"*-*/{VERDICT}")
+    stored = (store / safe_name(campaign)).glob(f"*-*/{VERDICT}")
     return {
         *(one.seed for one in read_lines(store / COUNTED, Counted) if one.campaign == campaign),
-        *(int(one.parent.name.rpartition("-")[2]) for one in stored),
+        *(int(found[1]) for path in stored if (found := _RUN.fullmatch(path.parent.name))),
     }
 
 
@@ -192,3 +198,9 @@ def find(path: Path, name: str) -> Path:
     if not found.is_file():
         raise BadInput(str(path), "", f"is neither a file nor a run's directory with {name}")
     return found
+
+
+def read_verdict(run: Path) -> Verdict:
+    """Read the verdict of a stored run.  Raises BadInput."""
+    path = find(run, VERDICT)
+    return decode(read_bytes(path), Verdict, msgspec.json.decode, source=str(path), kind="a verdict")

@@ -5,16 +5,19 @@ A replay must not silently use another mesh, because its verdict would be about 
 
 from __future__ import annotations
 
+import os
+from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 
-from checkers.history import Header, HistoryError, read_header
+from checkers.history import Header, HistoryError, SubjectEntry, read_header
 from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.errors import BadInput
+from harness.errors import BadInput, require
 from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
+from harness.project import find_project
 from harness.run.fit import SIMULATOR as SIMULATOR
 from harness.run.fit import Where as Where
 from harness.run.fit import needs as needs
@@ -53,10 +56,13 @@ def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Rep
         return Replay(plan, where_to(backend or "sim", subject))
     header = _header(history)
     where = where_to(backend or header.backend, subject or _subject_file(header, history))
-    was = f"{header.subject.name if header.subject else 'a mesh'} on {header.backend}"
     now = f"{where.subject.name} on {where.backend}"
-    if subject is not None and header.subject is not None and str(subject.resolve()) != header.subject.file:
-        now += f" ({subject})"
+    if header.subject is None:
+        known = header.backend == where.backend == "sim" and subject is None
+        return Replay(plan, where, None if known else f"the stored run does not name its subject; this one is of {now}")
+    was = f"{header.subject.name} on {header.backend}"
+    if str(where.subject.file or "") != header.subject.file:
+        now += f" ({subject or where.subject.file})"
     return Replay(plan, where, None if was == now else f"the stored run was of {was}; this one is of {now}")
 
 
@@ -71,10 +77,33 @@ def _header(history: Path) -> Header:
 
 def _subject_file(header: Header, history: Path) -> Path | None:
     """Return the file that describes the stored run's subject; None for the reference mesh."""
-    if header.subject is None and header.backend != "sim":
-        raise BadInput(str(history), "subject", "is not named; --subject FILE says which mesh to run")
-    file = header.subject.file if header.subject is not None else ""
-    if file and not Path(file).is_file():
-        said = f"{header.subject.name} was described by {file}, which is gone; --subject FILE names another"  # type: ignore[union-attr]
-        raise BadInput(str(history), "subject", said)
-    return Path(file) if file else None
+    entry = header.subject
+    if entry is None:  # 678abb5 named no subject; only the reference mesh had Byzantine nodes
+        ours = header.backend == "sim" or any(name.startswith("byzantine") for name in header.capabilities)
+        require(ours, str(history), "subject", "is not named; --subject FILE says which mesh to run")
+        return None
+    if not entry.file:
+        return None
+    for path in _places(entry, history):
+        if os.access(path, os.R_OK) and (str(path) == entry.file or _is_named(path, entry.name)):
+            return path
+    said = f"{entry.name} was described by {entry.file}, which is gone; --subject FILE names another"
+    raise BadInput(str(history), "subject", said)
+
+
+def _places(entry: SubjectEntry, history: Path) -> Iterator[Path]:
+    """Yield where the subject's file may be now, the best place first.  The project may have moved, or be a copy."""
+    roots = [*history.resolve().parents, Path.cwd(), *Path.cwd().parents]
+    if entry.in_project:
+        yield from (root / entry.in_project for root in roots)
+    yield Path(entry.file)
+    parts = Path(entry.file).parts
+    yield from (root.joinpath(*parts[first:]) for first in range(1, len(parts)) for root in roots)
+    yield from filter(None, [find_project().subject])
+
+
+def _is_named(path: Path, name: str) -> bool:
+    try:
+        return read_subject(path).name == name
+    except BadInput:
+        return False
