@@ -1,16 +1,16 @@
 """The pytest plugin.  Each seed of a campaign is a test item.  `pytest harness/` runs all bundled campaigns.
 
     --knhk-backend sim       where the nodes run: sim, local or docker
-    --knhk-subject FILE      the mesh to test on real nodes (default: the reference mesh)
+    --knhk-subject FILE      the mesh to test (default: the project's, else the reference mesh)
     --knhk-seeds N           number of seeds for each campaign (default: 5 in the simulator, 1 on real nodes)
     --knhk-seed 0            the first seed
     --knhk-store DIR         directory for runs with an unexpected verdict (default: store)
     --knhk-replay PATH       run this stored plan instead of the campaigns
     --knhk-allow-skips       if the backend is missing, skip all campaigns instead of failing them
 
-A TOML file is a campaign if the command line names it.  It is also one if it lies in a directory `campaigns`, or in a
-folder of such a directory.  The markers below come from the campaign's faults and cluster.  In the simulator, the known
-bugs of `harness/corpus` run first.
+A TOML file is a campaign if the command line names it, or if it lies in a folder that `[tool.knhk]` names.  In any
+other directory `campaigns`, or in a folder of it, the file must have the keys of a campaign.  The markers below come
+from the campaign's faults and cluster.  The known bugs of a corpus run first.
 
 pytest loads this module in every project of the environment.  Such a project may have its own package `harness` or
 `faults`.  So this module has a unique name, and imports the harness only to run a campaign.
@@ -18,9 +18,11 @@ pytest loads this module in every project of the environment.  Such a project ma
 
 from __future__ import annotations
 
+import re
 from collections.abc import Generator, Iterator
 from importlib.util import find_spec
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -35,6 +37,12 @@ MARKERS = {
     "network": "campaigns that cut, slow or disturb links",
     "quorum": "campaigns with a roster: votes, certificates, partitions",
 }
+_SETTINGS = re.compile(
+    rb"(?m)^\W*(?:tool\W*\.\W*knhk\W*[\].=]|knhk\s*(?:=\s*\{|\.)\s*(?:subject|campaigns|corpus|store))"
+)
+_CAMPAIGN_KEY = re.compile(rb"(?m)^\W*(name|show|workload|fault|cluster|load|check|expect|one_of)s?\W*[=.\]]")
+_HEAD_BYTES = 1 << 20
+_configured = pytest.StashKey[bool]()
 _told = pytest.StashKey[bool]()
 
 
@@ -44,8 +52,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--knhk-backend", default=None, help="where the nodes run: sim (default), local or docker")
     group.addoption("--knhk-seed", type=int, default=0, help="the first seed; default 0")
     group.addoption("--knhk-seeds", type=int, default=None, help="seeds for each campaign; default 5, on real nodes 1")
-    group.addoption("--knhk-subject", default=None, help="TOML file of the mesh to test; default: the reference mesh")
-    group.addoption("--knhk-store", default="store", help="directory for unexpected runs; default store")
+    group.addoption("--knhk-subject", default=None, help="TOML file of the mesh to test; default: the project's")
+    group.addoption("--knhk-store", default=None, help="directory for unexpected runs; default store")
     group.addoption("--knhk-replay", default=None, help="repeat this stored run instead of the campaigns")
     group.addoption("--knhk-allow-skips", action="store_true", help="skip all campaigns if the backend is missing")
 
@@ -58,6 +66,15 @@ def pytest_configure(config: pytest.Config) -> None:
     seeds = option("--knhk-seeds")
     if (seeds is not None and seeds < 1) or option("--knhk-seed") < 0:
         raise pytest.UsageError("--knhk-seeds is at least 1 and --knhk-seed at least 0")
+    if sum(str(word).partition("=")[0] == "--knhk-subject" for word in config.invocation_params.args) > 1:
+        raise pytest.UsageError("--knhk-subject: is given twice; run pytest once for each subject")
+    roots = [root for start in (config.rootpath, config.invocation_params.dir) for root in (start, *start.parents)]
+    configured = any(_SETTINGS.search(_head(root / "pyproject.toml")) for root in roots)
+    config.stash[_configured] = configured and hidden_package(config.rootpath) is None
+    if config.stash[_configured]:
+        from harness.pytest_plugin import use_project
+
+        use_project(config)
     if any(option(name) is not None for name in ("--knhk-backend", "--knhk-subject", "--knhk-replay")):
         hidden = hidden_package(config.rootpath)
         if hidden is not None:
@@ -72,19 +89,13 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Col
 
     If another package hides one of ours, a single collector reports this instead of all campaigns.
     """
-    if file_path.suffix == ".json" and file_path.parent.resolve() == CORPUS:
-        from harness.pytest_plugin import corpus_file
-
-        return corpus_file(file_path, parent)
-    if file_path.suffix != ".toml":
-        return None
-    if CAMPAIGN_DIRECTORY not in file_path.parent.parts[-2:] and not parent.session.isinitpath(file_path):
+    if file_path.suffix not in (".toml", ".json") or not _is_ours(file_path, parent):
         return None
     hidden = hidden_package(parent.config.rootpath)
     if hidden is None:
-        from harness.pytest_plugin import campaign_file
+        from harness.pytest_plugin import campaign_file, corpus_file
 
-        return campaign_file(file_path, parent)
+        return (campaign_file if file_path.suffix == ".toml" else corpus_file)(file_path, parent)
     if parent.config.stash.get(_told, False):
         return None
     parent.config.stash[_told] = True
@@ -101,7 +112,48 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     """Report a failed batch of seeds under the node id of its first failed seed.  So `--lf` repeats only this seed."""
     report = yield
     report.nodeid = getattr(item, "failed_seed", None) or report.nodeid
+    if report.when == "call" and (coverage := getattr(item, "knhk_coverage", None)):
+        vars(report)["knhk_coverage"] = coverage  # pytest-xdist passes further attributes on
     return report
+
+
+def pytest_terminal_summary(terminalreporter: Any) -> None:
+    """Say what the campaigns have tested, and which tries were repeated."""
+    reports = [
+        report for group in terminalreporter.stats.values() for report in group if getattr(report, "knhk_coverage", "")
+    ]
+    if reports:
+        from harness.pytest_plugin import summary_lines
+
+        terminalreporter.section("knhk")
+        for line in summary_lines(reports):
+            terminalreporter.line(line)
+
+
+def _is_ours(path: Path, parent: pytest.Collector) -> bool:
+    """Whether a TOML file is a campaign, or a JSON file a known bug.  One typo in a campaign does not change that."""
+    if parent.config.stash[_configured]:
+        from harness.pytest_plugin import is_of_project
+
+        if is_of_project(path, parent.config):
+            return True
+    named = parent.session.isinitpath(path)
+    if path.suffix == ".json":
+        head = _head(path) if named or path.parent.name == CORPUS.name else b""
+        return all(key in head for key in (b'"bug"', b'"anomalies"', b'"plan"'))
+    if named or CAMPAIGN_DIRECTORY not in path.parent.parts[-2:]:
+        return named
+    keys = set(_CAMPAIGN_KEY.findall(_head(path)))
+    return len(keys) > 1 and not keys.isdisjoint((b"show", b"workload", b"fault"))
+
+
+def _head(path: Path) -> bytes:
+    """Return the beginning of a file, without the zeros of UTF-16; nothing if it cannot be read."""
+    try:
+        with path.open("rb") as stream:
+            return stream.read(_HEAD_BYTES).replace(b"\0", b"")
+    except OSError:
+        return b""
 
 
 def hidden_package(root: Path) -> str | None:

@@ -19,11 +19,13 @@ from harness import commands
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.errors import EXIT_BAD_INPUT, EXIT_CRASH, EXIT_INTERRUPTED, BadInput, require
 from harness.output import say, take_any_encoding
-from harness.plan.bundled import bundled, campaign_file
+from harness.project import Project, find_project
 from harness.run.versions import versions
 from harness.run.where import Where, where_to
 
 SHELLS = ("bash", "zsh")
+WITHOUT_PROJECT = ("init", "clean", "doctor", "completion", "bench")
+"""These commands work even if the project's settings are wrong."""
 BUGS = Path(__file__).parent.parent / "tests" / "planted_bugs"
 
 
@@ -69,12 +71,34 @@ def _positive(text: str) -> int:
     return number
 
 
+class _Once(argparse.Action):
+    """Refuses a second value, because a user who names two subjects would believe that both were tested."""
+
+    def __call__(self, parser: argparse.ArgumentParser, namespace: Any, value: Any, option: str | None = None) -> None:
+        if getattr(namespace, self.dest) not in (None, value):
+            parser.exit(EXIT_BAD_INPUT, f"{option}: is given twice; run the command once for each subject\n")
+        setattr(namespace, self.dest, value)
+
+
+class _Given(argparse.Action):
+    """Stores a value, and notes in `<name>_given` that it is not the default."""
+
+    def __call__(self, parser: argparse.ArgumentParser, namespace: Any, value: Any, option: str | None = None) -> None:
+        vars(namespace).update({self.dest: value, f"{self.dest}_given": True})
+
+
+def _add_subject(parser: argparse.ArgumentParser, default: str = "the project's, else the reference mesh") -> None:
+    parser.add_argument(
+        "--subject", type=Path, action=_Once, help=f"TOML file of the mesh to test (default: {default})"
+    )
+
+
 def _add_where(parser: argparse.ArgumentParser) -> None:
     """Add the options `--backend`, `--subject` and `--transport`."""
-    parser.add_argument("--backend", default="sim", help="sim (default), local or docker: where the nodes run")
     parser.add_argument(
-        "--subject", type=Path, default=None, help="TOML file of the mesh to test (default: the reference mesh)"
+        "--backend", default="sim", action=_Given, help="sim (default), local or docker: where the nodes run"
     )
+    _add_subject(parser)
     parser.add_argument(
         "--transport", choices=("quic", "tcp"), default=None, help="default: the first that the campaign names"
     )
@@ -93,8 +117,21 @@ def _add_campaign(parser: argparse.ArgumentParser, name: str, **more: Any) -> No
     action.complete = dict.fromkeys(SHELLS, "_knhk_campaigns")  # type: ignore[attr-defined]
 
 
+def _subject(options: argparse.Namespace) -> Path | None:
+    subject: Path | None = options.subject or options.project.subject
+    return subject
+
+
 def _where(options: argparse.Namespace) -> Where:
-    return where_to(options.backend, options.subject, options.transport)
+    backend = options.backend if "backend_given" in options else options.project.backend(options.subject)
+    return where_to(backend, _subject(options), options.transport)
+
+
+def _campaigns(options: argparse.Namespace) -> int:
+    real = options.real if "real_given" in options else None
+    return commands.campaigns(
+        real=real, seed=options.seed, store=options.store, names=options.campaigns, subject=_subject(options)
+    )
 
 
 def _mutants(options: argparse.Namespace) -> int:
@@ -116,7 +153,8 @@ def _mutants(options: argparse.Namespace) -> int:
 
 
 def _sweep(options: argparse.Namespace) -> int:
-    paths = list(map(campaign_file, options.campaigns)) or list(bundled().values())
+    project: Project = options.project
+    paths = list(map(project.campaign_file, options.campaigns)) or project.campaigns()
     if options.seconds is None:
         require(options.dask is None and not options.keep_all, "sweep", "", "--dask and --keep-all need --for")
         return commands.sweep(
@@ -125,7 +163,7 @@ def _sweep(options: argparse.Namespace) -> int:
             where=_where(options),
             jobs=options.jobs or 1,
             until_caught=options.until_caught,
-            store=options.store,
+            store=options.store or (project.store if project.root else None),
             as_json=options.json,
         )
     other = options.seeds or options.until_caught or options.json
@@ -135,34 +173,42 @@ def _sweep(options: argparse.Namespace) -> int:
         seconds=options.seconds,
         where=_where(options),
         jobs=options.jobs,
-        store=options.store or Path("store"),
+        store=options.store or project.store,
         dask=options.dask,
         keep_all=options.keep_all,
     )
 
 
-def build_parser() -> argparse.ArgumentParser:
-    """Return the parser for all commands and their options."""
+def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
+    """Return the parser for all commands and their options, with the defaults of `project`."""
+    project = project or Project()
     parser = _Parser(prog="knhk", description="Run a mesh under faults and judge what happened.")
     parser.add_argument("--version", action="version", version=f"knhk {versions()['knhk-harness']}")
     subcommands = parser.add_subparsers(dest="command", required=True, parser_class=_Parser)
+    parser.set_defaults(project=project)
+
+    init = subcommands.add_parser("init", help="write a small mesh, a campaign and their settings; overwrites nothing")
+    init.add_argument("directory", type=Path, nargs="?", default=Path(), help="default: the current one")
+    init.set_defaults(call=lambda a: commands.init(a.directory))
 
     run = subcommands.add_parser("run", help="run a campaign and print the verdict")
     _add_campaign(run, "campaign", help="a name such as halves, or a TOML file")
     run.add_argument(
         "--seed", type=int, default=0, help="draws the times and nodes that the campaign leaves open; default 0"
     )
-    run.add_argument("--store", type=Path, default=Path("store"), help="directory for the run; default store")
+    run.add_argument(
+        "--store", type=Path, default=project.store, help="directory for the run; default store, or the project's"
+    )
     _add_where(run)
     run.set_defaults(call=lambda a: commands.run(a.campaign, seed=a.seed, where=_where(a), store=a.store))
 
     replay = subcommands.add_parser("replay", help="repeat a stored run")
     replay.add_argument("plan", type=Path, help="directory of a run, or a plan.json")
-    replay.add_argument("--store", type=Path, default=Path("store"), help="directory for the new run; default store")
-    replay.add_argument("--backend", default=None, help="sim, local or docker (default: that of the stored run)")
     replay.add_argument(
-        "--subject", type=Path, default=None, help="TOML file of the mesh to test (default: that of the stored run)"
+        "--store", type=Path, default=project.store, help="directory for the new run; default store, or the project's"
     )
+    replay.add_argument("--backend", default=None, help="sim, local or docker (default: that of the stored run)")
+    _add_subject(replay, "that of the stored run")
     replay.set_defaults(call=lambda a: commands.replay(a.plan, backend=a.backend, subject=a.subject, store=a.store))
 
     shrink = subcommands.add_parser("shrink", help="search for the smallest schedule that shows what a run has found")
@@ -174,7 +220,9 @@ def build_parser() -> argparse.ArgumentParser:
     shrink.set_defaults(call=lambda a: commands.shrink(a.run, budget_s=a.budget_s, as_json=a.json))
 
     check = subcommands.add_parser("check", help="judge stored runs again, without running them")
-    check.add_argument("history", type=Path, help="directory of a run or of many, or a history.jsonl")
+    check.add_argument(
+        "history", type=Path, nargs="?", default=project.store, help="directory of a run or of many, or a history.jsonl"
+    )
     check.add_argument(
         "--checker", action="append", default=[], help="use only this checker; can be given several times"
     )
@@ -182,11 +230,11 @@ def build_parser() -> argparse.ArgumentParser:
     check.set_defaults(call=lambda a: commands.check(a.history, names=a.checker, all_figures=a.figures))
 
     report = subcommands.add_parser("report", help="write pages about the runs of a store")
-    report.add_argument("store", type=Path, nargs="?", default=Path("store"), help="default store")
+    report.add_argument("store", type=Path, nargs="?", default=project.store, help="default store, or the project's")
     report.set_defaults(call=lambda a: commands.report(a.store))
 
     serve = subcommands.add_parser("serve", help="write the report of a store, and serve it over HTTP")
-    serve.add_argument("store", type=Path, nargs="?", default=Path("store"), help="default store")
+    serve.add_argument("store", type=Path, nargs="?", default=project.store, help="default store, or the project's")
     serve.add_argument("--address", default="127.0.0.1", help="default 127.0.0.1, which other machines cannot reach")
     serve.add_argument("--port", type=int, default=0, help="default: any free port")
     serve.set_defaults(call=lambda a: commands.serve(a.store, address=a.address, port=a.port))
@@ -197,12 +245,14 @@ def build_parser() -> argparse.ArgumentParser:
     show.set_defaults(call=lambda a: commands.show(a.run, event=a.event))
 
     keep = subcommands.add_parser("keep", help="add a run's smallest schedule to the corpus of known bugs")
-    keep.add_argument("run", type=Path, help="the directory of a failed run")
-    keep.add_argument("bug", help="one sentence about the bug")
+    keep.add_argument(
+        "run", type=Path, nargs="?", default=project.store, help="a failed run; default: the newest of the store"
+    )
+    keep.add_argument("bug", nargs="?", default="", help="one sentence about the bug")
     keep.set_defaults(call=lambda a: commands.keep(a.run, a.bug))
 
     sweep = subcommands.add_parser("sweep", help="run campaigns with many seeds, and print unexpected verdicts")
-    _add_campaign(sweep, "campaigns", nargs="*", help="names or TOML files; default: all campaigns of the harness")
+    _add_campaign(sweep, "campaigns", nargs="*", help="names or TOML files; default: the project's and the bundled")
     sweep.add_argument("--seeds", type=_seed_range, default=None, help="a seed or a range; default 0-19")
     _add_for(sweep, None, "run new seeds for this time instead, such as 90s, 15m or 6h")
     sweep.add_argument(
@@ -223,27 +273,29 @@ def build_parser() -> argparse.ArgumentParser:
     sweep.add_argument("--json", action="store_true", help="print one JSON line for each campaign")
     sweep.set_defaults(call=_sweep)
 
-    listing = subcommands.add_parser("list", help="the campaigns that come with the harness, and what they need")
+    listing = subcommands.add_parser("list", help="the campaigns that can run, and why the others cannot")
     _add_where(listing)
     listing.set_defaults(call=lambda a: commands.list_campaigns(where=_where(a)))
 
     every = subcommands.add_parser("campaigns", help="run every campaign once, then some on real processes")
+    _add_campaign(every, "campaigns", nargs="*", help="names or TOML files; default: the project's and the bundled")
+    _add_subject(every)
     every.add_argument("--seed", type=int, default=0)
-    every.add_argument("--real", default="baseline,halves,kills", help="campaigns that also run on real processes")
     every.add_argument(
-        "--store", type=Path, default=Path("store"), help="directory for runs with an unexpected verdict"
+        "--real", default="baseline,halves,kills", action=_Given, help="campaigns that also run on real processes"
     )
-    every.set_defaults(call=lambda a: commands.campaigns(real=a.real, seed=a.seed, store=a.store))
+    every.add_argument(
+        "--store", type=Path, default=project.store, help="directory for runs with an unexpected verdict"
+    )
+    every.set_defaults(call=_campaigns)
 
     nightly = subcommands.add_parser("nightly", help="search for failures for a time, and compare with earlier nights")
     _add_for(nightly, 900.0, "how long, such as 90s, 15m or 6h; default 15m")
-    nightly.add_argument(
-        "--subject", type=Path, default=None, help="TOML file of the mesh to test (default: the reference mesh)"
-    )
-    nightly.add_argument("--nights", type=Path, default=Path("store/nights"), help="directory; default store/nights")
+    _add_subject(nightly)
+    nightly.add_argument("--nights", type=Path, default=project.store / "nights", help="default STORE/nights")
     nightly.add_argument("--jobs", type=_positive, default=os.cpu_count() or 1, help="default: one for each processor")
     nightly.set_defaults(
-        call=lambda a: commands.nightly(seconds=a.seconds, subject=a.subject, nights=a.nights, bugs=BUGS, jobs=a.jobs)
+        call=lambda a: commands.nightly(seconds=a.seconds, subject=_subject(a), nights=a.nights, bugs=BUGS, jobs=a.jobs)
     )
 
     mutants = subcommands.add_parser("mutants", help="check that the checkers find each planted bug")
@@ -272,11 +324,11 @@ def build_parser() -> argparse.ArgumentParser:
     mutants.set_defaults(call=_mutants)
 
     subject = subcommands.add_parser("check-subject", help="check that a mesh fulfils docs/node-contract.md")
-    subject.add_argument("subject", type=Path, nargs="?", help="TOML file of the mesh (default: the reference mesh)")
+    subject.add_argument("subject", type=Path, nargs="?", help="TOML file of the mesh (default: the project's)")
     subject.add_argument(
         "--transport", choices=("quic", "tcp"), default=None, help="default: the first that the file names"
     )
-    subject.set_defaults(call=lambda a: commands.check_subject(a.subject, transport=a.transport))
+    subject.set_defaults(call=lambda a: commands.check_subject(_subject(a), transport=a.transport))
 
     clean = subcommands.add_parser("clean", help="remove what a killed harness left on this machine")
     clean.add_argument(
@@ -309,6 +361,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except SystemExit as stop:
         return stop.code if isinstance(stop.code, int) else EXIT_BAD_INPUT
     try:
+        if options.command not in WITHOUT_PROJECT:
+            options = build_parser(find_project()).parse_args(arguments)
         return int(options.call(options))
     except BadInput as error:
         say(str(error), file=sys.stderr)

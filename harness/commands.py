@@ -18,26 +18,28 @@ from checkers.verdict import Verdict
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput
 from harness.output import say
-from harness.plan.bundled import bundled, campaign_file
+from harness.plan.bundled import campaign_file
 from harness.plan.campaign import Transport, read_campaign
-from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
-from harness.plan.reading import decode, read_bytes
+from harness.project import find_project
 from harness.run.execution import Outcome, execute, lacking, meets
-from harness.run.store import HISTORY, VERDICT, RunDirectory, find
+from harness.run.fit import plan_for
+from harness.run.store import HISTORY, VERDICT, RunDirectory, find, read_verdict
 from harness.run.where import Where, possible, read_replay
+from harness.subject import read_subject
+from harness.tools.coverage import Coverage
 from harness.tools.judge import expected, judge, judge_all, stored_history
 from harness.tools.progress import share_of
-from harness.tools.render import failing_anomalies, outcome_line, verdict_lines
+from harness.tools.render import failing_anomalies, fitted_lines, outcome_line, verdict_lines
 from harness.tools.smallest import AT_ONCE_S, SMALLEST, how_often, knhk, search_and_measure, smallest_lines
-from harness.tools.sweep import sweep_campaign
+from harness.tools.sweep import SweepResult, sweep_campaign
 from harness.tools.ticks_table import print_ticks
 
 
 def run(path: Path, *, seed: int, where: Where, store: Path) -> int:
     """Run a campaign, store the run, and print the verdict."""
-    path = campaign_file(path)
-    plan = compile_campaign(read_campaign(path), seed, source=path.name, transport=where.transport)
+    path = find_project().campaign_file(path)
+    plan = plan_for(read_campaign(path), seed, where, source=path.name)
     return _execute(plan, where=where, store=store)
 
 
@@ -52,12 +54,12 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
 def _execute(plan: Plan, *, where: Where, store: Path) -> int:
     needed, _ = lacking(plan, where.backend, where.subject)
     if needed:
-        say(f"skipped: not possible on the {where.backend} backend: {', '.join(needed)}")
+        say(f"skipped: {'; '.join(needed)}")
         return EXIT_UNKNOWN
     directory = RunDirectory.in_store(store, plan.campaign, plan.seed)
     with share_of(plan.campaign) as tell:
         outcome = execute(plan, backend=where.backend, subject=where.subject, directory=directory, progress=tell)
-    say(outcome_line(outcome))
+    say(outcome_line(outcome), *fitted_lines(plan.fitted))
     if not outcome.as_expected:
         anomalies = failing_anomalies(outcome.verdict)
         for line in smallest_lines(plan, anomalies, where=where, beside=directory.path, budget_s=AT_ONCE_S):
@@ -81,8 +83,7 @@ def shrink(path: Path, *, budget_s: float, as_json: bool = False) -> int:
     """
     plan, where, _ = read_replay(path, backend=None, subject=None)
     stored = find(path, VERDICT)
-    verdict = decode(read_bytes(stored), Verdict, msgspec.json.decode, source=str(stored), kind="a verdict")
-    anomalies = failing_anomalies(verdict)
+    anomalies = failing_anomalies(read_verdict(stored))
     if not anomalies:
         raise BadInput(str(stored), "", "this run has found no anomaly")
     if as_json:
@@ -158,11 +159,18 @@ def show(path: Path, *, event: int | None) -> int:
     header = history.header
     say(f"{header.campaign} seed {header.seed}: {verdict.validity}")
     say(f"the campaign shows: {header.plan.get('shows', '-')}", "", *explanation(history, verdict), "")
-    say(f"one event in full, by its line: knhk show {shown.parent} --event LINE")
-    say(f"repeat it: knhk replay {shown.parent}")
+    say(f"one event in full, by its line: {knhk('show', shown.parent)} --event LINE")
+    say(f"repeat it: {knhk('replay', shown.parent)}")
     if shown != whole:
-        say(f"the whole run: knhk show {whole}")
+        say(f"the whole run: {knhk('show', whole)}")
     return EXIT_VALID
+
+
+def init(directory: Path) -> int:
+    """Write the files that a project needs to begin."""
+    from harness.init import init
+
+    return init(directory)
 
 
 def keep(path: Path, bug: str) -> int:
@@ -189,25 +197,29 @@ def sweep(
     never reached a situation that it requires, and 2 if all campaigns were skipped.  Return 64 if only the storing of a
     run failed.
     """
-    worst = EXIT_VALID
-    ran = 0
-    stored = True
-    for path in paths:
-        result = sweep_campaign(path, seeds=seeds, where=where, jobs=jobs, until_caught=until_caught, store=store)
-        if as_json:
-            say(json.dumps(msgspec.to_builtins(result)))  # json.dumps writes ASCII, so `say` escapes nothing
-        else:
-            say(*result.lines())
-        ran += result.seeds
-        stored = stored and result.unstored is None
-        if result.unreached:
-            worst = EXIT_INVALID
-        if result.unexpected:
-            unknown_only = all(one.validity == "unknown" for one in result.unexpected)
-            worst = max(worst, EXIT_UNKNOWN) if unknown_only and worst != EXIT_INVALID else EXIT_INVALID
-    if not ran:
+    coverage = Coverage()
+    results: list[SweepResult] = []
+    try:
+        for number, path in enumerate(paths, start=1):
+            result = sweep_campaign(
+                path, seeds=seeds, where=where, jobs=jobs, until_caught=until_caught, store=store, coverage=coverage
+            )
+            results.append(result)
+            if as_json:
+                say(json.dumps(msgspec.to_builtins(result)))  # json.dumps writes ASCII, so `say` escapes nothing
+            elif len(paths) > 1 and result.seeds:
+                failed = f": {len(result.unexpected)} not as expected" if result.unexpected else ""
+                say(f"[{number}/{len(paths)}] {result.campaign}{failed}", file=sys.stderr)
+    finally:  # Ctrl-C or a bad campaign must not lose the results so far
+        if results and not as_json:
+            ordered = sorted(results, key=lambda result: (bool(result.seeds), bool(result.unexpected)))
+            say(*coverage.lines(), *(line for result in ordered for line in result.lines()))
+    failures = {seed.validity for result in results for seed in result.unexpected}
+    if failures - {"unknown"} or any(result.unreached for result in results):
+        return EXIT_INVALID
+    if failures or not any(result.seeds for result in results):
         return EXIT_UNKNOWN
-    return worst if stored or worst != EXIT_VALID else EXIT_BAD_INPUT
+    return EXIT_BAD_INPUT if any(result.unstored for result in results) else EXIT_VALID
 
 
 def timed_sweep(
@@ -231,13 +243,17 @@ def timed_sweep(
     if dask is not None and (keep_all or not has_virtual_time(where.backend)):
         raise BadInput("--dask", "", "works only in the simulator and without --keep-all: the store stays here")
     chosen, others = possible(paths, where)
-    for name, needed in others:
-        say(f"{name}: skipped, not possible on {where.backend}: {needed}")
+    coverage = Coverage()
+    for name, reason in others:
+        coverage.skip(name, where, reason)
     if not chosen:
+        say(*coverage.lines())
         return EXIT_UNKNOWN
     cores = os.cpu_count() or 1
     jobs = jobs or (cores if has_virtual_time(where.backend) else max(1, cores // CORES_A_RUN))
     swept = sweep_for(seconds, Lane(chosen, jobs, dask=dask), store=store, keep_all=keep_all)
+    coverage.merge(swept.coverage)
+    say(*coverage.lines())
     say(*swept.lines(), *(f"lost: {one}" for one in swept.lost), f"details: {knhk('report', store)}")
     if swept.unstored is not None:
         say(f"not stored: {swept.unstored}", file=sys.stderr)
@@ -251,15 +267,24 @@ def timed_sweep(
     return EXIT_VALID if swept.unstored is None else EXIT_BAD_INPUT
 
 
-def campaigns(*, real: str, seed: int, store: Path) -> int:
-    """Run every bundled campaign once in the simulator, and write the report of `store`.
+def campaigns(
+    *, real: str | None, seed: int, store: Path, names: Sequence[Path] = (), subject: Path | None = None
+) -> int:
+    """Run the campaigns in `names`, or all, once in the simulator, and write the report of `store`.
 
-    `real` names campaigns that also run on local processes, separated by commas.
+    `real` names campaigns that also run on local processes, separated by commas.  The default is those of REAL that are
+    among the campaigns.  A subject that the simulator cannot run has all campaigns on local processes.
     """
-    from harness.tools.all_campaigns import run_all
+    from harness.tools.all_campaigns import REAL, run_all
 
-    on_processes = [campaign_file(Path(name)) for name in real.split(",") if name]
-    code = run_all(list(bundled().values()), on_processes, seed=seed, store=store)
+    project = find_project()
+    simulated = [project.campaign_file(name) for name in names] or project.campaigns()
+    on_processes = [path for path in simulated if path.stem in REAL]
+    if BACKENDS["sim"].missing(read_subject(subject)) is not None:
+        simulated, on_processes = [], simulated
+    if real is not None:
+        on_processes = [project.campaign_file(Path(name)) for name in real.split(",") if name]
+    code = run_all(simulated, on_processes, seed=seed, store=store, subject=subject)
     try:
         report(store)
     except BadInput as error:
@@ -300,9 +325,9 @@ def serve(store: Path, *, address: str, port: int) -> int:
 
 def list_campaigns(*, where: Where) -> int:
     """Print the campaigns, first those that can run on this backend with this mesh.  Return 2 if none can."""
-    found, others = possible(bundled().values(), where)
+    found, others = possible(find_project().campaigns(), where)
     shown = [f"{one.name:24} {one.shows}" for one, _ in found]
-    say(*shown, *(f"{name:24} needs {needed}" for name, needed in others))
+    say(*shown, *(f"{name:24} needs more: {needed}" for name, needed in others))
     return EXIT_VALID if found else EXIT_UNKNOWN
 
 

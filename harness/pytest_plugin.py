@@ -10,10 +10,11 @@ nothing must not pass.  With --knhk-allow-skips, these items are skipped.  Bad i
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import msgspec
 import pytest
 
 from harness.errors import BadInput
@@ -21,6 +22,7 @@ from harness.output import plain, plain_lines
 
 if TYPE_CHECKING:
     from harness.plan.campaign import Campaign
+    from harness.project import Project
     from harness.run.where import Where
 
 SEEDS_SIMULATED = 5
@@ -28,6 +30,50 @@ SEEDS_REAL = 1
 ITEMS_MAX = 20
 """The most items for one campaign over one transport.  If there are more seeds, each item runs several."""
 _SEEDS = re.compile(r"\[(?:[a-z]+-)?(\d{1,18})(?:-(\d{1,18}))?\]$")
+_PROJECT = pytest.StashKey["Project"]()
+_OWN = pytest.StashKey[set[Path]]()
+
+
+def use_project(config: pytest.Config) -> None:
+    """Read `[tool.knhk]`.  If `testpaths` leaves out the project's campaigns or its corpus, add them."""
+    from harness.project import find_project
+    from harness.tools.corpus import entry_files
+
+    try:
+        project = find_project(config.rootpath)
+        project = project if project.root else find_project()
+        own = [path.resolve() for path in (*entry_files(project.corpus), *project.own_campaigns().values())]
+    except BadInput as error:
+        raise pytest.UsageError(plain(str(error))) from None
+    subject = project.subject and project.subject.resolve()  # a test may change the current directory
+    config.stash[_PROJECT] = msgspec.structs.replace(project, subject=subject, store=project.store.resolve())
+    config.stash[_OWN] = set(own)
+    if config.args_source is not config.ArgsSource.ARGS and config.invocation_params.dir.resolve() == project.root:
+        searched = [Path(path).resolve() for path in config.args]
+        config.args += [str(path) for path in own if not any(map(path.is_relative_to, searched))]
+
+
+def is_of_project(path: Path, config: pytest.Config) -> bool:
+    """Whether the file is one of the project's campaigns or known bugs."""
+    return path.resolve() in config.stash[_OWN]
+
+
+def _project(config: pytest.Config) -> Project:
+    from harness.project import Project
+
+    return config.stash.get(_PROJECT, Project())
+
+
+def summary_lines(reports: Iterable[Any]) -> list[str]:
+    """Return what the items of these reports have tested, and their repeated tries."""
+    from harness.tools.coverage import Coverage
+
+    coverage = Coverage()
+    tries = []
+    for report in reports:
+        coverage.merge(msgspec.json.decode(report.knhk_coverage, type=Coverage))
+        tries += [f"{report.nodeid}: {value}" for name, value in report.user_properties if name == "knhk-retried"]
+    return [plain(line) for line in (*coverage.lines(), *tries)]
 
 
 def campaign_file(path: Path, parent: pytest.Collector) -> pytest.Collector:
@@ -38,9 +84,11 @@ def campaign_file(path: Path, parent: pytest.Collector) -> pytest.Collector:
 
 
 def corpus_file(path: Path, parent: pytest.Collector) -> pytest.Collector | None:
-    """Return the collector for a known bug; None with --knhk-replay, or with another backend than the simulator."""
+    """Return the collector for a known bug; None with --knhk-replay.  The bundled ones are only for the simulator."""
+    from harness.tools.corpus import CORPUS
+
     option = parent.config.getoption
-    if option("--knhk-replay") or (option("--knhk-backend") or "sim") != "sim":
+    if option("--knhk-replay") or (option("--knhk-backend") not in (None, "sim") and path.resolve().parent == CORPUS):
         return None
     return CorpusFile.from_parent(parent, path=path)
 
@@ -69,7 +117,8 @@ def _where(config: pytest.Config, transport: str | None = None) -> Where:
     file = Path(subject) if subject else None
     if replay is not None:
         return read_replay(Path(replay), backend=backend, subject=file).where
-    return where_to(backend or "sim", file, transport)
+    project = _project(config)
+    return where_to(backend or project.backend(file), file or project.subject, transport)
 
 
 def markers(campaign: Campaign) -> set[str]:
@@ -91,12 +140,14 @@ class CampaignFile(pytest.File):
         from harness.backends.registry import has_virtual_time
         from harness.plan.campaign import read_campaign
         from harness.plan.compiler import compile_campaign
+        from harness.run.fit import transports_for
 
         option = self.config.getoption
         name = self.path.stem
         try:
             campaign = read_campaign(self.path)
             compile_campaign(campaign, option("--knhk-seed"), source=self.path.name)
+            where = _where(self.config)
         except BadInput as error:
             raise self.CollectError(plain(str(error))) from None
         for marker in sorted(markers(campaign)):
@@ -104,8 +155,8 @@ class CampaignFile(pytest.File):
         if option("--knhk-replay"):
             yield ReplayItem.from_parent(self, name=plain(name))
             return
-        simulated = has_virtual_time(option("--knhk-backend") or "sim")
-        for transport in (None,) if simulated else campaign.cluster.transports:
+        simulated = has_virtual_time(where.backend)
+        for transport in (None,) if simulated else transports_for(campaign, where):
             for seeds in self._batches(SEEDS_SIMULATED if simulated else SEEDS_REAL):
                 title = plain(_title(name, transport, seeds))
                 nodeid = f"{self.nodeid}::{title}"  # without it, --lf of pytest 9.2 misreads the bracket
@@ -143,6 +194,9 @@ def _title(campaign: str, transport: str | None, seeds: range) -> str:
 class _Item(pytest.Item):
     """An item that needs a backend.  If a campaign fails, it shows an explanation instead of a traceback."""
 
+    knhk_coverage = ""
+    """What the item has tested, as JSON."""
+
     def _require_backend(self, where: Where) -> None:
         from harness.backends.registry import BACKENDS
 
@@ -163,7 +217,7 @@ class _Item(pytest.Item):
 
     def reportinfo(self) -> tuple[Path, int | None, str]:
         """Return the campaign's file and the item's name for pytest's report."""
-        return Path(plain(str(self.path))), None, f"campaign {self.name}"
+        return Path(plain(str(self.path))), 0, f"campaign {self.name}"
 
 
 class CampaignItem(_Item):
@@ -180,20 +234,33 @@ class CampaignItem(_Item):
 
         With -x, stop at the first of them that is not unknown.
         """
+        from harness.tools.coverage import Coverage
         from harness.tools.smallest import AT_ONCE_S
         from harness.tools.sweep import sweep_campaign
 
         option = self.config.getoption
         where = _where(self.config, self._transport)
         self._require_backend(where)
+        coverage = Coverage()
         result = sweep_campaign(
             self.path,
             seeds=self._seeds,
             until_caught=option("maxfail") == 1,
             where=where,
-            store=Path(option("--knhk-store")),
+            store=Path(option("--knhk-store") or _project(self.config).store),
             shrink_s=AT_ONCE_S,
+            coverage=coverage,
         )
+        self.knhk_coverage = msgspec.json.encode(coverage).decode()
+        self.user_properties += [
+            ("knhk-subject", plain(where.subject.name)),
+            ("knhk-tries", result.seeds + len(result.retried)),
+            *(("knhk-retry-reason", earlier.reason) for earlier in result.retried),
+            *(("knhk-retried", plain(earlier.line())) for earlier in result.retried),
+            *(("knhk-fitted", plain(change)) for change in result.fitted),
+        ]
+        if result.unstored is not None and not result.unexpected:
+            self.warn(pytest.PytestWarning(plain(f"not stored: {result.unstored}")))
         if result.lacking:
             pytest.skip(plain(result.lines()[0]))
         head, *explained = result.lines()
@@ -226,7 +293,7 @@ class ReplayItem(_Item):
         self._require_backend(where)
         needed, _ = lacking(plan, where.backend, where.subject)
         if needed:
-            pytest.skip(plain(f"not possible on this backend: {', '.join(needed)}"))
+            pytest.skip(plain("; ".join(needed)))
         outcome = execute(plan, backend=where.backend, subject=where.subject)
         if not outcome.as_expected:
             raise CampaignFailed(outcome_line(outcome), *verdict_lines(outcome.verdict))
@@ -241,14 +308,23 @@ class CorpusFile(pytest.File):
 
 
 class CorpusItem(_Item):
-    """Runs the smallest schedule of a known bug, and fails if its anomaly shows."""
+    """Runs the smallest schedule of a known bug, and fails unless the bug is shown to be gone."""
 
     known_bug = True
 
     def runtest(self) -> None:
-        from harness.tools.corpus import read_entry, relapse
+        from harness.run.where import where_to
+        from harness.tools.corpus import CORPUS, read_entry, relapse, where_of
 
-        explained = relapse(read_entry(self.path))
+        entry, subject = read_entry(self.path), _where(self.config).subject
+        if self.path.resolve().parent == CORPUS and subject.file is not None:
+            pytest.skip(plain(f"a known bug of the reference mesh, and the subject is {subject.name}"))
+        if self.config.getoption("--knhk-subject"):
+            where = where_to(entry.backend, subject.file)
+        else:
+            where = where_of(entry, self.path, _project(self.config))
+        self._require_backend(where)
+        explained = relapse(entry, where)
         if explained:
             raise CampaignFailed(*explained)
 

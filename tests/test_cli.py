@@ -249,7 +249,7 @@ def test_another_mesh_is_never_judged_by_a_simulation_of_ours(tmp_path, capsys, 
     subject, path = str(example / "subject.toml"), str(example / "campaigns" / f"{campaign}.toml")
     assert main(["run", path, "--subject", subject, "--store", str(tmp_path / "store")]) == EXIT_UNKNOWN
     said = capsys.readouterr().out
-    assert said.startswith("skipped: not possible on the sim backend: naive-gset (the simulator needs a Python class")
+    assert said.startswith("skipped: naive-gset is a command, and the simulator needs a Python class")
     assert not (tmp_path / "store").exists()
 
 
@@ -311,11 +311,11 @@ def test_a_capability_that_the_backend_lacks_is_a_skip_and_never_valid(tmp_path,
     campaign = tmp_path / "corrupt.toml"
     campaign.write_text(CAMPAIGN.format(cluster="", rest="[[faults]]\nfault='link'\ncorrupt=0.1"))
     assert main(["run", str(campaign), "--store", str(tmp_path / "s")]) == EXIT_UNKNOWN
-    assert capsys.readouterr().out == "skipped: not possible on the sim backend: corrupt\n"
+    assert capsys.readouterr().out == "skipped: the sim backend has no corruption faults\n"
     assert main(["sweep", str(campaign), "--seeds", "0-1"]) == EXIT_UNKNOWN
-    assert "skipped, not possible on this backend: corrupt" in capsys.readouterr().out
+    assert "skipped: the sim backend has no corruption faults" in capsys.readouterr().out
     assert main(["sweep", str(campaign), str(HALVES), "--seeds", "0-0"]) == EXIT_VALID
-    assert "skipped, not possible on this backend: corrupt" in capsys.readouterr().out
+    assert "skipped: the sim backend has no corruption faults" in capsys.readouterr().out
     campaign.write_text(CAMPAIGN.format(cluster="", rest="[[faults]]\nfault='link'\ncorrupt=0.1\nrequired=false"))
     assert main(["run", str(campaign), "--store", str(tmp_path / "s")]) == EXIT_VALID
     assert "opportunistic fault link-0" in capsys.readouterr().out
@@ -324,7 +324,9 @@ def test_a_capability_that_the_backend_lacks_is_a_skip_and_never_valid(tmp_path,
 def test_a_campaign_for_another_transport_is_skipped(capsys):
     assert main(["list", "--transport", "tcp"]) == EXIT_VALID
     printed = capsys.readouterr().out
-    assert re.search(r"^power-cuts +needs transport quic \(tcp was asked for\)$", printed, re.M)
+    assert re.search(
+        r"^power-cuts +needs more: the campaign needs transport quic \(tcp was asked for\)$", printed, re.M
+    )
     assert main(["sweep", "power-cuts", "baseline", "--seeds", "0", "--transport", "tcp"]) == EXIT_VALID
     printed = capsys.readouterr().out
     assert "power-cuts: skipped" in printed and "baseline: 1 seeds, 0 not as expected" in printed
@@ -485,7 +487,7 @@ def test_an_installed_harness_recommends_nothing_of_a_checkout(tmp_path, monkeyp
 def test_local_processes_without_proc_are_a_reason_and_no_crash(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(processes, "PROC", tmp_path / "none")
     assert main(["run", "halves", "--backend", "local", "--store", str(tmp_path)]) == EXIT_UNKNOWN
-    assert "skipped: not possible on the local backend: local processes (it needs Linux" in capsys.readouterr().out
+    assert "skipped: the local backend lacks local processes (it needs Linux" in capsys.readouterr().out
 
 
 def test_the_clean_up_after_a_signal_continues_if_the_signal_comes_again():

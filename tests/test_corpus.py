@@ -49,4 +49,4 @@ def test_the_smallest_schedule_of_a_run_is_kept_once(registers, monkeypatch, tmp
         assert "a known bug is back: The last write to arrive won." in corpus.relapse(corpus.read_entry(path))
     assert corpus.relapse(corpus.read_entry(path)) == []
     assert main(["keep", run, "Again."]) == 64 and "is there already" in capsys.readouterr().err
-    assert main(["keep", str(tmp_path), "Nothing."]) == 64 and "knhk shrink first" in capsys.readouterr().err
+    assert main(["keep", str(tmp_path / "corpus"), "Nothing."]) == 64 and "is no failed run" in capsys.readouterr().err

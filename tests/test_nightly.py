@@ -2,11 +2,8 @@
 
 import json
 import re
-import signal
-import time
 from pathlib import Path
 from shutil import copy, rmtree
-from subprocess import PIPE, Popen
 
 import pytest
 import yaml
@@ -21,8 +18,9 @@ from harness.report.stored import read_run, run_directories
 from harness.run.where import where_to
 from harness.tools import canary, night, timed_sweep
 from harness.tools.canary import Node
+from harness.tools.coverage import Coverage
 from harness.tools.mutants import Hunt, PlantedBug
-from harness.tools.night import LAWS_SAID, NIGHTS, Night
+from harness.tools.night import NIGHTS, Night
 from harness.tools.sweep import run_seed
 from tests.test_timed_sweep import TINY, WRONG
 
@@ -38,7 +36,7 @@ def nightly(tmp_path, monkeypatch):
     monkeypatch.setattr(night, "REAL", ())
     docker = BACKENDS["docker"]._replace(missing=lambda subject: "no engine")
     monkeypatch.setattr(night, "BACKENDS", {**BACKENDS, "docker": docker})
-    monkeypatch.setattr(night, "_begin_laws", lambda store: None)
+    monkeypatch.setattr(night, "begin_laws", lambda store, seconds: None)
     monkeypatch.setattr(night, "_name", lambda: next(names))
 
     def nightly(campaign, caught_by="durability/lost-write"):
@@ -78,11 +76,11 @@ def test_real_nodes_run_before_all_other_work(nightly, monkeypatch, interrupted)
 
     def sweep_for(seconds, lane, **_):
         begun.extend({where.backend for _, where in lane.campaigns})
-        return timed_sweep.Swept(seeds=1, interrupted=interrupted)
+        return timed_sweep.Swept(seeds=1, coverage=Coverage(runs={"sim": {"tiny": 1}}), interrupted=interrupted)
 
     monkeypatch.setattr(night, "REAL", ("baseline",))
     monkeypatch.setattr(night, "sweep_for", sweep_for)
-    monkeypatch.setattr(night, "_begin_laws", lambda store: begun.append("laws"))
+    monkeypatch.setattr(night, "begin_laws", lambda store, seconds: begun.append("laws"))
     assert nightly(TINY) == (EXIT_INVALID if interrupted else EXIT_VALID)
     assert begun == (["local", "laws"] if interrupted else ["local", "laws", "sim"])
 
@@ -112,7 +110,7 @@ def test_the_report_counts_the_situations(nightly, tmp_path):
 
 def test_a_night_without_a_campaign_that_fits_is_red(nightly, capsys):
     assert nightly(TINY + 'cluster.observe = ["telemetry"]') == EXIT_INVALID
-    assert "its backends offer: tiny" in capsys.readouterr().out
+    assert "tested: nothing" in capsys.readouterr().out
 
 
 def test_an_installed_harness_has_a_canary_of_its_own(tmp_path, monkeypatch):
@@ -154,57 +152,6 @@ def test_a_night_that_would_find_nothing_is_red(nightly, tmp_path, capsys):
     assert "the planted bug reads_from_a_cache was NOT found" in capsys.readouterr().out
     summary = (tmp_path / "nights" / "latest" / "report" / "summary.md").read_text()
     assert "✗ canary" in summary and "– docker: left out: no engine" in summary
-
-
-@pytest.mark.parametrize(
-    ("last_line", "code", "ok"),
-    [
-        ("12 passed in 9.0s", 0, True),
-        ("12 passed in 9.0s", 2, True),
-        ("no tests ran in 1.0s", 2, None),
-        ("1 failed, 12 passed in 9.0s", 1, False),
-        ("..F...", 2, False),
-        ("ImportError: hypothesis", 1, False),
-    ],
-)
-def test_what_the_laws_have_found_is_read_from_their_last_lines(last_line, code, ok, tmp_path):
-    failed = "FAILED tests/test_x.py::test_y\n" if "failed" in last_line else ""
-    (tmp_path / LAWS_SAID).write_text(f"{failed}{last_line}\n")
-    with Popen(["sh", "-c", f"trap 'exit {code}' INT; echo; while :; do sleep 0.01; done"], stdout=PIPE) as process:
-        process.stdout.readline()  # the trap is set
-        part = night._end_laws(process, tmp_path)
-    assert part.ok is ok and ("test_y" in part.said) == bool(failed)
-
-
-LOSES_AN_INTERRUPT = """
-import gc, pathlib, pytest, time
-
-def collecting(*_):
-    gc.callbacks.remove(collecting)
-    pathlib.Path("begun").touch()
-    time.sleep(100)
-
-@pytest.mark.hypothesis
-def test():
-    gc.callbacks.append(collecting)
-    gc.collect()
-    time.sleep(100)
-"""
-
-
-def test_the_laws_end_although_interrupts_are_ignored_or_lost(monkeypatch, tmp_path):
-    (tmp_path / "tests").mkdir()
-    (tmp_path / "tests" / "test_slow.py").write_text(LOSES_AN_INTERRUPT)
-    monkeypatch.setattr(night, "ENDING_S", 4.0)
-    monkeypatch.setattr(night, "ROOT", tmp_path)
-    former = signal.signal(signal.SIGINT, signal.SIG_IGN)
-    try:
-        process = night._begin_laws(tmp_path)
-    finally:
-        signal.signal(signal.SIGINT, former)
-    while not (tmp_path / "begun").exists() and process.poll() is None:
-        time.sleep(0.01)
-    assert night._end_laws(process, tmp_path).ok is None
 
 
 def test_the_workflow_to_copy_uses_options_that_exist():

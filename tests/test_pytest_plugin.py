@@ -118,7 +118,7 @@ def test_unknown_fails(run):
 def test_what_the_backend_cannot_do_is_a_skip_with_its_reason(run):
     corrupt = HALVES + '\n[[faults]]\nfault = "link"\ncorrupt = 0.1\n'
     code, output = run({"halves": corrupt}, "--knhk-seeds", "1")
-    assert code == 0 and "1 skipped" in output and "not possible on this backend: corrupt" in output
+    assert code == 0 and "1 skipped" in output and "the sim backend has no corruption faults" in output
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,7 @@
 """A sweep for a time runs new seeds, keeps one failure of each kind, and outlives interruptions and dead workers."""
 
 import os
+import re
 import signal
 import time
 from contextlib import ExitStack
@@ -75,7 +76,7 @@ def test_a_crash_is_known_by_its_exception(sweep, tmp_path, capsys):
     (tmp_path / "divides.py").write_text(NODE.replace("def start(self, now): pass", "def start(self, now): 1 / 0"))
     (tmp_path / "subject.toml").write_text('name = "mine"\npython = "divides:Node"\ntypes = ["gset"]\n')
     assert sweep(TINY, "--subject", str(tmp_path / "subject.toml")) == EXIT_INVALID
-    assert "crashes/node-crashed (ZeroDivisionError)" in capsys.readouterr().out
+    assert re.search(r"crashes/node-crashed \(.*ZeroDivisionError", capsys.readouterr().out)
 
 
 def test_of_equal_failures_one_is_kept_and_the_others_are_counted(sweep, tmp_path, capsys):

@@ -34,6 +34,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from harness.backends.kind import ROOT
 from harness.backends.local.processes import OWNER, owner_mark
 from harness.errors import EXIT_INVALID, EXIT_VALID, BadInput
 from harness.output import plain, say
@@ -247,7 +248,7 @@ class Launcher:
     """Runs commands with a planted bug in the mesh, each in a new process.  Several threads may use it."""
 
     def __init__(self, directory: Path) -> None:
-        self.directory = directory
+        self.directory = directory.resolve()
         self._running: set[subprocess.Popen[str]] = set()
         self._ended = False
 
@@ -255,8 +256,10 @@ class Launcher:
         """Run a command such as pytest in a new process in which `bug` is planted.  Raises TimeoutExpired."""
         command = [sys.executable, str(self.directory / LAUNCHER), bug, *arguments]
         environment = {**os.environ, "COLUMNS": _WIDE, **marks()}
+        # In a user's project, a command of the harness would test that project's subject.
+        cwd = ROOT if "harness" in arguments[:1] else None
         with subprocess.Popen(
-            command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environment
+            command, cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environment
         ) as process:
             self._running.add(process)
             try:

@@ -10,11 +10,7 @@ lines.
 
 from __future__ import annotations
 
-import os
 import re
-import signal
-import subprocess
-import sys
 import time
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -24,22 +20,25 @@ from statistics import median
 
 import msgspec
 
-from harness.backends.kind import ROOT, in_checkout
 from harness.backends.registry import BACKENDS
 from harness.errors import BadInput
 from harness.output import say
 from harness.plan.bundled import bundled, campaign_file
 from harness.plan.campaign import Campaign
-from harness.plan.reading import read_lines
+from harness.plan.reading import append_line, read_lines
 from harness.plan.stored_plan import read_plan
+from harness.project import Project, find_project
 from harness.run.execution import execute
+from harness.run.header import subject_entry
 from harness.run.store import COUNTED, LATEST, PLAN, Counted, RunDirectory
 from harness.run.where import Where, possible, where_to
 from harness.subject import read_subject
 from harness.tools import canary
 from harness.tools.all_campaigns import CORES_A_RUN
-from harness.tools.corpus import CORPUS, read_entry, relapse
-from harness.tools.mutants import LAUNCHER, hunt, marks
+from harness.tools.corpus import CORPUS, entry_files, read_entry, relapse, where_of
+from harness.tools.coverage import Coverage
+from harness.tools.mutants import LAUNCHER, hunt
+from harness.tools.night_laws import begin_laws, end_laws
 from harness.tools.render import failing_anomalies
 from harness.tools.smallest import SMALLEST, fingerprint
 from harness.tools.timed_sweep import Lane, Swept, sweep_for
@@ -55,19 +54,9 @@ REAL = ("baseline", "halves", "kills", "ticks", "telemetry")
 """The campaigns that run the reference mesh also on real nodes.  Any other mesh runs all campaigns there."""
 REAL_SHARE = 0.25
 """The share of a night for real nodes, if the mesh also runs in the simulator."""
+SHARE_MIN = 0.5
+"""A sweep keeps this share of its time, even if the work before it took too long."""
 REPEATED_MAX = 50
-INTERRUPTED = (2, -signal.SIGINT)
-"""The exit codes after SIGINT: of pytest, and of a Python that has not started pytest yet."""
-RUN_PYTEST = """
-import pytest, signal, sys
-signal.signal(signal.SIGINT, signal.default_int_handler)
-sys.exit(pytest.main())
-"""
-"""Programs that a script or `nohup` starts in the background ignore SIGINT, but `_end_laws` needs it."""
-LAWS_SAID = "laws.txt"
-ENDING_S = 20.0
-INTERRUPTS_MAX = 6
-"""Python loses an interrupt that comes in a callback of the garbage collector, and Hypothesis has such a callback."""
 TRENDS = {
     "converged_after_ms": "convergence in ms",
     "latency_p99_ms": "99th percentile latency in ms",
@@ -97,6 +86,8 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
 
     name: str
     subject: str
+    subject_file: str | None = None
+    """Tells two subjects of one name apart.  It is None in lines of 5ee419d."""
     next_seed: int
     failures: list[str]
     seen_in: dict[str, tuple[str, str]] = {}
@@ -115,81 +106,108 @@ def run_night(nights: Path, *, seconds: float, subject: Path | None, bugs: Path,
     `subject` is the file of the mesh, or None for the reference mesh.  Old stores are removed.  Raises BadInput.
     """
     until = time.monotonic() + seconds
-    with suppress(OSError):  # if this night breaks off, a workflow must not publish the last report as the new one
-        (nights / LATEST).unlink()
-    mesh = read_subject(subject).name
-    earlier = [one for one in read_lines(nights / NIGHTS, Night) if one.subject == mesh]
-    real, simulated, left_out = _lanes(subject, jobs)
+    _unlink_latest(nights)
+    project, coverage = find_project(), Coverage()
+    mesh, file = subject_entry(read_subject(subject)).identity
+    earlier = [
+        one for one in read_lines(nights / NIGHTS, Night) if one.subject == mesh and one.subject_file in (None, file)
+    ]
+    real, simulated, left_out = _lanes(project, subject, jobs, coverage, seconds * REAL_SHARE)
     store = nights / _name()
     try:
         store.mkdir(parents=True)
     except OSError as error:
         raise BadInput(str(store), "", f"cannot be written: {error.strerror}") from None
-    parts = [_canary(bugs), _corpus(subject)]
+    parts = [_canary(bugs), _corpus(project, subject)]
     known = _still_there(nights / earlier[-1].name, store, subject) if earlier else {}
     first_seed = earlier[-1].next_seed if earlier else 0
     sweeps: dict[str, Swept] = {}
 
     def sweep(name: str, lane: Lane, share: float) -> None:
         if lane.campaigns and not any(one.interrupted for one in sweeps.values()):
-            for_s = max(1.0, share * (until - time.monotonic()))
+            for_s = max(1.0, share * max(until - time.monotonic(), seconds * SHARE_MIN))
             say(f"{name}: {len(lane.campaigns)} campaigns for {for_s:.0f} s")
             sweeps[name] = sweep_for(for_s, lane, store=store, first_seed=first_seed)
             parts.append(_sweep_part(name, sweeps[name]))
+            coverage.merge(sweeps[name].coverage)
 
     sweep("real nodes", real, REAL_SHARE if simulated.campaigns else 1.0)
-    laws = _begin_laws(store) if subject is None else None
+    laws = begin_laws(store, max(until - time.monotonic(), seconds * SHARE_MIN)) if subject is None else None
     try:
         sweep("simulator", simulated, 1.0)
     finally:
-        parts.append(_end_laws(laws, store))
+        parts.append(Part("laws", *end_laws(laws)))
     seen_in = known | {failure: place for one in sweeps.values() for failure, place in one.failures.items()}
     untested = _untested(earlier[-1], store) if earlier else {}
     night = Night(
         name=store.name,
         subject=mesh,
+        subject_file=file,
         next_seed=max([first_seed, *(one.last_seed + 1 for one in sweeps.values())]),
         failures=sorted(seen_in),
         seen_in=seen_in,
         untested={failure: place for failure, place in untested.items() if failure not in seen_in},
-        parts=[*parts, *left_out],
+        parts=[*_coverage_parts(coverage), *parts, *left_out],
         figures=_figures(store, sweeps),
     )
-    with (nights / NIGHTS).open("ab") as stream:
-        stream.write(msgspec.json.encode(night) + b"\n")
-    latest = nights / LATEST
-    latest.unlink(missing_ok=True)
-    latest.symlink_to(store.name)
+    try:
+        append_line(nights / NIGHTS, night)
+        _unlink_latest(nights)
+        (nights / LATEST).symlink_to(store.name)
+    except OSError as error:
+        said = f"{error.filename or nights / NIGHTS}: cannot be written: {error.strerror}"
+        return store, msgspec.structs.replace(night, parts=[*night.parts, Part("store", False, said)])
     for old in earlier[:-STORES_KEPT]:
-        rmtree(nights / old.name, ignore_errors=True)
+        if re.fullmatch(r"\d{8}T\d{6}Z", old.name):  # an edited line must not name another directory
+            rmtree(nights / old.name, ignore_errors=True)
     return store, night
+
+
+def _unlink_latest(nights: Path) -> None:
+    """If a night breaks off, a workflow must not publish the last report as the new one."""
+    latest = nights / LATEST
+    with suppress(OSError):
+        if latest.is_symlink():
+            latest.unlink()
+        elif latest.exists():  # a CI artifact has a copy in place of the link
+            latest.rename(nights / f"{LATEST}-before-{_name()}")
+
+
+def _coverage_parts(coverage: Coverage) -> list[Part]:
+    """Return what the night has tested.  A night without a run is red."""
+    (name, tested), *others = (line.split(": ", 1) for line in coverage.lines())
+    return [Part(name, any(coverage.runs.values()), tested), *(Part(name, None, said) for name, said in others)]
 
 
 def _name() -> str:
     return datetime.now(UTC).strftime(NAME)
 
 
-def _lanes(subject: Path | None, jobs: int) -> tuple[Lane, Lane, list[Part]]:
+def _lanes(
+    project: Project, subject: Path | None, jobs: int, coverage: Coverage, real_s: float
+) -> tuple[Lane, Lane, list[Part]]:
     """Return the campaigns that a night sweeps: one lane for real nodes, and one for the simulator.
 
-    Also return what is left out: backends that are missing here, and campaigns that the others cannot run.
+    The project's campaigns come first, and on real nodes those that are longer than `real_s` come last.  Also return
+    the backends that are missing here.  `coverage` gets the campaigns that cannot run.
     """
-    everything = list(bundled().values())
-    simulated, _ = possible(everything, where_to("sim", subject))
-    some = everything if subject is not None else [campaign_file(Path(name)) for name in REAL]
+    own = list(project.own_campaigns().values())
+    everything = [*own, *bundled().values()]
+    some = everything if subject is not None else [*own, *(campaign_file(Path(name)) for name in REAL)]
     real: list[tuple[Campaign, Where]] = []
+    simulated: list[tuple[Campaign, Where]] = []
     left_out = []
-    for backend in ("local", "docker"):
+    for backend, kind in BACKENDS.items():
         where = where_to(backend, subject)
-        problem = BACKENDS[backend].missing(where.subject)
+        problem = kind.missing(where.subject)
         if problem is not None:
             left_out.append(Part(backend, None, f"left out: {problem}"))
             continue
-        real += possible(some, where)[0]
-    fitting = {campaign.name for campaign, _ in (*real, *simulated)}
-    if unfit := sorted(set(bundled()) - fitting):
-        said = f"left out, because they need more than the mesh or its backends offer: {', '.join(unfit)}"
-        left_out.append(Part("other campaigns", None if fitting else False, said))
+        fitting, others = possible(everything if kind.virtual_time else some, where)
+        (simulated if kind.virtual_time else real).extend(fitting)
+        for name, reason in others:
+            coverage.skip(name, where, reason)
+    real.sort(key=lambda pair: max(pair[0].load_s, real_s))
     return Lane(real, max(1, jobs // CORES_A_RUN)), Lane(simulated, jobs), left_out
 
 
@@ -205,12 +223,21 @@ def _canary(bugs: Path) -> Part:
     return Part("canary", True, f"{bug} was found, as {caught_by}")
 
 
-def _corpus(subject: Path | None) -> Part:
-    if subject is not None:
-        return Part("known bugs", None, "left out: they are of the reference mesh")
-    entries = [read_entry(path) for path in sorted(CORPUS.glob("*.json"))]
-    back = [entry.bug for entry in entries if relapse(entry)]
-    return Part("known bugs", not back, f"back: {'; '.join(back)}" if back else f"none of {len(entries)} is back")
+def _corpus(project: Project, subject: Path | None) -> Part:
+    """Run the known bugs of this subject."""
+    results = []
+    for path in [*entry_files(CORPUS), *entry_files(project.corpus)]:
+        try:
+            entry = read_entry(path)
+            where = where_of(entry, path, project)
+            if where.subject.file == (subject and subject.resolve()):
+                results.append(relapse(entry, where))
+        except BadInput as error:
+            results.append([str(error)])
+    if not results:
+        return Part("known bugs", None, "the corpus has none of this subject")
+    failed = [lines[0] for lines in results if lines]
+    return Part("known bugs", not failed, "; ".join(failed) or f"none of {len(results)} is back")
 
 
 def _still_there(last: Path, store: Path, subject: Path | None) -> dict[str, tuple[str, str]]:
@@ -244,48 +271,6 @@ def _untested(last: Night, store: Path) -> dict[str, tuple[str, str]]:
     return {failure: place for failure, place in left_open.items() if place not in tested}
 
 
-def _begin_laws(store: Path) -> subprocess.Popen[bytes] | None:
-    """Start the property tests in the background.  Return None without a checkout, because only a checkout has them."""
-    if not in_checkout():
-        return None
-    command = [sys.executable, "-c", RUN_PYTEST, "tests", "-m", "hypothesis", "-q", "-rf", "-p", "no:cacheprovider"]
-    with (store / LAWS_SAID).open("wb") as said:
-        return subprocess.Popen(
-            command,
-            cwd=ROOT,
-            env={**os.environ, **marks(), "HYPOTHESIS_PROFILE": "nightly", "COLUMNS": "200"},
-            stdin=subprocess.DEVNULL,
-            stdout=said,
-            stderr=subprocess.STDOUT,
-            process_group=0,  # Ctrl-C interrupts the sweep, and `_end_laws` this
-        )
-
-
-def _end_laws(process: subprocess.Popen[bytes] | None, store: Path) -> Part:
-    """Interrupt the property tests if they still run, and read what they have found."""
-    if process is None:
-        return Part("laws", None, "left out: they are of the reference mesh, and come with a checkout")
-    for _ in range(INTERRUPTS_MAX):
-        process.send_signal(signal.SIGINT)
-        with suppress(subprocess.TimeoutExpired):
-            process.wait(ENDING_S)
-            break
-    else:
-        process.kill()
-        process.wait()
-        return Part("laws", False, f"pytest did not end after {INTERRUPTS_MAX} interrupts, and was killed", LAWS_SAID)
-    lines = (store / LAWS_SAID).read_text(errors="replace").splitlines() or ["nothing said"]
-    failed = [line for line in lines if line.startswith(("FAILED", "ERROR"))]
-    passed = re.search(r"(\d+) passed", lines[-1])
-    # A second interrupt can cut off the summary.  Then only an "F" among the dots shows a failed test.
-    interrupted = process.returncode in INTERRUPTED and not any(re.match(r"[.s]*F[.sF]*\b", line) for line in lines)
-    if failed or (passed is None and not interrupted):
-        return Part("laws", False, "; ".join(failed) or lines[-1], LAWS_SAID)
-    if passed is None:
-        return Part("laws", None, "no property was tried to the end in this time")
-    return Part("laws", True, f"{passed[1]} properties held, with 20,000 examples each")
-
-
 def _sweep_part(name: str, swept: Swept) -> Part:
     said = "; ".join(swept.lines())
     if swept.interrupted:
@@ -302,7 +287,7 @@ def _figures(store: Path, sweeps: dict[str, Swept]) -> dict[str, float]:
     runs = read_lines(store / COUNTED, Counted)
     seeds = sum(one.seeds for one in sweeps.values())
     figures = {
-        "expected verdicts, %": 100 * sum(not one.fingerprint for one in runs) / max(1, seeds),
+        "expected verdicts, %": 100 * sum(swept.passed for swept in sweeps.values()) / max(1, seeds),
         **{f"seeds a second, {name}": one.rate for name, one in sweeps.items()},
     }
     measured: dict[str, list[float]] = {}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from checkers.verdict import CheckResult, Verdict
 from harness.run.execution import Outcome
@@ -47,6 +47,17 @@ def failing_anomalies(verdict: Verdict) -> list[str]:
     """Return the names of all anomalies, each once and with its checker, such as "durability/lost-write"."""
     names = {f"{result.checker}/{one.name}": None for result in verdict.results for one in result.anomalies}
     return list(names)
+
+
+def causes(verdict: Verdict) -> list[str]:
+    """Return what tells the crashes of a run from other crashes, each once, the earliest first."""
+    anomalies = (anomaly for result in verdict.results for anomaly in result.anomalies)
+    return list(dict.fromkeys(str(anomaly.data["cause"]) for anomaly in anomalies if anomaly.data.get("cause")))
+
+
+def fitted_lines(fitted: Iterable[str]) -> list[str]:
+    """Return a line for each change that fitted a campaign to the subject or the backend."""
+    return [f"fitted: {change}" for change in fitted]
 
 
 def _figures(result: CheckResult, everything: bool) -> str:

@@ -4,7 +4,8 @@ Operations and faults are deleted in ever smaller parts (ddmin: Zeller and Hilde
 failure-inducing input", IEEE TSE 28, 2002).  What is left becomes simpler: less time, fewer nodes, small values.  All
 that is repeated until nothing changes, or until the time is over: the best plan so far is always at hand.
 
-A candidate runs in the simulator, and counts if the same checker finds an anomaly of the same name.
+A candidate runs in the simulator, and counts if the same checker finds an anomaly of the same name.  A crash must
+also have the same cause.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from typing import TypeVar
 
 import msgspec
 
+from checkers.verdict import Verdict
 from faults.kinds.kind import LinksFault
 from faults.planned import At, PlannedFault
 from harness.errors import BadInput
@@ -25,7 +27,7 @@ from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan, PlannedOperation, fault_nodes
 from harness.run.execution import execute
 from harness.run.where import SIMULATOR, Where
-from harness.tools.render import failing_anomalies
+from harness.tools.render import causes, failing_anomalies
 
 T = TypeVar("T")
 BUDGET_S = 60.0
@@ -54,6 +56,7 @@ class Shrinker:
         self.runs = 0
         self._where = where
         self._until = time.process_time() + budget_s
+        self._causes: list[str] | None = None if target.startswith("crashes/") else []
 
     def steps(self) -> Iterator[int]:
         """Shrink `plan` until nothing changes or the time is over.
@@ -79,8 +82,13 @@ class Shrinker:
         except BadInput:
             return False
         self.runs += 1
-        outcome = execute(plan, backend=self._where.backend, subject=self._where.subject)
-        return self.target in failing_anomalies(outcome.verdict)
+        if self._causes is None:
+            self._causes = causes(self._verdict(self.plan))[:1]
+        verdict = self._verdict(plan)
+        return self.target in failing_anomalies(verdict) and self._causes in ([], causes(verdict)[:1])
+
+    def _verdict(self, plan: Plan) -> Verdict:
+        return execute(plan, backend=self._where.backend, subject=self._where.subject).verdict
 
     def _much_less(self) -> Iterator[Plan]:
         yield from self._fewer_operations(parts=4)

@@ -23,11 +23,11 @@ from harness.backends.kind import in_checkout
 from harness.backends.registry import has_virtual_time
 from harness.plan.plan import Plan, PlannedOperation
 from harness.run.execution import Outcome, execute, lacking
-from harness.run.store import RunDirectory
+from harness.run.store import PLAN, RunDirectory
 from harness.run.where import SIMULATOR, Where
 from harness.tools.event_words import between, request
 from harness.tools.progress import share_of
-from harness.tools.render import failing_anomalies
+from harness.tools.render import causes, failing_anomalies
 from harness.tools.shrink import BUDGET_S, Shrinker, size, targets
 
 SMALLEST = "smallest"
@@ -86,7 +86,7 @@ def find_smallest(
                     tell(1 - left / size(plan))
         except KeyboardInterrupt:
             pass  # what has been found so far is still of use
-    if beside is not None:
+    if beside is not None and (beside / SMALLEST / PLAN).is_file():
         rmtree(beside / SMALLEST, ignore_errors=True)  # of an earlier search
     directory = RunDirectory(beside / SMALLEST) if beside is not None else None
     outcome = execute(shrinker.plan, backend=where.backend, subject=where.subject, directory=directory)
@@ -137,7 +137,7 @@ def smallest_lines(
 
 def knhk(command: str, run: Path) -> str:
     """Return a command line for a stored run, such as "./knhk replay store/halves/latest"."""
-    return f"{'./knhk' if in_checkout() else 'knhk'} {command} {quote(str(run))}"
+    return f"{'./knhk' if in_checkout() and Path('knhk').is_file() else 'knhk'} {command} {quote(str(run))}"
 
 
 def anomaly_of(found: Smallest) -> Anomaly:
@@ -160,12 +160,15 @@ def fingerprint(plan: Plan, verdict: Verdict) -> str:
 
     `plan` is the smallest schedule of a failure.  The text has the first anomaly, then the kinds of operations and
     faults in `plan`, in order, if there are few.  Without an anomaly, it has the validity instead.  Crashes differ by
-    the name of their exception, because many need no fault at all.
+    their cause alone, because many need no fault at all.
     """
     anomalies = failing_anomalies(verdict)
     if not anomalies:
         return f"{plan.campaign}: {verdict.validity}, expected {plan.expect.validity}"
     target = targets(anomalies)[0]
+    if crashed := causes(verdict):
+        return f"{target} ({crashed[0]})"
+    # Verdicts of 5ee419d have no cause, and its counted.jsonl has the name of the exception.
     crashes = [one.message for result in verdict.results if result.checker == "crashes" for one in result.anomalies]
     if crashes and (exception := re.search(r"\w+(Error|Exception)\b", crashes[0])):
         target += f" ({exception[0]})"

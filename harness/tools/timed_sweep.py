@@ -2,6 +2,7 @@
 
 A run with the expected verdict leaves one line in the store.  A failure is stored with its smallest schedule, which is
 searched while the sweep goes on.  Of failures with the same fingerprint, one is kept, and the others are counted.
+On real nodes, every failure and every repeated try is kept, because such a run cannot be made again.
 
 The store knows which seeds have a verdict, so the next sweep into the same store goes on with others.  The seeds of a
 batch count only when the whole batch has come back.
@@ -12,7 +13,7 @@ from __future__ import annotations
 import time
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import FIRST_COMPLETED, Future, wait
+from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, wait
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from itertools import count, filterfalse, islice
@@ -21,15 +22,17 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from checkers.verdict import Verdict
 from harness.backends.registry import has_virtual_time
+from harness.errors import BadInput
 from harness.output import say
 from harness.plan.campaign import Campaign
-from harness.plan.compiler import compile_campaign
 from harness.run.execution import execute
-from harness.run.store import VERDICT, Counted, RunDirectory, count_run, remove_run, seeds_run
+from harness.run.fit import plan_for, situations_for
+from harness.run.store import RunDirectory, read_verdict, remove_run, seeds_run
 from harness.run.where import Where
+from harness.tools.coverage import Coverage
 from harness.tools.progress import state_of
+from harness.tools.seed import count_result
 from harness.tools.shrink import BUDGET_S, targets
 from harness.tools.smallest import AT_ONCE_S, find_smallest, fingerprint, knhk
 from harness.tools.sweep import SeedResult, reached_line, run_batch, unreached
@@ -70,7 +73,7 @@ class _Course:
     @property
     def situations(self) -> dict[str, int]:
         """For each situation that the campaign requires, the number of seeds that reached it."""
-        return {name: self.reached[name] for name in self.campaign.requires.situations}
+        return {name: self.reached[name] for name in situations_for(self.campaign, self.where)}
 
 
 @dataclass
@@ -131,6 +134,12 @@ class Swept:
     not_run: int = 0
     unstored: str | None = None
     interrupted: bool = False
+    coverage: Coverage = field(default_factory=Coverage)
+    passed: int = 0
+    skipped: int = 0
+    """The seeds that have drawn a plan that cannot run here."""
+    repeated: int = 0
+    """The batches that ran again, because their worker process had died."""
 
     @property
     def rate(self) -> float:
@@ -149,6 +158,10 @@ class Swept:
         lines = [self.state(), *(f"failed, but not shrunk to the end: {one}" for one in self.unshrunk)]
         if self.not_run:
             lines.append(f"campaigns for which the time was too short: {self.not_run}")
+        if self.skipped:
+            lines.append(f"seeds skipped, because their plan cannot run here: {self.skipped}")
+        if self.repeated:
+            lines.append(f"batches repeated, because their worker died: {self.repeated}")
         if self.situations:
             lines.append(reached_line(self.situations))
         return [*lines, *self.unreached]
@@ -187,7 +200,8 @@ class _Sweep:
         self._store = store
         self._keep_all = keep_all
         # Failures are stored and shrunk here.  They go first, so a mesh that always fails does not pile them up.
-        near = lane.dask is None and all(_repeats(where) for _, where in lane.campaigns)
+        # A search takes the place of a run, so it is no additional load for real nodes.
+        near = lane.dask is None
         self._home = lane if near else Lane([], gives_way=True)
         self.lanes = [lane] if near else [self._home, lane]
         self._kinds: dict[tuple[str, ...], _Kind] = {}
@@ -230,28 +244,39 @@ class _Sweep:
         course.runs += len(seeds)
 
         def then(results: list[SeedResult]) -> None:
-            course.spent_s += sum(one.wall_s for one in results) - expected_s
+            course.spent_s += sum(each_s if one.lacking else one.wall_s for one in results) - expected_s
             for one in results:
                 self._take(course, one)
 
-        stored = self._keep_all or not _repeats(course.where)
-        arguments = course.campaign, seeds, course.where, self._store if stored else None, self._keep_all
+        store = self._store if lane.dask is None else None
+        arguments = course.campaign, seeds, course.where, store, self._keep_all, False
         return _Work(f"{course.campaign.name}, seeds {seeds[0]} to {seeds[-1]}", run_batch, arguments, then)
 
     def _returned(self, lane: Lane, work: _Work, future: Future[Any]) -> None:
         error = future.exception()
         if error is None:
             work.then(future.result())
-        elif work.tries < TRIES:
+        elif work.tries < TRIES and isinstance(error, BrokenExecutor | KeyboardInterrupt):
+            self.swept.repeated += 1  # any other error may be the subject's, and another try would hide it
             lane.waiting.append(work._replace(tries=work.tries + 1))
         else:
             problem = str(error).partition("\n")[0] or type(error).__name__
-            self.swept.lost.append(f"{work.what}: failed {TRIES} times: {problem}")
+            times = f" {work.tries} times" if work.tries > 1 else ""
+            self.swept.lost.append(f"{work.what}: failed{times}: {problem}")
+            if isinstance(error, BadInput):  # the next seeds would fail in the same way
+                lane.courses[:] = [course for course in lane.courses if course.campaign is not work.arguments[0]]
             say(f"harness: {self.swept.lost[-1]}")
 
     def _take(self, course: _Course, result: SeedResult) -> None:
         swept = self.swept
+        if result.lacking:
+            swept.skipped += 1
+            return
         swept.seeds += 1
+        swept.passed += result.as_expected
+        swept.coverage.add(course.campaign.name, course.where, result)
+        for earlier in result.retried:
+            say(f"{course.campaign.name} seed {result.seed}: {earlier.line()}")
         swept.virtual_s += result.virtual_s
         course.reached.update(result.situations)
         swept.last_seed = max(swept.last_seed, result.seed)
@@ -259,7 +284,8 @@ class _Sweep:
         if result.as_expected:
             self._count(course, result)
             return
-        kind = self._kinds.setdefault((course.campaign.name, result.validity, *targets(result.anomalies)[:1]), _Kind())
+        key = (course.campaign.name, result.validity, *targets(result.anomalies)[:1], *result.causes[:1])
+        kind = self._kinds.setdefault(key, _Kind())
         if kind.searches == SEARCHES:
             kind.later.append((course, result))
             self._count_later(kind)
@@ -286,21 +312,13 @@ class _Sweep:
             self._count(*kind.later.pop(), kind.fingerprint)
 
     def _count(self, course: _Course, result: SeedResult, fingerprint: str = "") -> None:
-        """Count a run in the store, and remove its directory if it has one.  With `--keep-all`, do nothing."""
-        if self._keep_all:
+        """Count a run in the store, and remove its directory if it has one.  Do nothing if the run must stay."""
+        if self._keep_all or result.retried or (fingerprint and not _repeats(course.where)):
             return
-        if result.kept is not None:
+        unstored = count_result(self._store, course.campaign.name, course.where, result, fingerprint)
+        if result.kept is not None and unstored is None:
             remove_run(Path(result.kept))
-        run = Counted(
-            campaign=course.campaign.name,
-            backend=course.where.backend,
-            seed=result.seed,
-            virtual_s=result.virtual_s,
-            wall_s=result.wall_s,
-            figures=result.figures,
-            fingerprint=fingerprint,
-        )
-        self.swept.unstored = count_run(self._store, run) or self.swept.unstored
+        self.swept.unstored = unstored or self.swept.unstored
 
 
 def keep(campaign: Campaign, result: SeedResult, where: Where, store: Path, until: float) -> tuple[str, str]:
@@ -308,7 +326,7 @@ def keep(campaign: Campaign, result: SeedResult, where: Where, store: Path, unti
 
     The search ends soon after `until`.
     """
-    plan = compile_campaign(campaign, result.seed, source=campaign.name, transport=where.transport)
+    plan = plan_for(campaign, result.seed, where, source=campaign.name)
     path = Path(result.kept) if result.kept is not None else None
     if path is None:
         directory = RunDirectory.in_store(store, campaign.name, result.seed)
@@ -322,4 +340,4 @@ def keep(campaign: Campaign, result: SeedResult, where: Where, store: Path, unti
     found = find_smallest(plan, result.anomalies, where=where, beside=path, budget_s=budget_s)
     if found is not None:
         return fingerprint(found.outcome.plan, found.outcome.verdict), str(path)
-    return fingerprint(plan, msgspec.json.decode((path / VERDICT).read_bytes(), type=Verdict)), str(path)
+    return fingerprint(plan, read_verdict(path)), str(path)

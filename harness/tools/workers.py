@@ -69,7 +69,7 @@ def dask_cluster(address: str) -> Iterator[Cluster]:
     try:
         from distributed import Client
     except ImportError:
-        raise BadInput("--dask", "", "needs dask.distributed: pip install 'knhk-harness[dask]'") from None
+        raise BadInput("--dask", "", "needs dask.distributed: pip install distributed") from None
     try:
         client = Client(address, timeout=CONNECT_S)
     except (OSError, ValueError) as error:
