@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from hashlib import blake2b
 from itertools import islice
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 import msgspec
@@ -17,13 +18,13 @@ import msgspec
 from harness.errors import BadInput
 from harness.node import Answer, Config, Effect, Persist, Refuse, Request, Send, SetTimer
 from harness.plan.workloads import WORKLOADS
+from harness.watchdog.detect import NOT_THEIRS, watch_calls_of
+from harness.watchdog.interrupt import Hung, guarded
 
 CALLS = ("start", "receive", "timer", "persisted", "submit")
 EFFECTS_MAX = 10_000
 """The most effects of one call.  There is a limit, because a generator may have no end."""
 TIMER_NS_MIN = 1_000_000
-NOT_THEIRS = (str(Path(__file__).parent), str(Path(json.__file__).parents[1]), "<frozen")
-"""Files that an author has not written: ours, and Python's with all that is installed."""
 
 
 class NodeFailed(Exception):
@@ -50,7 +51,9 @@ def load_class(python: str, directory: Path) -> type:
         sys.path.append(str(directory))
         importlib.invalidate_caches()
     try:
-        module = importlib.import_module(module_name)
+        module = guarded(lambda: _import(module_name))
+    except Hung as error:
+        raise refuse(str(error)) from None
     except (Exception, SystemExit) as error:
         raise refuse(f"cannot be imported from {directory}: {_said(error)}") from None
     file = Path(getattr(module, "__file__", None) or "")
@@ -65,11 +68,16 @@ def load_class(python: str, directory: Path) -> type:
     return found
 
 
+def _import(name: str) -> ModuleType:
+    return importlib.import_module(name)
+
+
 class CheckedNode:
     """Calls a node of a user's own class.  Raises NodeFailed if the node raises an error or returns a wrong effect."""
 
     def __init__(self, node_class: type, config: Config, records: Sequence[bytes]) -> None:
         self._name = f"{node_class.__module__}:{node_class.__qualname__}"
+        self._agent = config.name
         self._peers = frozenset(config.peers)
         self._frame_bytes_max = config.frame_bytes_max
         self._open: set[int] = set()
@@ -94,6 +102,10 @@ class CheckedNode:
             return [self._checked(effect) for effect in effects]
         except (Exception, SystemExit) as error:
             raise NodeFailed(f"{self._name}.{name}: {_said(error)}") from error
+
+    def describe(self, call: str) -> tuple[str, str]:
+        """Return the node's name, and the name of `call` with its class."""
+        return self._agent, f"{self._name}.{call}"
 
     def _checked(self, effect: Effect) -> Effect:
         match effect:
@@ -122,6 +134,11 @@ class CheckedNode:
         _need(isinstance(request, Request), f"{kind}: the request is {_kind(request)}, and not the Request")
         _need(request.number in self._open, f"{kind}: the request has been answered before")
         self._open.remove(request.number)
+
+
+watch_calls_of(_import, lambda variables: ("", f"import {variables['name']}"))
+watch_calls_of(CheckedNode.__init__, lambda variables: variables["self"].describe("__init__"))
+watch_calls_of(CheckedNode.call, lambda variables: variables["self"].describe(variables["name"]))
 
 
 def _answered(request: Request, value: Any) -> Any:

@@ -17,6 +17,7 @@ from harness.backends.simulator.network import SimulatedNetwork
 from harness.backends.simulator.reference_mesh import NETWORK, ReferenceMesh
 from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan
+from harness.watchdog.interrupt import Hung, guarded
 
 CLIENT_LATENCY_NS = 200_000
 """The latency in one direction between a client and its node.  No fault affects this path."""
@@ -65,8 +66,22 @@ class SimulatorBackend:
             self.hosts.append(host)
         for (number, _), _calls in self._triggers.items():
             self.hosts[number].watch = partial(self._reach, number)
+        self._guard(self._boot)
+
+    def _boot(self) -> None:
         for host in self.hosts:
             host.boot()
+
+    def _guard(self, work: Callable[[], None]) -> None:
+        """Do `work`.  If a call of a user's class does not return, that node has crashed, and the run ends."""
+        if isinstance(self._mesh, ReferenceMesh):
+            work()
+            return
+        try:
+            guarded(work)
+        except Hung as error:
+            self.stop()
+            self.hosts[self.agents().index(error.node)].tell("crashed", {"error": str(error)})
 
     def now(self) -> int:
         return self.loop.now
@@ -83,7 +98,7 @@ class SimulatorBackend:
         self._triggers.setdefault((trigger.node, trigger.after), []).append((trigger.count, call))
 
     def run(self) -> None:
-        self.loop.run()
+        self._guard(self.loop.run)
 
     def stop(self) -> None:
         self.loop.stopped = True
