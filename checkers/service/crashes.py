@@ -4,6 +4,8 @@
                     with the last output of the process.
     `bad-exit`      after the run, a node was asked to end, and did so with an error or too late
 
+Each anomaly has data["cause"], which tells different crashes apart (`causes`).
+
 Complexity: O(1) an event.  Cannot see: a node that hangs (see `availability`), or one that a supervisor restarts before
 the backend looks.
 """
@@ -12,6 +14,7 @@ from __future__ import annotations
 
 from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence, Told
+from checkers.service.causes import cause
 from checkers.verdict import Anomaly, CheckResult, result
 
 NAME = "crashes"
@@ -28,8 +31,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
 
 def _anomaly(end: Told) -> Anomaly:
     name, how = ENDS[end.name]
-    said = f"node {end.node} {how}: {end.data.get('error', 'no reason is known')}"
-    return Anomaly(name, said, [end.number], {"node": end.node})
+    error = str(end.data.get("error", "no reason is known"))
+    return Anomaly(name, f"node {end.node} {how}: {error}", [end.number], {"node": end.node, "cause": cause(error)})
 
 
 CHECKER = Checker(name=NAME, check=check, anomalies=("node-crashed", "bad-exit"))

@@ -26,7 +26,7 @@ def test_a_crash_is_found_and_names_the_node_and_the_reason():
     found = judged(*STARTED, event(2, "crashed", error="KeyError: 7"))
     assert found.validity == "invalid"
     assert [one.name for one in found.anomalies] == ["node-crashed"]
-    assert found.anomalies[0].events == [5] and found.anomalies[0].data == {"node": 2}
+    assert found.anomalies[0].events == [5] and found.anomalies[0].data == {"node": 2, "cause": "KeyError"}
     assert "KeyError: 7" in found.anomalies[0].message
 
 
