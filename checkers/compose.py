@@ -16,6 +16,8 @@ from checkers.byzantine import accountability, resources, selection
 from checkers.checker import Checker, Options
 from checkers.cost import footprint, ticks, work
 from checkers.evidence.evidence import Evidence
+from checkers.evidence.load import OWN_LOAD, lasted
+from checkers.evidence.spans import Span
 from checkers.exposure import exposure
 from checkers.history import History, ObjectEntry, no_search_for_cycles
 from checkers.partition import partition
@@ -23,7 +25,7 @@ from checkers.quorum import quorum
 from checkers.service import availability, crashes, telemetry
 from checkers.types import TYPES
 from checkers.values import convergence, counter, durability, register, sessions, set_full, visibility
-from checkers.verdict import CheckResult, Verdict, worst
+from checkers.verdict import CheckResult, Doubt, Verdict, joint_load, result, worst
 
 _ALL = (
     crashes.CHECKER,
@@ -73,11 +75,18 @@ def check(history: History, *, names: Sequence[str] | None = None) -> Verdict:
     results = [_result(CHECKERS[name], evidence, chosen) for name, chosen in asked.items()]
     if any(one.figures.get("bypassed") for one in results):
         results = [_without_cuts(one) for one in results]
-    problems = _problems(evidence, results)
-    if problems:
-        results.append(CheckResult("run", "unknown", notes=problems))
+    problems: list[str | Doubt] = [*_problems(evidence, results)]
     notes = [f"{name} was not checked: {why}" for name, why in sorted(header.left_out.items())]
-    return Verdict(worst(one.validity for one in results), results, notes + _told_breaches(evidence))
+    if filled := _own_load(evidence):
+        if any(found.anomalies for found in results):
+            notes.append(filled.message)
+        else:
+            problems.append(filled)
+    if problems:
+        results.append(result("run", [], unknown=problems))
+    validity = worst(found.validity for found in results)
+    load = joint_load(found.load for found in results if found.validity == "unknown") if validity == "unknown" else None
+    return Verdict(validity, results, notes + _never_sent(evidence) + _told_breaches(evidence), load)
 
 
 def read_options(name: str, told: dict[str, Any], objects: Collection[ObjectEntry]) -> Options:
@@ -133,6 +142,25 @@ def _problems(evidence: Evidence, results: list[CheckResult]) -> list[str]:
     if not results:
         problems.append("no checker was asked")
     return problems
+
+
+def _own_load(evidence: Evidence) -> Doubt | None:
+    """A reason for unknown if the run filled the machine for at least half of its time."""
+    own = lasted((time for time in evidence.starved if time.own), Span(0, evidence.end))
+    if not own or own * 2 < evidence.end:
+        return None
+    advice = "the subject spins, or this campaign needs more processors"
+    return Doubt("own", f"{OWN_LOAD} for {own / 1e6:.0f} of {evidence.end / 1e6:.0f} ms: {advice}")
+
+
+def _never_sent(evidence: Evidence) -> list[str]:
+    """A note for each type of the run with actions that no client sent to any object of this type."""
+    sent: dict[str, set[str]] = {}
+    for entry in evidence.header.objects:
+        for operations in evidence.on(entry.name):
+            sent.setdefault(entry.type, set()).update(operation.invoke.action for operation in operations)
+    missing = {name: [action for action in TYPES[name].writes if action not in sent[name]] for name in sent}
+    return [f"{name}: never sent, so not tested: {', '.join(actions)}" for name, actions in missing.items() if actions]
 
 
 def _told_breaches(evidence: Evidence) -> list[str]:

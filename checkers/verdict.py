@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 import msgspec
 
 Validity = Literal["valid", "invalid", "unknown"]
+Load = Literal["outside", "own"]
 _SEVERITY: dict[Validity, int] = {"valid": 0, "unknown": 1, "invalid": 2}
 
 ANOMALIES_A_NAME_MAX = 20
@@ -27,10 +28,21 @@ class Anomaly(msgspec.Struct, frozen=True):
     data: dict[str, Any] = {}
 
 
+class Doubt(NamedTuple):
+    """A reason for unknown: something was late while the machine had no idle processor.  `load` says who filled it."""
+
+    load: Load
+    message: str
+
+    def about(self, finding: str) -> Doubt:
+        """This doubt, with the finding that it applies to."""
+        return Doubt(self.load, f"{finding}; but {self.message}")
+
+
 class CheckResult(msgspec.Struct, frozen=True):
     """The result of one checker.  `figures` are measurements.
 
-    `notes` has the reasons for unknown first, and then other remarks about the evidence.
+    `notes` has the reasons for unknown first, and then other remarks about the evidence.  `load` is as in Verdict.
     """
 
     checker: str
@@ -38,12 +50,13 @@ class CheckResult(msgspec.Struct, frozen=True):
     anomalies: list[Anomaly] = []
     notes: list[str] = []
     figures: dict[str, Any] = {}
+    load: Load | None = None
 
 
 class Verdict(msgspec.Struct, frozen=True):
     """The results of all checkers of a run, and the worst validity among them.
 
-    `notes` name the checks that were left out, and nodes whose answers broke the node contract.
+    `notes` name the checks that were left out, actions that were never sent, and breaches of the node contract.
 
     `load` is set if the verdict is unknown because the machine had no idle processor.  It is "outside" if load from
     outside the run is the only reason, so that another try may decide.  It is "own" if the run filled the machine.
@@ -52,7 +65,7 @@ class Verdict(msgspec.Struct, frozen=True):
     validity: Validity
     results: list[CheckResult]
     notes: list[str] = []
-    load: Literal["outside", "own"] | None = None
+    load: Load | None = None
 
 
 def worst(validities: Iterable[Validity]) -> Validity:
@@ -60,11 +73,17 @@ def worst(validities: Iterable[Validity]) -> Validity:
     return max(validities, key=_SEVERITY.__getitem__, default="unknown")
 
 
+def joint_load(loads: Iterable[Load | None]) -> Load | None:
+    """The load behind several reasons for unknown.  None stands for a reason that is not load."""
+    found = set(loads)
+    return "own" if "own" in found else "outside" if found == {"outside"} else None
+
+
 def result(
     checker: str,
     anomalies: Iterable[Anomaly],
     *,
-    unknown: Iterable[str] = (),
+    unknown: Iterable[str | Doubt] = (),
     notes: Iterable[str] = (),
     figures: dict[str, Any] | None = None,
 ) -> CheckResult:
@@ -83,7 +102,9 @@ def result(
     complete = dict(figures or {})
     if counted:
         complete["anomalies"] = dict(counted)
-    return CheckResult(checker, validity, kept, [*reasons, *notes], complete)
+    messages = [reason.message if isinstance(reason, Doubt) else reason for reason in reasons]
+    load = None if kept else joint_load(reason.load if isinstance(reason, Doubt) else None for reason in reasons)
+    return CheckResult(checker, validity, kept, [*messages, *notes], complete, load)
 
 
 def percentiles_ms(name: str, values_ns: list[int]) -> dict[str, float]:

@@ -38,11 +38,13 @@ from checkers.checker import Checker, Count, Options
 from checkers.evidence.evidence import Evidence, Told, in_order
 from checkers.evidence.operations import Operation
 from checkers.evidence.signed import network_id, proof_problem
-from checkers.evidence.spans import FOREVER
+from checkers.evidence.spans import FOREVER, Span
 from checkers.evidence.wipes import Wipe
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, result
 
 NAME = "accountability"
+LATENESS = ("not-proven-everywhere", "suspicion-stands")
+"""These anomalies are unknown if the machine had no idle processor for half of the run."""
 FORKING = ("equivocate", "double-propose")
 """Strategies that sign two commits for one slot in every round, and send both."""
 
@@ -60,9 +62,12 @@ def check(evidence: Evidence, options: AccountabilityOptions) -> CheckResult:
     seen = judge.forks.seen()
     suspicions = Suspicions(evidence)
     standing, unsure = suspicions.judge()
-    unknown = judge.judge_proofs(seen) + unsure + judge.judge_retractions()
+    unknown: list[str | Doubt] = [*judge.judge_proofs(seen), *unsure, *judge.judge_retractions()]
     judge.judge_own_forks()
     anomalies = judge.anomalies + standing + vouching(evidence.commits, judge.first_acceptances())
+    if busy := evidence.starvation(Span(0, evidence.end)):
+        unknown += [busy.about(anomaly.message) for anomaly in anomalies if anomaly.name in LATENESS]
+        anomalies = [anomaly for anomaly in anomalies if anomaly.name not in LATENESS]
     lost = sorted(evidence.lossy.intersection(evidence.header.core))
     if lost:
         unknown.append(f"some events of nodes {lost} are lost")

@@ -44,7 +44,7 @@ from checkers.evidence.evidence import Evidence, Struck, Told, in_order
 from checkers.evidence.reach import HARMLESS
 from checkers.evidence.spans import Span
 from checkers.history import FaultEvent
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, result
 
 NAME = "selection"
 PREFIX = 16
@@ -134,7 +134,7 @@ class _Judge:
         self._k = 0
         # A node that waits for a processor does not answer.  Its peers may consider it dead for one exchange longer.
         exchange_ns = header.deadline.exchange_ns
-        self._starved = [Span(begin, end + exchange_ns) for _, (begin, end) in evidence.starved]
+        self._starved = [Span(begin, end + exchange_ns) for _, (begin, end), _ in evidence.starved]
         self._anomalies: list[Anomaly] = []
 
     def follow(self) -> None:
@@ -230,6 +230,7 @@ class _Judge:
     def conclude(self) -> CheckResult:
         """Judge what each node reported in all rounds together.  Call it after `follow`."""
         few = [node for node, told in self._told.items() if told.rounds < self._options.rounds_min]
+        unknown: list[str | Doubt]
         unknown = [f"nodes {few} reported fewer than {self._options.rounds_min} rounds"] if few else []
         chances = [self._judge_evenness(node, told.calm) for node, told in self._told.items()]
         for node, told in self._told.items():
@@ -251,7 +252,7 @@ class _Judge:
         }
         return result(NAME, self._anomalies, unknown=unknown, notes=notes, figures=figures)
 
-    def _judge_early(self, node: int, told: _Node) -> str | None:
+    def _judge_early(self, node: int, told: _Node) -> str | Doubt | None:
         """Judge the rounds that were not the last of their event.  Returns why they cannot be judged, or None."""
         early = sum(one.early for one in told.tellings)
         busy = [one for one in told.tellings if self._busy(node, one.span)]
@@ -262,7 +263,9 @@ class _Judge:
             self._anomalies += [found for one in told.tellings for found in one.short]
         short = sum(len(one.short) for one in busy)
         if short * 2 > early >= self._options.rounds_min:
-            return f"node {node} picked too few in {short} of {early} rounds, perhaps by lost frames or a busy machine"
+            said = f"node {node} picked too few in {short} of {early} rounds, perhaps by lost frames or a busy machine"
+            doubt = self._evidence.starvation(Span(0, self._evidence.end), share=0)
+            return Doubt(doubt.load, said) if doubt and not self._header.network.loss else said
         return None
 
     def _busy(self, node: int, span: Span) -> bool:

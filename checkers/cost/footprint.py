@@ -20,10 +20,10 @@ from bisect import bisect_right
 from itertools import pairwise
 
 from checkers.checker import Budget, Checker, Options
-from checkers.cost.work import PossibleCommits
+from checkers.cost.work import LATE_FACTOR, PossibleCommits
 from checkers.evidence.evidence import Evidence
-from checkers.evidence.spans import Condition
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.evidence.spans import Condition, Span
+from checkers.verdict import Anomaly, CheckResult, Doubt, result
 
 NAME = "footprint"
 PARTS = 4
@@ -49,12 +49,16 @@ def check(evidence: Evidence, options: FootprintOptions) -> CheckResult:
     longest = {node: max(_lives(evidence, node, commits), key=len) for node in sorted(evidence.correct)}
     growth = {node: grown for node, samples in longest.items() if (grown := _growth(samples)) is not None}
     anomalies: list[Anomaly] = []
-    unknown: list[str] = []
+    unknown: list[str | Doubt] = []
     if options.traffic_a_commit is not None:
         silent = sorted(evidence.correct - traffic.keys())
         if sent is not None and sent > options.traffic_a_commit:
             said = f"the nodes sent {sent:,.0f} bytes for each commit, the budget is {options.traffic_a_commit:,.0f}"
-            anomalies.append(Anomaly("too-much-traffic", said, [number for number, _ in traffic.values()]))
+            busy = evidence.starvation(Span(0, evidence.end))
+            if busy and sent <= LATE_FACTOR * options.traffic_a_commit:
+                unknown.append(busy.about(said))
+            else:
+                anomalies.append(Anomaly("too-much-traffic", said, [number for number, _ in traffic.values()]))
         elif sent is None or silent:
             unknown.append(f"the traffic of nodes {silent} is unknown" if silent else "there was no commit")
     if options.memory_a_commit is not None and evidence.header.backend != "sim":

@@ -33,7 +33,8 @@ from msgspec import Meta
 from checkers.checker import Checker, Count, Options
 from checkers.cost.windows import CLIENT, Counts, Windows, histogram_of, merge
 from checkers.evidence.evidence import Evidence
-from checkers.verdict import Anomaly, CheckResult, Validity, result
+from checkers.evidence.spans import Span
+from checkers.verdict import Anomaly, CheckResult, Doubt, Validity, result
 
 NAME = "ticks"
 TICK_NS = 250
@@ -82,7 +83,7 @@ def check(evidence: Evidence, options: TicksOptions) -> CheckResult:
     Invalid if a phase is too slow.  Unknown if samples or reports are missing.
     """
     table = _Table(evidence, options)
-    unknown = [f"node {node}: {why}" for node, why in sorted(table.windows.broken.items())]
+    unknown: list[str | Doubt] = [f"node {node}: {why}" for node, why in sorted(table.windows.broken.items())]
     silent = sorted(set(evidence.header.core).difference(table.told))
     if silent:
         unknown.append(f"nodes {silent} never reported their ticks")
@@ -92,9 +93,14 @@ def check(evidence: Evidence, options: TicksOptions) -> CheckResult:
     rows = table.rows(budgets)
     events = sorted(number for node in evidence.correct for number in table.told.get(node, ()))[-EVENTS_SHOWN:]
     anomalies = []
+    busy = evidence.starvation(Span(0, evidence.end))
     for row in rows:
         said = f"{row['phase']}, {row['when']}: {row['why']}"
-        if row["verdict"] == "invalid":
+        # The specification's budget is missed by far more than load can explain.
+        if row["verdict"] == "invalid" and busy and options.budget != "specification":
+            row["verdict"] = "unknown"
+            unknown.append(busy.about(said))
+        elif row["verdict"] == "invalid":
             anomalies.append(Anomaly("too-slow", said, events, {"phase": row["phase"], "when": row["when"]}))
         elif row["verdict"] == "unknown":
             unknown.append(said)

@@ -23,9 +23,11 @@ import msgspec
 from checkers.checker import Budget, Checker, Options
 from checkers.evidence.evidence import Evidence, Told
 from checkers.evidence.spans import Span
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, result
 
 NAME = "work"
+LATE_FACTOR = 2
+"""Late answers cause repeated messages.  They explain at most this multiple of a budget."""
 MESSAGES = "frames_sent"
 
 
@@ -81,7 +83,8 @@ def check(evidence: Evidence, options: WorkOptions) -> CheckResult:
     total = sum((one.total for one in nodes.values()), Counter[str]())
     units = {"commit": PossibleCommits(evidence).total, "message": total[MESSAGES]}
     busy = evidence.starvation(Span(0, evidence.end))
-    anomalies, unknown = [], []
+    anomalies = []
+    unknown: list[str | Doubt] = []
     for unit, budgets in (("commit", options.a_commit), ("message", options.a_message)):
         for name, budget in budgets.items():
             silent = [node for node, one in nodes.items() if name not in one.names or not one.whole]
@@ -90,8 +93,8 @@ def check(evidence: Evidence, options: WorkOptions) -> CheckResult:
             elif total[name] > budget * units[unit]:
                 spent = total[name] / units[unit]
                 said = f"the nodes' {name} come to {spent:,.1f} for each {unit}, the budget is {budget:,.1f}"
-                if busy is not None:
-                    unknown.append(f"{said}; {busy}")
+                if busy is not None and spent <= LATE_FACTOR * budget:
+                    unknown.append(busy.about(said))
                     continue
                 events = sorted(one.event for one in nodes.values() if one.event is not None)
                 data = {"name": name, "unit": unit, "spent": spent, "budget": budget}

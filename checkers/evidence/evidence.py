@@ -15,7 +15,7 @@ UNHEARD_NS may be missing.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from heapq import merge
@@ -24,12 +24,15 @@ from typing import Any, NamedTuple
 
 from checkers.evidence.commits import Commits
 from checkers.evidence.elements import Elements
+from checkers.evidence.load import NO_PROCESSOR as NO_PROCESSOR
+from checkers.evidence.load import Starved, doubt
 from checkers.evidence.operations import Operation
 from checkers.evidence.reach import Reach
 from checkers.evidence.spans import Condition, Span
 from checkers.evidence.wipes import Wipes
 from checkers.history import FIRST_LINE, Complete, Event, FaultEvent, Header, History, Invoke, NodeEvent, Phase
 from checkers.types import TYPES, Shows
+from checkers.verdict import Doubt
 
 UNHEARD_NS = 1_000_000_000
 
@@ -59,10 +62,6 @@ class Struck(NamedTuple):
 
     number: int
     event: FaultEvent
-
-
-NO_PROCESSOR = "the machine had no idle processor"
-"""How a message begins that excuses something by a busy machine."""
 
 
 class Evidence:
@@ -166,23 +165,19 @@ class Evidence:
         return {entry.id: entry.nodes for entry in self.header.faults if entry.fault == "kill"}
 
     @cached_property
-    def starved(self) -> list[tuple[int, Span]]:
-        """The times when the machine of a node had no idle processor, as (node, span)."""
-        return [(one.node, Span(one.t - one.data["for_ns"], one.t)) for one in self.told("starved")]
+    def starved(self) -> list[Starved]:
+        """The times when the machine of a node had no idle processor."""
+        return [
+            Starved(event.node, Span(event.t - event.data["for_ns"], event.t), bool(event.data.get("own")))
+            for event in self.told("starved")
+        ]
 
-    def starvation(self, when: Span, node: int | None = None) -> str | None:
-        """A message if the machine of `node` had no idle processor for at least half of `when`; else None.
+    def starvation(self, when: Span, node: int | None = None, *, share: float = 0.5) -> Doubt | None:
+        """A doubt about lateness if the machine of `node` had no idle processor for `share` of `when`; else None.
 
         Without `node`, any machine counts.
         """
-        lasted: Counter[int] = Counter()
-        for who, span in self.starved:
-            if node in (None, who):
-                lasted[who] += max(0, min(span.end, when.end) - max(span.begin, when.begin))
-        most, whole = max(lasted.values(), default=0), when.end - when.begin
-        if not most or most * 2 < whole:
-            return None
-        return f"{NO_PROCESSOR} for {most / 1e6:.0f} of {whole / 1e6:.0f} ms"
+        return doubt([time for time in self.starved if node in (None, time.node)], when, share=share)
 
     @cached_property
     def wipes(self) -> Wipes:

@@ -38,7 +38,7 @@ from checkers.evidence.spans import FOREVER, Span, without
 from checkers.history import QuorumEntry
 from checkers.partition.rejoining import rejoining
 from checkers.partition.states import NodeStates, follow
-from checkers.verdict import Anomaly, CheckResult, percentiles_ms, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, percentiles_ms, result
 
 NAME = "partition"
 EXCUSED_MAX = 20
@@ -67,9 +67,11 @@ def check(evidence: Evidence, options: PartitionOptions) -> CheckResult:
     times = _Times(evidence, quorum, nodes)
     times.judge()
     wanted = int(times.anything_to_detect()) if options.detections_min is None else options.detections_min
-    unknown = times.excused[:EXCUSED_MAX] + mute
+    excused = sorted(times.excused, key=lambda doubt: doubt.load != "own")
+    unknown: list[str | Doubt] = [*excused[:EXCUSED_MAX], *mute]
     if len(times.detections) < wanted:
-        unknown.append(f"{len(times.detections)} partitions were detected, at least {wanted} are needed")
+        few = f"{len(times.detections)} partitions were detected, at least {wanted} are needed"
+        unknown.append(Doubt(excused[0].load, few) if len(times.detections) + len(excused) >= wanted else few)
     unknown += times.unknown()
     figures: dict[str, Any] = {
         "detections": len(times.detections),
@@ -99,7 +101,7 @@ class _Times:
         self._undisturbed = self._reach.connected(size)
         self._connected = self._reach.connected(size, settle_ns=settle_ns, slow_ns=max(spare, 0))
         self.anomalies: list[Anomaly] = []
-        self.excused: list[str] = []
+        self.excused: list[Doubt] = []
         self.detections: list[int] = []
         self.recoveries: list[int] = []
         self._tardy: set[int] = set()  # nodes that did not recover in time, excused or not
@@ -209,7 +211,7 @@ class _Times:
         """Report the anomaly.  If the node's machine had no idle processor meanwhile, excuse it."""
         starvation = self._evidence.starvation(meanwhile, node.number)
         if starvation:
-            self.excused.append(f"{anomaly.message}; but {starvation}")
+            self.excused.append(starvation.about(anomaly.message))
         else:
             self.anomalies.append(anomaly)
 

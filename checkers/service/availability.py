@@ -9,9 +9,10 @@ the last time-out before the end of the load do not count, because they may have
 
 Writes that a client sent in one request count as one operation, because the node answers them together.
 
-Unknown: too few operations, or none for a budget; a budget was missed, and the machine had no idle processor for at
-least half of the load.  Complexity: O(1) an event, O(n log n) at the end.  Cannot see: operations that never began, if
-the header has no plan or they depend on an earlier read; operations without an answer when the history ends.
+Unknown: too few operations, or none for a budget; a budget was missed only through late operations (`lateness`), and
+the machine had no idle processor for at least half of the load.  Complexity: O(1) an event, O(n log n) at the end.
+Cannot see: operations that never began, if the header has no plan or they depend on an earlier read; operations without
+an answer when the history ends.
 """
 
 from __future__ import annotations
@@ -27,8 +28,9 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
 from checkers.history import Header, Invoke, Level
+from checkers.service.lateness import Lateness
 from checkers.service.unserved import Asked, unserved
-from checkers.verdict import Anomaly, CheckResult, percentiles_ms, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, percentiles_ms, result
 
 NAME = "availability"
 _UNITS = ("calm", "faulted")
@@ -94,22 +96,26 @@ def check(evidence: Evidence, options: AvailabilityOptions) -> CheckResult:
     figures = _figures(outcomes, asked)
     count = outcomes.begun.total()
     if count < max(1, options.operations_min):
-        unknown = [f"{count} operations, at least {options.operations_min} are needed"]
-        return result(NAME, [], unknown=unknown, figures=figures)
+        few = f"{count} operations, at least {options.operations_min} are needed"
+        return result(NAME, [], unknown=[few], figures=figures)
     anomalies = _over_budget(outcomes, options, evidence, asked)
-    unknown = []
+    unknown: list[str | Doubt] = [*_nothing_to_judge(outcomes, options)]
+    lateness = Lateness(evidence)
     heals = [phase.t for _, phase in evidence.phases if phase.phase == "heal"]
     starvation = evidence.starvation(Span(0, heals[-1])) if heals else None
     if starvation:
-        unknown = [f"{one.message}; but {starvation}" for one in anomalies]
-        anomalies = []
-    unknown = [*_nothing_to_judge(outcomes, options), *unknown]
+        at_best = _over_budget(_if_punctual(evidence, asked, never_begun, lateness), options, evidence, asked)
+        missed = {anomaly.data["budget"] for anomaly in at_best}
+        unknown += [starvation.about(anomaly.message) for anomaly in anomalies if anomaly.data["budget"] not in missed]
+        anomalies = [anomaly for anomaly in anomalies if anomaly.data["budget"] in missed]
     flying = _one_a_request(evidence.unfinished)
-    waiting = [Asked(one.level, one.node, one.at_ns, one.at_ns + patience_ns, "never") for one in never_begun]
+    waiting = [
+        Asked(one.level, one.node, one.at_ns, one.at_ns + patience_ns, "never", late=True) for one in never_begun
+    ]
     budgets = options.of_levels()
-    judged = [Asked.of(one) for one in (*asked, *flying) if budgets[one.invoke.level] > 0]
-    by_node, notes = unserved(evidence, [*judged, *waiting], budgets, patience_ns=patience_ns)
-    return result(NAME, anomalies + by_node, unknown=unknown, notes=notes, figures=figures)
+    judged = [Asked.of(one, late=lateness.explains(one)) for one in (*asked, *flying) if budgets[one.invoke.level] > 0]
+    by_node, doubts, notes = unserved(evidence, [*judged, *waiting], budgets, patience_ns=patience_ns)
+    return result(NAME, anomalies + by_node, unknown=[*unknown, *doubts], notes=notes, figures=figures)
 
 
 def _asked_by_client(invoke: Invoke) -> bool:
@@ -161,6 +167,22 @@ def _count(evidence: Evidence, asked: list[Operation], never_begun: list[_Planne
     for planned in never_begun:
         found.levels[planned.level][_NEVER] += 1
     return found
+
+
+def _if_punctual(
+    evidence: Evidence, asked: list[Operation], never_begun: list[_PlannedOperation], lateness: Lateness
+) -> _Outcomes:
+    """The outcomes if every late operation had succeeded."""
+    punctual = [
+        operation._replace(complete=msgspec.structs.replace(operation.complete, outcome="ok"))
+        if lateness.explains(operation)
+        else operation
+        for operation in asked
+    ]
+    outcomes = _count(evidence, punctual, [])
+    for planned in never_begun:
+        outcomes.levels[planned.level]["ok"] += 1
+    return outcomes
 
 
 def _figures(outcomes: _Outcomes, asked: list[Operation]) -> dict[str, Any]:

@@ -10,6 +10,9 @@ In a node's quiet time, the node surely ran and no machine starved, and this had
 take.  An operation that needs a quorum also needs n - f correct nodes with their disks, over links without any fault.
 It has no quiet time if the network alone loses frames, or is too slow for the clients' time-out or for the probes.
 
+A starved machine explains no refusal, so refusals count in that time, too.  If a node was only late (`lateness`) with
+all its operations in that time, the result is unknown.
+
 A client waits for its node, so it asks a hanging node less often than planned.  If BEGUN_MIN operations ended in quiet
 time, operations that were due then and never began count, too.  A note names nodes that answered no client and cannot
 be judged.
@@ -29,7 +32,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.reach import spare_ns
 from checkers.evidence.spans import FOREVER, Span, without
-from checkers.verdict import Anomaly
+from checkers.verdict import Anomaly, Doubt
 
 ASKED_MIN = 10
 BEGUN_MIN = 2
@@ -48,23 +51,40 @@ class Asked(NamedTuple):
     begin: int
     end: int
     outcome: Outcome
+    late: bool = False
 
     @classmethod
-    def of(cls, one: Operation) -> Asked:
+    def of(cls, one: Operation, *, late: bool = False) -> Asked:
         """Convert a recorded operation."""
         ended: Literal["ok", "not ok"] = "ok" if one.ok else "not ok"
         outcome: Outcome = "in flight" if one.complete.t == FOREVER else ended
-        return cls(one.invoke.level, one.node, one.invoke.t, one.complete.t, outcome)
+        return cls(one.invoke.level, one.node, one.invoke.t, one.complete.t, outcome, late)
 
 
 def unserved(
     evidence: Evidence, asked: list[Asked], budgets: dict[str, float], *, patience_ns: int
-) -> tuple[list[Anomaly], list[str]]:
+) -> tuple[list[Anomaly], list[Doubt], list[str]]:
     """Returns an anomaly for each core node that answered no operation of a level although nothing disturbed the node.
 
-    Also returns notes about nodes without an ok answer that had too few operations to judge.  `budgets` is the least
-    share of ok outcomes of each level, 0 for none.  `patience_ns` is the clients' time-out, 0 if unknown.
+    Also returns doubts about nodes that load may have kept from answering, and notes about nodes without an ok answer
+    that had too few operations to judge.  `budgets` is the least share of ok outcomes of each level, 0 for none.
+    `patience_ns` is the clients' time-out, 0 if unknown.
     """
+    anomalies, notes = _judge(evidence, asked, budgets, patience_ns, [time.span for time in evidence.starved])
+    doubt = evidence.starvation(Span(0, evidence.end), share=0)
+    if doubt is None:
+        return anomalies, [], notes
+    refusing, _ = _judge(evidence, [operation for operation in asked if not operation.late], budgets, patience_ns, [])
+    silent, _ = _judge(evidence, asked, budgets, patience_ns, [])
+    sure = {(found.data["level"], found.data["node"]): found for found in (*refusing, *anomalies)}
+    doubts = [doubt.about(found.message) for found in silent if (found.data["level"], found.data["node"]) not in sure]
+    return [*sure.values()], doubts, notes
+
+
+def _judge(
+    evidence: Evidence, asked: list[Asked], budgets: dict[str, float], patience_ns: int, busy: list[Span]
+) -> tuple[list[Anomaly], list[str]]:
+    """The anomalies and notes if the times in `busy` are not quiet."""
     anomalies, notes = [], []
     of: dict[tuple[str, int], list[Asked]] = {}
     for one in asked:
@@ -76,7 +96,7 @@ def unserved(
         if not many or node not in evidence.header.core or not budgets[level] > 0:
             continue
         if level not in quiet_at:
-            quiet_at[level] = _quiet(evidence, level, patience_ns)
+            quiet_at[level] = _quiet(evidence, level, patience_ns, busy)
         spans = quiet_at[level][node]
         lives = [[one for one in own if one.outcome != "in flight" and _within(span, one)] for span in spans]
         quiet = [one for life in lives for one in life]
@@ -96,7 +116,7 @@ def unserved(
     return anomalies, notes
 
 
-def _quiet(evidence: Evidence, level: str, patience_ns: int) -> dict[int, list[Span]]:
+def _quiet(evidence: Evidence, level: str, patience_ns: int, busy: list[Span]) -> dict[int, list[Span]]:
     """For each node, the times when it surely could answer operations of this level, sorted."""
     header = evidence.header
     quorum, network = header.quorum, header.network
@@ -108,7 +128,7 @@ def _quiet(evidence: Evidence, level: str, patience_ns: int) -> dict[int, list[S
         wipes = evidence.wipes
         but = [entry.index for entry in header.nodes if wipes.ever(entry.index) or wipes.untold(FOREVER, entry.index)]
     connected = evidence.reach.connected(size, settle_ns=settle_ns, but=but)
-    starved = [Span(one.begin, one.end + settle_ns) for _, one in evidence.starved]
+    starved = [Span(one.begin, one.end + settle_ns) for one in busy]
     return {
         node: [part for span in spans for part in without(span, sorted([*starved, _unheard(evidence, node)]))]
         for node, spans in connected.items()

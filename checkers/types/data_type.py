@@ -31,6 +31,8 @@ class DataType(NamedTuple):
     replaced: tuple[str, ...] = ()
     key: Callable[[Any], Any] = lambda value: value
     """Returns the key that a client's value is about, such as the element of a set."""
+    writes: tuple[str, ...] = ()
+    """All actions that change an object."""
 
     def asked(self, operation: dict[str, Any]) -> Any:
         """The value in the client's request, taken from an operation of the event `committed`."""

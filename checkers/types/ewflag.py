@@ -38,6 +38,7 @@ class Switches(Fold):
 TYPE = DataType(
     shows="value",
     meaning=meaning,
+    writes=("enable", "disable"),
     names_seen=("enable", "disable"),
     faster=Switches,
     replaces=("enable", "disable"),

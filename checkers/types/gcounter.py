@@ -4,4 +4,4 @@ from __future__ import annotations
 
 from checkers.types import pncounter
 
-TYPE = pncounter.TYPE
+TYPE = pncounter.TYPE._replace(writes=("increment",))

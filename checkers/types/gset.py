@@ -4,4 +4,4 @@ from __future__ import annotations
 
 from checkers.types import orset
 
-TYPE = orset.TYPE
+TYPE = orset.TYPE._replace(writes=("add",))

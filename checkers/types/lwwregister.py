@@ -42,4 +42,4 @@ class Last(Fold):
         return None if (type(shown), shown) == (type(value), value) else f"reads {shown!r}, written last was {value!r}"
 
 
-TYPE = DataType(shows="value", judged_by=("register",), meaning=meaning, faster=Last)
+TYPE = DataType(shows="value", judged_by=("register",), meaning=meaning, writes=("write",), faster=Last)

@@ -40,6 +40,7 @@ class Writes(Fold):
 TYPE = DataType(
     shows="value",
     meaning=meaning,
+    writes=("write",),
     names_seen=("write",),
     faster=Writes,
     replaces=("write",),

@@ -100,6 +100,7 @@ class Updates(Fold):
 TYPE = DataType(
     shows="value",
     meaning=meaning,
+    writes=("update", "remove"),
     names_seen=("update", "remove"),
     faster=Updates,
     replaces=("remove",),

@@ -60,6 +60,7 @@ TYPE = DataType(
     shows="elements",
     judged_by=("durability", "set_full"),
     meaning=meaning,
+    writes=("add", "remove"),
     names_seen=("remove",),
     faster=Adds,
     replaces=("remove",),

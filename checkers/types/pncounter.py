@@ -34,4 +34,4 @@ class Sum(Fold):
         return None if shown == self._total else f"reads {shown}, what it has seen adds up to {self._total}"
 
 
-TYPE = DataType(shows="number", judged_by=("counter",), meaning=meaning, faster=Sum)
+TYPE = DataType(shows="number", judged_by=("counter",), meaning=meaning, writes=("increment", "decrement"), faster=Sum)

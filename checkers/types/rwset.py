@@ -53,6 +53,7 @@ class Latest(SetFold):
 TYPE = DataType(
     shows="elements",
     meaning=meaning,
+    writes=("add", "remove"),
     names_seen=("add", "remove"),
     faster=Latest,
     replaces=("add", "remove"),

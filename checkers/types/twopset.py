@@ -43,4 +43,4 @@ class Phases(SetFold):
         return self._added
 
 
-TYPE = DataType(shows="elements", meaning=meaning, faster=Phases)
+TYPE = DataType(shows="elements", meaning=meaning, writes=("add", "remove"), faster=Phases)

@@ -9,6 +9,7 @@ Core nodes are the correct nodes that must become equal after the heal.
     `late`                         the core nodes became equal later than the header's deadline
 
 If the machine had no idle processor for at least half of the time since the heal, the last two are unknown.
+But outside load does not explain nodes that answer promptly and stay apart, unchanged, for STUCK_DEADLINES deadlines.
 
 The time of convergence is that of the first answer after which all core nodes always had one root.  The nodes became
 equal at most one poll earlier.  The specification's bound, log2 n + 3 rounds, is only reported.
@@ -19,6 +20,7 @@ every node.
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import Any, NamedTuple
 
 from checkers.checker import Checker, Options
@@ -26,9 +28,10 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
 from checkers.history import Deadline
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, result
 
 NAME = "convergence"
+STUCK_DEADLINES = 1.5
 
 
 class _Digest(NamedTuple):
@@ -46,7 +49,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     core, deadline = evidence.header.core, evidence.header.deadline
     anomalies = _contradictions(digests)
     final = {one.node: one for one in digests if one.final and one.node in core}
-    unknown = []
+    unknown: list[str | Doubt] = []
     missing = [node for node in core if node not in final]
     if missing:
         unknown.append(f"no final digest of core nodes {missing}")
@@ -62,7 +65,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         unknown.append("the run never came to its heal")
     else:
         after, healed = heals[0][0], heals[-1][1]
-        since = _one_root_since([one for one in digests if one.event > after and one.node in core], len(core))
+        polls = [one for one in digests if one.event > after and one.node in core]
+        since = _one_root_since(polls, len(core))
         if since is not None:
             took = since - healed
             figures["converged_after_ms"] = took / 1e6
@@ -71,8 +75,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
             if took > deadline.total_ns:
                 apart.append(_late(took, deadline, [one.event for one in final.values()]))
         starvation = evidence.starvation(Span(healed, max((one.t for one in final.values()), default=healed)))
-        if starvation:
-            unknown += [f"{one.message}; but {starvation}" for one in apart]
+        if starvation and not (starvation.load == "outside" and since is None and _stuck(polls, core, deadline)):
+            unknown += [starvation.about(one.message) for one in apart]
             apart = []
     anomalies += apart
     why = [phase.note for _, phase in evidence.phases if phase.phase == "final" and phase.note]
@@ -111,6 +115,21 @@ def _one_root_since(digests: list[_Digest], nodes: int) -> int | None:
         elif since is None:
             since = one.t
     return since
+
+
+def _stuck(polls: list[_Digest], core: list[int], deadline: Deadline) -> bool:
+    """Whether every core node had enough time with a processor after the last change of any root.
+
+    A node had a processor between two answers that are at most one round of gossip apart.
+    """
+    steps = [list(pairwise(poll for poll in polls if poll.node == node)) for node in core]
+    changed = max((new.t for pairs in steps for old, new in pairs if old.root != new.root), default=0)
+    round_ns = deadline.interval_ns + deadline.exchange_ns
+    return all(
+        sum(new.t - old.t for old, new in pairs if old.t >= changed and new.t - old.t <= round_ns)
+        > STUCK_DEADLINES * deadline.total_ns
+        for pairs in steps
+    )
 
 
 def _diverged(final: dict[int, _Digest]) -> Anomaly:

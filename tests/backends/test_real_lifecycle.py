@@ -340,7 +340,7 @@ def test_a_machine_without_an_idle_processor_is_told_of_every_node(
     machines: Machines, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     class Starved:
-        def __init__(self, begun: int) -> None:
+        def __init__(self, begun: int, read: object) -> None:
             self.told = [Span(begun + 200_000_000, 30_000_000)]
 
         def look(self, now: int) -> Span | None:
@@ -349,7 +349,7 @@ def test_a_machine_without_an_idle_processor_is_told_of_every_node(
     monkeypatch.setattr(backend_module, "Starvation", Starved)
     events = [one for one in run(machines, monkeypatch).history.events if isinstance(one, NodeEvent)]
     told = [one for one in events if one.name == "starved"]
-    assert [(one.node, one.data) for one in told] == [(node, {"for_ns": 30_000_000}) for node in range(NODES)]
+    assert [(one.node, one.data["for_ns"]) for one in told] == [(node, 30_000_000) for node in range(NODES)]
     assert len({one.monotonic for one in told}) == 1, "when that was, and not when it was told"
 
 

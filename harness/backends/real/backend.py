@@ -22,7 +22,8 @@ from harness.backends.real.hosts import Hosts
 from harness.backends.real.links import LinkFaults
 from harness.backends.real.looks import Looks
 from harness.backends.real.node_states import ASK_SECONDS
-from harness.backends.real.starvation import EVERY_S, Starvation
+from harness.backends.real.own_load import OwnLoad
+from harness.backends.real.starvation import EVERY_S, Starvation, processor_ticks
 from harness.backends.real.telemetry import Receiver
 from harness.ending import ending_signals
 from harness.errors import HostError, RunBroken
@@ -441,21 +442,23 @@ class RealBackend:
             await asyncio.sleep(MEMORY_EVERY_S)
 
     async def _see_starvation(self) -> None:
-        """Record when no processor was idle.  This counts for every node, because all share this machine.
+        """Record when no processor was idle, and whether the run itself caused that.  All nodes share this machine.
 
         Raises RunBroken if the harness itself stood still for too long.
         """
         looked = time.monotonic_ns()
-        starvation = Starvation(looked)
+        own_load = OwnLoad(looked)
+        processors = own_load.processors
+        starvation = Starvation(looked, lambda: processor_ticks(processors=processors))
         while True:
             await asyncio.sleep(EVERY_S)
             before, looked = looked, time.monotonic_ns()
             if looked - before > STALL_NS_MAX:
                 raise RunBroken(f"the harness itself stood still for {(looked - before) / 1e9:.1f} s")
-            span = starvation.look(looked)
+            span, own = starvation.look(looked), own_load.fills(looked)
             if span is not None and self._observer is not None:
                 for node in range(self._plan.cluster.nodes):
-                    self._observer(node, "starved", span.end, time.time_ns(), {"for_ns": span.lasted})
+                    self._observer(node, "starved", span.end, time.time_ns(), {"for_ns": span.lasted, "own": own})
 
     def _look_for_crashes(self) -> None:
         for node in range(self._plan.cluster.nodes):

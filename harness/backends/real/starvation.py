@@ -1,12 +1,12 @@
 """Detects times at which this machine, which all nodes share, had no idle processor.
 
-A node that gets no processor is late with everything, and this is no fault of the mesh.  So the history has these
-times, and checkers excuse late nodes.  This works only on Linux.  On other systems, no time is excused.
+A node that gets no processor is late with everything.  So the history has these times, and `own_load` says whether the
+run itself caused them.  This works only on Linux.  On other systems, no such time is recorded.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,16 +27,17 @@ class Ticks(NamedTuple):
     total: int
 
 
-def processor_ticks(stat: Path = Path("/proc/stat")) -> Ticks | None:
-    """Return the processors' time from /proc/stat (proc(5)); None if there is no such file.
+def processor_ticks(stat: Path = Path("/proc/stat"), *, processors: Collection[int] = ()) -> Ticks | None:
+    """Return the time of `processors`, or else of all, from /proc/stat (proc(5)); None if there is no such file.
 
     Time of processes with a lower priority (`nice`) is not idle.  Linux may share processors among sessions and
     containers first, and each node has its own.  The columns for guests are left out, because the first columns include
     their time.
     """
+    names = tuple(f"cpu{number} " for number in processors) or "cpu "
     try:
-        with stat.open() as lines:
-            columns = [int(one) for one in lines.readline().split()[1 : 1 + _COLUMNS]]
+        rows = [line.split()[1 : 1 + _COLUMNS] for line in stat.read_text().splitlines() if line.startswith(names)]
+        columns = [sum(map(int, column)) for column in zip(*rows, strict=True)]
         return Ticks(columns[_IDLE] + columns[_WAITS_FOR_IO], sum(columns))
     except (OSError, ValueError, IndexError):
         return None

@@ -201,7 +201,11 @@ def test_of_a_plan_that_is_not_ours_nothing_is_counted(plan):
 
 @pytest.mark.parametrize(("starved_ms", "validity"), [(2, "invalid"), (7, "unknown")])
 def test_a_machine_without_an_idle_processor_may_be_why_few_were_answered(starved_ms, validity):
-    book = run("ooof")
+    book = run("oooi")
+    book.events = [
+        msgspec.structs.replace(event, error="time-out") if getattr(event, "outcome", "") == "info" else event
+        for event in book.events
+    ]
     told = NodeEvent(node=0, name="starved", monotonic=0, wall=0, t=book.at, data={"for_ns": starved_ms * MS})
     book.events.append(told)
     book.pass_ms(2)

@@ -168,18 +168,18 @@ def test_a_machine_that_starved_is_an_excuse_and_for_as_long_as_recovering_takes
     """Node 1 is asked from 381 ms on; that the machine of another starved is heard of in the end."""
     book = Book(members(recovery_ms=200))
     book.pass_ms(300)
-    asks(book, "stable", ["fail"] * 20)
+    asks(book, "stable", ["info"] * 20)
     data = {"for_ns": for_ms * 1_000_000}
     book.events.append(NodeEvent(node=3, name="starved", monotonic=0, wall=0, t=end_ms * 1_000_000, data=data))
     assert (judge(book).validity == "invalid") == found
 
 
 def test_of_two_machines_that_starved_the_later_may_be_heard_of_first():
-    book = asks(Book(members()), "stable", ["fail"] * 20)
+    book = asks(Book(members()), "stable", ["info"] * 20)
     for end_ms, for_ms in ((2000, 10), (1000, 1000)):
         data = {"for_ns": for_ms * 1_000_000}
         book.events.append(NodeEvent(node=3, name="starved", monotonic=0, wall=0, t=end_ms * 1_000_000, data=data))
-    assert judge(book).validity == "valid"
+    assert judge(book).validity == "unknown"
 
 
 @pytest.mark.parametrize("starved", [False, True])

@@ -1,0 +1,65 @@
+"""Only outside load excuses anything, and only lateness."""
+
+import msgspec
+import pytest
+
+from checkers.compose import check
+from checkers.history import CheckEntry, NodeEvent
+from tests.checkers.histories import Book, header
+
+OUTSIDE, OWN, UNNAMED = {"own": False}, {"own": True}, {}
+
+
+def judged(book, source):
+    book.phase("done")
+    data = {"for_ns": book.at, **source}
+    book.events.append(NodeEvent(node=0, name="starved", monotonic=0, wall=0, t=book.at, data=data))
+    verdict = check(book.history)
+    return verdict.validity, verdict.load
+
+
+def served(outcome, error, *, count=5, **options):
+    book = Book(header(s="gset", checks=[CheckEntry("availability", {"ok_min": 0.95, **options})]))
+    for element in range(40):
+        book.add(0, element)
+    for element in range(count):
+        book.add(1, 100 + element, outcome)
+        book.events[-1] = msgspec.structs.replace(book.events[-1], error=error)
+    book.phase("heal")
+    return book
+
+
+@pytest.mark.parametrize(
+    ("outcome", "error", "source", "expected"),
+    [
+        ("ok", None, OUTSIDE, ("valid", None)),
+        ("ok", None, OWN, ("unknown", "own")),
+        ("info", "time-out", OUTSIDE, ("unknown", "outside")),
+        ("info", "time-out", UNNAMED, ("unknown", "outside")),
+        ("info", "time-out", OWN, ("unknown", "own")),
+        ("info", "status 500", OUTSIDE, ("invalid", None)),
+        ("fail", "no", OUTSIDE, ("invalid", None)),
+        ("fail", "time-out", OUTSIDE, ("invalid", None)),
+        ("fail", "no", OWN, ("invalid", None)),
+    ],
+)
+@pytest.mark.parametrize("asked", [{}, {"count": 20, "ok_min": 0.6}], ids=["over budget", "one node serves nobody"])
+def test_load_explains_time_outs_and_no_refusals(outcome, error, source, expected, asked):
+    assert judged(served(outcome, error, **asked), source) == expected
+
+
+def test_load_is_not_outside_if_there_is_another_reason():
+    assert judged(served("info", "time-out", stable_ok_min=0.5), OUTSIDE) == ("unknown", None)
+
+
+@pytest.mark.parametrize(
+    ("pause_ms", "progress", "validity"), [(20, 0, "invalid"), (20, 1, "unknown"), (500, 0, "unknown")]
+)
+def test_nodes_that_answer_promptly_and_stay_apart_are_not_late(pause_ms, progress, validity):
+    book = Book(header(checks=["convergence"]))
+    book.phase("heal")
+    for poll in range(100):
+        book.pass_ms(pause_ms)
+        for node in range(3):
+            book.digest(node, f"{node}/{poll * progress}", final=poll == 99)
+    assert judged(book, OUTSIDE)[0] == validity
