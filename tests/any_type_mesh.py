@@ -25,7 +25,7 @@ class Node:
     def apply(self, writes):
         for write in writes:
             author, clock, name, action, value = write
-            if clock[author] == self.clock[author] and Counter(clock) <= self.clock:
+            if clock[author] == self.clock[author] and all(self.clock[other] >= clock[other] for other in clock):
                 past = sum(self.masks[other][count] for other, count in clock.items())
                 self.updates[name][sum(clock.values()), author] = Update((action, value), len(self.log), past)
                 self.masks[author].append(self.masks[author][-1] | 1 << len(self.log))
