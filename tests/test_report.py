@@ -274,3 +274,17 @@ def test_a_page_says_how_the_campaign_was_fitted(store, tmp_path):
     plan = copied_failure(store, tmp_path / "x" / "1") / "plan.json"
     plan.write_text(json.dumps(json.loads(plan.read_text()) | {"fitted": ["gset for <orset>"]}))
     assert "gset for <orset>" in text_of(write_report(tmp_path).with_name("x-1.html"))
+
+
+def test_a_night_begins_with_what_was_tested_and_is_compared_with_its_own_subject(tmp_path):
+    parts = [{"name": name, "ok": True, "said": "-"} for name in ("tested", "canary")]
+    common = {"subject": "mesh", "next_seed": 0, "failures": [], "parts": parts}
+    nights = [
+        common | {"name": f"2026010{day}T000000Z", "subject_file": file, "figures": {"runs": day}}
+        for day, file in enumerate(["a.toml", "b.toml", "a.toml"], 1)
+    ]
+    (tmp_path / "nights.jsonl").write_text("\n".join(map(json.dumps, nights)))
+    store = tmp_path / nights[-1]["name"]
+    store.mkdir()
+    assert overview_of(store)["night"]["trends"] == [{"name": "runs", "values": [1, 3]}]
+    assert re.search("Subject: mesh.*tested.*canary.*Trends", text_of(store / "report/index.html"))

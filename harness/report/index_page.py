@@ -90,6 +90,7 @@ def _failure(one: Failure, subject: str, night: Compared | None) -> Markup:
     newest = max(one.runs, key=lambda run: run.when)
     campaigns = ", ".join(dict.fromkeys(run.campaign for run in one.runs))
     runs = len(one.runs) + one.alike
+    when = f" at {newest.when}" if newest.when != "unknown" else ""
     times = "once" if runs == 1 else f"{runs} times since {min(run.when for run in one.runs)}"
     return tag(
         "article",
@@ -103,7 +104,7 @@ def _failure(one: Failure, subject: str, night: Compared | None) -> Markup:
         tag("p", one.message),
         lines(one.schedule) if one.schedule else None,
         command(one.repeat),
-        tag("p", f"Subject: {subject}. Seen {times}; last stored on {newest.backend} at {newest.when}", class_="soft"),
+        tag("p", f"Subject: {subject}. Seen {times}; last stored on {newest.backend}{when}", class_="soft"),
     )
 
 

@@ -54,13 +54,14 @@ def compared(store: Path) -> Compared | None:
     if store.resolve().name not in names:
         return None
     nights = nights[: names.index(store.resolve().name) + 1]
-    nights = [one for one in nights if one.subject == nights[-1].subject][-NIGHTS_MAX:]
     tonight = nights[-1]
+    files = (None, tonight.subject_file)
+    nights = [one for one in nights if one.subject == tonight.subject and one.subject_file in files][-NIGHTS_MAX:]
     left_open = [one for last in nights[-2:-1] for one in (*last.failures, *last.untested)]
     times = [datetime.strptime(one.name, NAME).replace(tzinfo=UTC) for one in nights]
     return Compared(
         title=f"{SIGNS[not tonight.red]} Night of {times[-1]:%Y-%m-%d}",
-        subject=SubjectEntry(tonight.subject),
+        subject=SubjectEntry(tonight.subject, tonight.subject_file or ""),
         parts=tonight.parts,
         seen={one: _when(one, nights) for one in tonight.failures},
         gone={one: _when(one, nights) for one in left_open if one not in tonight.failures},
