@@ -12,6 +12,7 @@ from pathlib import Path
 
 from harness.backends.local.ports import free_ports
 from knhk_mesh.__main__ import main
+from tests.waiting import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parent.parent
 
@@ -51,14 +52,14 @@ class Node:
     def start(self) -> None:
         """Start it, and wait until it answers."""
         self.launch()
-        until = time.monotonic() + 20
+        until = time.monotonic() + PATIENCE_S
         while True:
             try:
                 if self.call("GET", "/status")[0] == 200:
                     return
             except (OSError, HTTPException):
                 assert self.process.poll() is None, self.process.stderr.read()
-                assert time.monotonic() < until
+            assert time.monotonic() < until
             time.sleep(0.005)
 
     def kill(self) -> None:
@@ -67,7 +68,7 @@ class Node:
         self.process.stderr.close()
 
     def call(self, method: str, path: str, body=None, connection: HTTPConnection | None = None):
-        made = connection or HTTPConnection("127.0.0.1", self.port, timeout=10)
+        made = connection or HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
         try:
             sent = None if body is None else json.dumps(body)
             made.request(method, path, sent, {"Authorization": f"Bearer {self.token}"})
@@ -80,7 +81,7 @@ class Node:
     def stop(self, number: signal.Signals = signal.SIGTERM) -> int:
         """Ask it to end; its exit code."""
         self.process.send_signal(number)
-        code = self.process.wait(15)
+        code = self.process.wait(PATIENCE_S)
         self.said = self.process.stderr.read()
         self.process.stderr.close()
         return code

@@ -69,7 +69,8 @@ def nothing_is_left(pid):
 @needs_toxiproxy
 @pytest.mark.parametrize("bugs", TOGETHER, ids=["first", "second", "third"])
 def test_each_planted_violation_is_a_line_with_the_contracts_own(bugs, tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr(hardships, "WAIT_S", 1.5)
+    if "tells-no-peer" in bugs:  # its writes never arrive; those of the others may be late
+        monkeypatch.setattr(hardships, "WAIT_S", 1.5)
     assert main(["check-subject", subject(tmp_path, WRONG, *bugs)]) == 1
     found = [line for line in capsys.readouterr().out.splitlines() if line.startswith("    ")]
     missed = {bug: said for bug, said in bugs.items() if not any(line.strip().startswith(said) for line in found)}

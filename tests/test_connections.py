@@ -14,6 +14,7 @@ from faults.toxiproxy import ToxiproxyError, ToxiproxyServer
 from knhk_mesh.process.connections import CONNECTIONS_MAX, LINE_EVERY_S, _Seldom
 from tests.faults.relays import relay_process
 from tests.node_process import Node
+from tests.waiting import PATIENCE_S
 
 FILES = 200
 """That the process may have open: fewer than there are connections."""
@@ -22,8 +23,8 @@ MANY = 400
 
 def crowd(port: int, own: ExitStack, refused: int) -> list[socket.socket]:
     """MANY connections that never say a word; returns when so many of them have been closed."""
-    made = [own.enter_context(socket.create_connection(("127.0.0.1", port), timeout=20)) for _ in range(MANY)]
-    until = time.monotonic() + 20
+    made = [own.enter_context(socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)) for _ in range(MANY)]
+    until = time.monotonic() + PATIENCE_S
     while sum(map(is_closed, made)) < refused:
         assert time.monotonic() < until
         time.sleep(0.1)
@@ -46,7 +47,7 @@ def test_a_node_refuses_what_is_too_much_and_goes_on_answering(tmp_path: Path) -
     node.command = ["prlimit", f"--nofile={FILES}", *node.command]
     try:
         node.start()
-        with ExitStack() as own, closing(HTTPConnection("127.0.0.1", node.port, timeout=10)) as known:
+        with ExitStack() as own, closing(HTTPConnection("127.0.0.1", node.port, timeout=PATIENCE_S)) as known:
             assert node.call("GET", "/status", connection=known)[0] == 200
             crowd(node.port, own, refused=MANY - FILES // 2)
             assert node.call("GET", "/status", connection=known)[0] == 200
@@ -66,7 +67,7 @@ def test_the_relay_refuses_what_is_too_much_and_goes_on_answering() -> None:
     with relay_process() as (_, port), ExitStack() as own:
         for one in crowd(port, own, refused=MANY - CONNECTIONS_MAX):
             one.close()
-        until = time.monotonic() + 20
+        until = time.monotonic() + PATIENCE_S
         while not answers(port):  # until it has seen that they are closed
             assert time.monotonic() < until
 

@@ -26,6 +26,7 @@ from harness.run.execution import execute, lacking
 from harness.run.store import RunDirectory
 from harness.subject import read_subject
 from harness.tools.render import failing_anomalies
+from tests.waiting import PATIENCE_S, wait_for
 
 EXAMPLE = Path(__file__).parent.parent / "docs" / "examples" / "naive-gset"
 PROGRAM = EXAMPLE / "naive_gset.py"
@@ -53,7 +54,7 @@ class Node:
 
     def start(self):
         self.process = subprocess.Popen([sys.executable, PROGRAM, self.config], stderr=subprocess.PIPE, text=True)
-        wait_for(self.serves, READY_S)
+        wait_for(self.serves)
 
     def serves(self):
         assert self.process.poll() is None, self.process.stderr.read()
@@ -67,7 +68,7 @@ class Node:
         return self.process.returncode
 
     def ask(self, method, path, body=None, *, token=TOKEN, headers=None):
-        connection = http.client.HTTPConnection("127.0.0.1", self.control, timeout=10)
+        connection = http.client.HTTPConnection("127.0.0.1", self.control, timeout=PATIENCE_S)
         try:
             sent = {} if token is None else {"Authorization": f"Bearer {token}"}
             connection.request(method, path, body, sent | (headers or {}))
@@ -91,13 +92,6 @@ class Node:
 def adds(*elements, name="numbers"):
     operations = [{"object": name, "type": "gset", "action": "add", "value": element} for element in elements]
     return json.dumps({"level": "local", "operations": operations})
-
-
-def wait_for(condition, seconds):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, f"not within {seconds} s"
-        time.sleep(0.02)
 
 
 @pytest.fixture
@@ -143,7 +137,7 @@ def test_adds_on_every_node_spread_to_all(mesh):
         assert node.add(index, str(index)) == (200, {"resolved": [{}, {}]})
         assert {index, str(index)} <= set(node.value())
     everything = {0, 1, 2, "0", "1", "2"}
-    wait_for(lambda: all(set(node.value()) == everything for node in nodes), SPREAD_S)
+    wait_for(lambda: all(set(node.value()) == everything for node in nodes))
     assert all(len(node.value()) == len(everything) for node in nodes)
     digests = [node.get("/digest") for node in nodes]
     assert digests[0] == digests[1] == digests[2]
@@ -158,11 +152,11 @@ def test_it_tells_of_each_peer_whether_it_took_the_last_add(mesh):
     here, there = f"{quick.listen:064x}", f"{gone.listen:064x}"
     assert took() == {here: False, there: False}
     teller.add(1)
-    wait_for(lambda: took() == {here: True, there: True}, SPREAD_S)
+    wait_for(lambda: took() == {here: True, there: True})
     assert all(0 < peer["round_trip_ns"] < 1e9 * SPREAD_S for peer in teller.get("/status")["peers"])
     gone.end(signal.SIGKILL)
     teller.add(2)
-    wait_for(lambda: took() == {here: True, there: False}, SPREAD_S)
+    wait_for(lambda: took() == {here: True, there: False})
 
 
 def test_objects_are_apart_and_one_that_nobody_has_written_is_empty(mesh):
@@ -197,7 +191,7 @@ def test_no_acknowledged_add_is_lost_by_a_kill_in_the_middle_of_them(mesh):
 
     client = threading.Thread(target=add_until_it_dies)
     client.start()
-    wait_for(lambda: len(acknowledged) >= 20, SPREAD_S)
+    wait_for(lambda: len(acknowledged) >= 20)
     assert victim.end(signal.SIGKILL) == -signal.SIGKILL
     client.join(STOP_S)
     assert not client.is_alive()
@@ -207,13 +201,15 @@ def test_no_acknowledged_add_is_lost_by_a_kill_in_the_middle_of_them(mesh):
 
 def test_what_a_dead_peer_missed_it_never_gets(mesh):
     one, other = mesh(2)
+    assert one.add("before")[0] == 200
+    wait_for(lambda: one.get("/status")["peers"][0]["connected"])
     other.end(signal.SIGKILL)
     assert one.add("missed")[0] == 200
-    time.sleep(0.2)  # refused at once, and never told again
+    wait_for(lambda: not one.get("/status")["peers"][0]["connected"])  # refused, and never told again
     other.start()
     assert one.add("heard")[0] == 200
-    wait_for(lambda: "heard" in other.value(), SPREAD_S)
-    assert other.value() == ["heard"]
+    wait_for(lambda: "heard" in other.value())
+    assert sorted(other.value()) == ["before", "heard"]
     assert one.get("/digest") != other.get("/digest")
 
 

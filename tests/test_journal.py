@@ -5,6 +5,7 @@ import threading
 from knhk_mesh.effects import Persist, Record
 from knhk_mesh.errors import StorageError
 from knhk_mesh.process.journal import JournalWriter
+from tests.waiting import PATIENCE_S
 
 
 class Disk:
@@ -20,7 +21,7 @@ class Disk:
     def append(self, records) -> None:
         taken = [record.data for record in records]
         self.begun.release()
-        assert self.go.acquire(timeout=10)
+        assert self.go.acquire(timeout=PATIENCE_S)
         self.appends += 1
         if self.appends == self.fails_at:
             raise StorageError("full")
@@ -47,7 +48,7 @@ def test_nothing_is_called_durable_before_it_is_written() -> None:
     disk = Disk(log)
     journal = writer(disk, log)
     journal.write(persist(1, b"a"))
-    assert disk.begun.acquire(timeout=10)
+    assert disk.begun.acquire(timeout=PATIENCE_S)
     assert log == []  # the disk is at it, and has not answered
     disk.go.release()
     journal.close()
@@ -59,7 +60,7 @@ def test_what_waits_while_the_disk_is_busy_goes_together_in_order() -> None:
     disk = Disk(log)
     journal = writer(disk, log)
     journal.write(persist(1, b"a"))
-    assert disk.begun.acquire(timeout=10)
+    assert disk.begun.acquire(timeout=PATIENCE_S)
     for token in (2, 3, 4):
         journal.write(persist(token, b"%d" % token, b"x"))
     disk.go.release(2)
@@ -80,7 +81,7 @@ def test_a_disk_that_fails_is_told_of_once_and_nothing_is_written_after_it() -> 
     for token in (1, 2, 3):
         journal.write(persist(token, b"%d" % token))
         if token < 3:
-            assert disk.begun.acquire(timeout=10)
+            assert disk.begun.acquire(timeout=PATIENCE_S)
             disk.go.release()
     disk.go.release(5)
     journal.close()

@@ -13,6 +13,7 @@ from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 
 from tests.node_process import Node
+from tests.waiting import PATIENCE_S, wait_for
 
 LIVES, LIVES_NIGHTLY = 10, 200
 CLIENTS = 3
@@ -23,7 +24,7 @@ WRITING_S = (0.005, 0.05)
 
 def write(node: Node, elements: range, sent: set[int], acknowledged: set[int], broken: list[int]) -> None:
     """Write until the node is gone; what was on its way then may be there or not."""
-    connection = HTTPConnection("127.0.0.1", node.port, timeout=10)
+    connection = HTTPConnection("127.0.0.1", node.port, timeout=PATIENCE_S)
     try:
         for element in elements:
             operation = {"object": "s", "type": "gset", "action": "add", "value": element}
@@ -39,6 +40,10 @@ def write(node: Node, elements: range, sent: set[int], acknowledged: set[int], b
                 sent.discard(element)  # definitely refused, so never to be seen
     finally:
         connection.close()
+
+
+def wait_for_a_write(acknowledged: set[int], before: int) -> None:
+    wait_for(lambda: len(acknowledged) > before)
 
 
 def test_kills_lose_no_acknowledged_write(tmp_path: Path, nightly: bool) -> None:
@@ -64,9 +69,8 @@ def test_kills_lose_no_acknowledged_write(tmp_path: Path, nightly: bool) -> None
             for client in clients:
                 client.start()
             # Every fifth life may end before its first answer; the others have one, however slow the machine is.
-            until = time.monotonic() + 5 * bool(life % 5)
-            while len(acknowledged) == before and time.monotonic() < until:
-                time.sleep(0.001)
+            if life % 5:
+                wait_for_a_write(acknowledged, before)
             time.sleep(chance.uniform(*WRITING_S))
             node.kill()
             for client in clients:
@@ -94,13 +98,14 @@ def test_kills_while_it_starts_lose_nothing_either(tmp_path: Path, nightly: bool
             begun = time.monotonic()
             node.start()
             took = time.monotonic() - begun
-            broken: list[int] = []
+            before, broken = len(acknowledged), []
             first = life * 100_000
             client = threading.Thread(
                 target=write, args=(node, range(first, first + 100_000), sent, acknowledged, broken)
             )
             client.start()
-            time.sleep(0.03)
+            wait_for_a_write(acknowledged, before)
+            time.sleep(chance.uniform(*WRITING_S))
             node.kill()
             client.join()
             node.launch()

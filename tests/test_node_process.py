@@ -25,6 +25,7 @@ from knhk_mesh.identity import Signer
 from knhk_mesh.process.events import EventLog
 from tests.node_process import ROOT, Node, command
 from tests.test_storage import journalled
+from tests.waiting import PATIENCE_S, wait_for
 
 ADD = {"object": "s", "type": "gset", "action": "add", "value": 1}
 
@@ -49,7 +50,7 @@ def add(node: Node, value, object: str = "s"):
 
 
 def raw(node: Node, method: str, path: str, body: bytes | None = None, token: str | None = None, **headers: str):
-    connection = HTTPConnection("127.0.0.1", node.port, timeout=20)
+    connection = HTTPConnection("127.0.0.1", node.port, timeout=PATIENCE_S)
     sent = {**headers, **({} if token == "" else {"Authorization": token or f"Bearer {node.token}"})}
     try:
         connection.request(method, path, body, sent)
@@ -236,7 +237,7 @@ def test_the_clock_is_put_off_and_the_monotonic_one_never(node: Node) -> None:
 
 
 def test_ticks_are_histograms(node: Node) -> None:
-    time.sleep(0.3)  # a few rounds
+    wait_for(lambda: node.call("GET", "/ticks")[1]["phases"].get("select", {}).get("count"))
     told = node.call("GET", "/ticks")[1]
     assert told["tick_ns"] == 250
     select = told["phases"]["select"]
@@ -248,7 +249,7 @@ def test_ticks_are_histograms(node: Node) -> None:
 
 def test_slow_and_idle_clients_hinder_nobody_and_are_sent_away(node: Node) -> None:
     def connect() -> socket.socket:
-        return socket.create_connection(("127.0.0.1", node.port), timeout=30)
+        return socket.create_connection(("127.0.0.1", node.port), timeout=PATIENCE_S)
 
     half_head, half_body, idle = connect(), connect(), [connect() for _ in range(100)]
     try:
@@ -275,7 +276,7 @@ def test_what_strangers_send_or_leave_unfinished_is_sent_away_without_a_word(own
     own.start()
 
     def connect() -> socket.socket:
-        return socket.create_connection(("127.0.0.1", own.port), timeout=20)
+        return socket.create_connection(("127.0.0.1", own.port), timeout=PATIENCE_S)
 
     post = b"POST /operations HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + own.token.encode() + b"\r\n"
     for sent in (
@@ -327,9 +328,7 @@ def test_it_drains_and_exits_0_and_everything_is_there_afterwards(own: Node, num
 
     writer = threading.Thread(target=write)
     writer.start()
-    until = time.monotonic() + 10
-    while len(acknowledged) < 5 and time.monotonic() < until:
-        time.sleep(0.01)
+    wait_for(lambda: len(acknowledged) >= 5)
     begun = time.monotonic()
     assert own.stop(number) == 0 and own.said == "" and time.monotonic() - begun < 10
     writer.join()
@@ -443,7 +442,7 @@ def test_a_disk_that_is_full_ends_the_node_and_loses_nothing(own: Node) -> None:
             acknowledged.append(f"{value} " + "x" * 200)
     except (OSError, json.JSONDecodeError):
         pass
-    code = own.process.wait(15)
+    code = own.process.wait(PATIENCE_S)
     said = own.process.stderr.read()
     own.process.stderr.close()
     assert acknowledged and code == 74 and "cannot be written" in said and len(said.splitlines()) == 1, (code, said)
@@ -455,7 +454,7 @@ def test_a_disk_that_is_full_ends_the_node_and_loses_nothing(own: Node) -> None:
 def test_a_disk_without_any_room_is_exit_74_and_the_next_start_works(own: Node, nightly: bool) -> None:
     for kilobytes in (0, 4, 8, 16) if nightly else (0, 16):
         limited = ["sh", "-c", f'ulimit -f {kilobytes * 2}; exec "$@"', "sh", *own.command]
-        done = subprocess.run(limited, cwd=ROOT, capture_output=True, text=True, timeout=30)
+        done = subprocess.run(limited, cwd=ROOT, capture_output=True, text=True, timeout=PATIENCE_S)
         assert done.returncode == 74 and "cannot be written" in done.stderr and done.stderr.count("\n") == 1, done
     own.start()
     assert add(own, 1)[0] == 200
@@ -495,13 +494,6 @@ def test_the_event_log_keeps_the_last_and_counts_the_lost(told: int, kept: int, 
     assert lost == len([number for number in range(1, told + 1) if number > after and number not in held])
 
 
-def eventually(holds, seconds: float = 20) -> None:
-    until = time.monotonic() + seconds
-    while not holds():
-        assert time.monotonic() < until
-        time.sleep(0.02)
-
-
 @pytest.mark.parametrize("transport", ["quic", "tcp"])
 def test_two_nodes_agree_again_after_a_kill_and_after_a_stop(tmp_path: Path, transport: str) -> None:
     nodes = one, other = [Node(tmp_path / name, "--transport", transport) for name in "ab"]
@@ -510,21 +502,21 @@ def test_two_nodes_agree_again_after_a_kill_and_after_a_stop(tmp_path: Path, tra
     try:
         for node in nodes:
             node.start()
-        eventually(lambda: all(node.call("GET", "/status")[1]["peers"][0]["connected"] for node in nodes))
+        wait_for(lambda: all(node.call("GET", "/status")[1]["peers"][0]["connected"] for node in nodes))
         assert add(one, 1)[0] == add(other, 2)[0] == 200
-        eventually(lambda: one.elements() == other.elements() == {1, 2})
+        wait_for(lambda: one.elements() == other.elements() == {1, 2})
         other.kill()
         assert add(one, 3)[0] == 200  # alone, and yet done: the level is local
         other.start()
         assert other.elements() >= {1, 2}
-        eventually(lambda: other.elements() == {1, 2, 3})
+        wait_for(lambda: other.elements() == {1, 2, 3})
         other.process.send_signal(signal.SIGSTOP)
         assert add(one, 4)[0] == 200
-        time.sleep(2)  # longer than a connection may be silent
+        wait_for(lambda: not one.call("GET", "/status")[1]["peers"][0]["connected"])
         other.process.send_signal(signal.SIGCONT)
-        eventually(lambda: other.elements() == {1, 2, 3, 4})
+        wait_for(lambda: other.elements() == {1, 2, 3, 4})
         assert add(other, 5)[0] == 200
-        eventually(lambda: one.elements() == {1, 2, 3, 4, 5})
+        wait_for(lambda: one.elements() == {1, 2, 3, 4, 5})
         assert one.call("GET", "/digest")[1] == other.call("GET", "/digest")[1]
         assert [node.stop() for node in nodes] == [0, 0] and one.said == other.said == ""
     finally:
@@ -534,7 +526,7 @@ def test_two_nodes_agree_again_after_a_kill_and_after_a_stop(tmp_path: Path, tra
 
 def test_keygen_makes_a_key_that_only_its_owner_may_read_and_never_touches_one(tmp_path: Path) -> None:
     keygen = [sys.executable, "-m", "knhk_mesh", "keygen", str(tmp_path / "k")]
-    done = subprocess.run(keygen, cwd=ROOT, capture_output=True, text=True, timeout=30)
+    done = subprocess.run(keygen, cwd=ROOT, capture_output=True, text=True, timeout=PATIENCE_S)
     assert done.returncode == 0 and len(bytes.fromhex(done.stdout.strip())) == 32
     assert stat.S_IMODE((tmp_path / "k").stat().st_mode) == 0o600
     key = (tmp_path / "k").read_bytes()

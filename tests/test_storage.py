@@ -20,6 +20,7 @@ from knhk_mesh.process.journal import JournalWriter
 from knhk_mesh.process.storage import DATABASE, Storage
 from knhk_mesh.requests import ClientOperation, Write
 from tests.node_process import ROOT
+from tests.waiting import PATIENCE_S
 
 AGENT, OTHER = b"a" * 32, b"b" * 32
 RECORDS = [Record("incarnation", bytes(16)), *(Record("commit", bytes([n]) * 300) for n in range(50))]
@@ -370,7 +371,7 @@ def test_a_thread_that_a_bug_ends_says_so_and_writes_nothing_more(tmp_path: Path
     for token in range(1, 6):
         writer.write(Persist(token, (Record("commit", b"%d" % token),)))
         if token < 4:
-            assert done.wait(10)
+            assert done.wait(PATIENCE_S)
             done.clear()
     writer.close()
     assert told == [1, 2, ZeroDivisionError]

@@ -37,6 +37,7 @@ from tests.checkers.histories import header
 from tests.mesh_shell import Shell
 from tests.node_process import ROOT
 from tests.node_process import Node as Process
+from tests.waiting import PATIENCE_S
 
 COUNT = 4
 
@@ -209,7 +210,7 @@ def test_a_running_node_exports_official_messages_and_the_rest_when_it_ends(
 ) -> None:
     configure(node, endpoint=collector.url, interval_ms=200)
     node.start()
-    until = time.monotonic() + 20
+    until = time.monotonic() + PATIENCE_S
     while not (collector.metrics and collector.spans):
         assert time.monotonic() < until
         time.sleep(0.02)
@@ -252,7 +253,7 @@ def test_a_scrape_gets_the_metrics_as_prometheus_text(node: Process) -> None:
     node.start()
     url = f"http://127.0.0.1:{node.port}/metrics"
     request = urllib.request.Request(url, headers={"Authorization": f"Bearer {node.token}"})
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=10) as answer:
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S) as answer:
         found = {one.name: one for one in text_string_to_metric_families(answer.read().decode())}
     assert found["mesh_peer_count"].samples[0].value == 0 and found["mesh_gossip_round"].type == "counter"
     assert found["mesh_message_validated"].samples[0].labels == {"validation_type": "frame"}

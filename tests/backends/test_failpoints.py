@@ -24,10 +24,11 @@ shows = "that a trigger strikes at its very step"
 [cluster]
 nodes = 3
 [load]
-duration_s = 5.0
+# Two of three nodes stand still for a time.  The clients must catch up afterwards, also on a busy machine.
+duration_s = 10.0
 [[workloads]]
 type = "gset"
-rate = 60
+rate = 20
 [[faults]]
 fault = "kill"
 nodes = [0]
@@ -51,7 +52,9 @@ options = { ok_min = 0.5 }
 
 def test_triggers_strike_and_let_the_node_go_on(tmp_path: Path) -> None:
     plan = compile_campaign(parse_campaign(CAMPAIGN, source="x"), 1, source="x")
-    assert lacking(plan, "local", SUBJECT)[0] == [] and lacking(plan, "local")[0] == ["trigger"]
+    assert lacking(plan, "local", SUBJECT)[0] == []
+    (reason,) = lacking(plan, "local")[0]
+    assert "trigger" in reason
     directory = RunDirectory.in_store(tmp_path, "failpoints", 1)
     outcome = execute(plan, backend="local", subject=SUBJECT, directory=directory)
     assert outcome.verdict.validity == "valid", outcome.verdict

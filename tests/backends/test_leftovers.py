@@ -17,6 +17,7 @@ import pytest
 from harness.backends.local.leftovers import PREFIX, leftover_directories, leftover_processes, remove_leftovers
 from harness.backends.local.processes import OWNER, owner_mark
 from harness.errors import EXIT_UNKNOWN
+from tests.waiting import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 CAMPAIGN = """
@@ -71,7 +72,7 @@ def running(tmp_path: Path):
     )
     signal.signal(signal.SIGHUP, before)
     try:
-        until = time.monotonic() + 30
+        until = time.monotonic() + PATIENCE_S
         history = tmp_path / "store" / "short" / "latest" / "history.jsonl"
         while not (history.exists() and b'"observed"' in history.read_bytes()):
             assert harness.poll() is None and time.monotonic() < until, harness.stdout.read()
@@ -86,7 +87,7 @@ def running(tmp_path: Path):
 
 def test_a_harness_whose_terminal_closes_ends_everything(running: subprocess.Popen) -> None:
     running.send_signal(signal.SIGHUP)
-    assert running.wait(30) == 130
+    assert running.wait(PATIENCE_S) == 130
     assert processes_of(running.pid) == [] and directories_of(running.pid) == []
     assert "Traceback" not in running.stdout.read()
 
@@ -106,12 +107,12 @@ def test_a_harness_that_is_interrupted_while_nodes_start_ends_everything(tmp_pat
         text=True,
     )
     try:
-        until = time.monotonic() + 30
+        until = time.monotonic() + PATIENCE_S
         while len(processes_of(harness.pid)) < 3:
             assert harness.poll() is None and time.monotonic() < until
             time.sleep(0.05)
         harness.send_signal(signal.SIGINT)
-        said, _ = harness.communicate(timeout=30)
+        said, _ = harness.communicate(timeout=PATIENCE_S)
         assert harness.returncode == 130 and "Traceback" not in said, said
         assert processes_of(harness.pid) == [] and directories_of(harness.pid) == []
     finally:
@@ -150,12 +151,12 @@ def test_a_sweep_that_ends_takes_the_runs_of_its_pool_with_it(number: signal.Sig
         text=True,
     )
     try:
-        until = time.monotonic() + 30
+        until = time.monotonic() + PATIENCE_S
         while len(list((tmp_path / "store").glob("short/2*/history.jsonl"))) < 2:
             assert harness.poll() is None and time.monotonic() < until
             time.sleep(0.05)
         harness.send_signal(number)
-        said, _ = harness.communicate(timeout=30)  # until the pool has closed it, too
+        said, _ = harness.communicate(timeout=PATIENCE_S)  # until the pool has closed it, too
         assert harness.returncode == (130 if number == signal.SIGTERM else -number) and "Traceback" not in said, said
         while naming(tmp_path) and time.monotonic() < until + 30:
             time.sleep(0.05)

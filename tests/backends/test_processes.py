@@ -10,6 +10,7 @@ import pytest
 
 from harness.backends.local import processes
 from harness.backends.local.processes import Process, marked, resident_bytes, state_of, stop_or_continue
+from tests.waiting import PATIENCE_S
 
 WORK = "import time\nwhile True: time.sleep(0.01)"
 COMMANDS = {
@@ -30,7 +31,7 @@ def process(request: pytest.FixtureRequest, tmp_path: Path):
     made = Process(COMMANDS[request.param], log=tmp_path / "log", directory=tmp_path)
     try:
         wanted = 1 if request.param == "alone" else 2
-        until = time.monotonic() + 10
+        until = time.monotonic() + PATIENCE_S
         while len(made.members()) < wanted:
             assert time.monotonic() < until, made.members()
             time.sleep(0.01)
@@ -109,7 +110,7 @@ def test_a_parent_whose_child_was_stopped_before_its_exec_stands_still_too(tmp_p
     )
     process = Process([sys.executable, "-c", forks], log=tmp_path / "log", directory=tmp_path)
     try:
-        until = time.monotonic() + 10
+        until = time.monotonic() + PATIENCE_S
         while "D" not in {state_of(pid) for pid in process.members()}:
             assert time.monotonic() < until and process.exit_code() is None, process.last_words()
             time.sleep(0.01)
@@ -125,7 +126,7 @@ def test_a_log_that_has_grown_too_long_begins_anew(tmp_path: Path, monkeypatch: 
     talker = f"printf %0100d 0; while [ ! -e {go} ]; do sleep 0.01; done; printf end"
     process = Process(["sh", "-c", talker], log=tmp_path / "log", directory=tmp_path)
     try:
-        until = time.monotonic() + 10
+        until = time.monotonic() + PATIENCE_S
         while process.log.stat().st_size < 100 and time.monotonic() < until:
             time.sleep(0.01)
         process.trim_log()
@@ -142,7 +143,7 @@ def test_the_memory_of_a_node_is_that_of_all_in_its_session(tmp_path: Path) -> N
     command = ["sh", "-c", f'"{sys.executable}" -c "$1"; true', "sh", holds]
     node = Process(command, log=tmp_path / "log", directory=tmp_path)
     try:
-        until = time.monotonic() + 10
+        until = time.monotonic() + PATIENCE_S
         while not (tmp_path / "log").stat().st_size:
             assert time.monotonic() < until
             time.sleep(0.01)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from faults.toxiproxy import HOW_TO_GET, ToxiproxyError, ToxiproxyServer, find_server
 from harness.backends.local.ports import free_ports
+from tests.waiting import PATIENCE_S
 
 START_S = 30.0
 __all__ = ["HOW_TO_GET", "START_S", "Endpoint", "find_server", "real_server", "relay", "relay_process"]
@@ -22,10 +23,10 @@ def stopped_after(process: subprocess.Popen[str]) -> Iterator[subprocess.Popen[s
     finally:
         process.terminate()
         try:
-            process.wait(10)
+            process.wait(PATIENCE_S)
         except subprocess.TimeoutExpired:
             process.kill()
-            process.wait(10)
+            process.wait(PATIENCE_S)
         for pipe in (process.stdout, process.stderr):
             if pipe is not None:
                 pipe.close()
@@ -77,7 +78,7 @@ class Endpoint:
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * 1024 * 1024)
         self.socket.bind(("127.0.0.1", 0))
-        self.socket.settimeout(10)
+        self.socket.settimeout(PATIENCE_S)
         if connect_to is not None:
             host, _, port = connect_to.rpartition(":")
             self.socket.connect((host, int(port)))
@@ -95,7 +96,7 @@ class Endpoint:
         self.socket.close()
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.socket.bind(address)
-        self.socket.settimeout(10)
+        self.socket.settimeout(PATIENCE_S)
 
     def silent(self, seconds: float = 0.2) -> bool:
         """Whether nothing arrives for a while."""
@@ -105,7 +106,7 @@ class Endpoint:
         except TimeoutError:
             return True
         finally:
-            self.socket.settimeout(10)
+            self.socket.settimeout(PATIENCE_S)
         return False
 
     def close(self) -> None:

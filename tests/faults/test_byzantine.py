@@ -34,6 +34,7 @@ from knhk_mesh.requests import ClientOperation, Write
 from knhk_mesh.security.validator import ReplayWindow
 from tests.commit_graphs import signer
 from tests.node_process import Node as NodeProcess
+from tests.waiting import PATIENCE_S
 
 NAMES = ["a", "b", "c", "liar"]
 NETWORK = network_id("lies")
@@ -377,7 +378,7 @@ def seat(tmp_path_factory):
     made.start()
     yield made
     made.process.terminate()
-    assert made.process.wait(10) == 0, made.process.stderr.read()
+    assert made.process.wait(PATIENCE_S) == 0, made.process.stderr.read()
     made.process.stderr.close()
 
 

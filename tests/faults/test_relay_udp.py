@@ -31,6 +31,7 @@ from faults.relay_udp.wire import ApiError, decode
 from faults.toxiproxy import ToxiproxyError, ToxiproxyServer
 from harness.backends.local.ports import free_ports
 from tests.faults.relays import Endpoint, relay, relay_process
+from tests.waiting import PATIENCE_S, wait_for
 
 QUANTILE_999 = 3.2905
 COUNT = 4000
@@ -93,7 +94,7 @@ def exchange(server: ToxiproxyServer, client: Endpoint, upstream: Endpoint, *, n
 
 
 def wait_until_idle(server: ToxiproxyServer, name: str = "link", received: int = COUNT + 1) -> None:
-    deadline = time.monotonic() + 20
+    deadline = time.monotonic() + PATIENCE_S
     while time.monotonic() < deadline:
         if count(server, "relay_udp_received_total", proxy=name, direction="upstream") >= received and not count(
             server, "relay_udp_waiting", proxy=name
@@ -275,13 +276,6 @@ def test_bandwidth_spaces_datagrams_and_drops_what_would_wait_too_long(server: T
         assert effect(server, "narrow", "throttled") > 20
 
 
-def wait_for(condition: Any) -> None:
-    deadline = time.monotonic() + 20
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
-
-
 def test_limit_data_passes_so_many_bytes_and_then_nothing(server: ToxiproxyServer) -> None:
     with link(server) as (client, upstream):
         server.add_toxic("link", "quota", "limit_data", "upstream", {"bytes": 250})
@@ -323,7 +317,7 @@ def test_an_update_changes_what_is_under_way_too(server: ToxiproxyServer) -> Non
         client.socket.send(b"held")
         assert upstream.silent()
         url = f"http://127.0.0.1:{server.port}/proxies/link/toxics/slow"
-        assert requests.patch(url, json={"attributes": {"latency": 1}}, timeout=10).status_code == 200
+        assert requests.patch(url, json={"attributes": {"latency": 1}}, timeout=PATIENCE_S).status_code == 200
         assert upstream.receive(1) == [b"held"]
         assert effect(server, "slow", "delayed") == 1
 
@@ -397,7 +391,7 @@ def test_an_upstream_that_is_not_there_kills_nothing(server: ToxiproxyServer) ->
             time.sleep(0.001)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as born:
             born.bind(("127.0.0.1", port))
-            born.settimeout(10)
+            born.settimeout(PATIENCE_S)
             client.socket.send(b"here now")
             while (heard := born.recv(100)) == b"?":  # sent before, and still on its way on a busy machine
                 pass
@@ -468,7 +462,7 @@ def test_names_are_limited_and_may_be_anything_else(server: ToxiproxyServer) -> 
         server.remove_toxic(name, name)
         server.destroy(name)
     half = b'{"name": "\\ud800", "upstream": "a:1", "enabled": false}'
-    made = requests.post(f"http://127.0.0.1:{server.port}/proxies", data=half, timeout=10).json()
+    made = requests.post(f"http://127.0.0.1:{server.port}/proxies", data=half, timeout=PATIENCE_S).json()
     assert made["name"] == "�"
     assert server.metrics()
     server.destroy(made["name"])
@@ -478,7 +472,7 @@ def test_names_are_limited_and_may_be_anything_else(server: ToxiproxyServer) -> 
     "body", [b"[" * 100_000, b'{"name": ' + b"9" * 5000 + b"}", b"\xff\xfe\x00", b'{"a": Infinity}', b'"' + b"x" * 10]
 )
 def test_garbage_is_400(server: ToxiproxyServer, body: bytes) -> None:
-    reply = requests.post(f"http://127.0.0.1:{server.port}/proxies", data=body, timeout=10)
+    reply = requests.post(f"http://127.0.0.1:{server.port}/proxies", data=body, timeout=PATIENCE_S)
     assert (reply.status_code, reply.json()["status"]) == (400, 400)
     assert len(reply.text) < 300
     assert server.version() == "2.12.0"
@@ -486,7 +480,7 @@ def test_garbage_is_400(server: ToxiproxyServer, body: bytes) -> None:
 
 def test_a_body_has_a_limit(server: ToxiproxyServer) -> None:
     url = f"http://127.0.0.1:{server.port}/populate"
-    reply = requests.post(url, data=b" " * 1_100_000, timeout=10)
+    reply = requests.post(url, data=b" " * 1_100_000, timeout=PATIENCE_S)
     assert (reply.status_code, reply.json()["status"]) == (413, 413)
 
 
@@ -709,7 +703,7 @@ def test_a_signal_ends_it_well(number: signal.Signals) -> None:
         server = ToxiproxyServer("127.0.0.1", port)
         server.create("a", "127.0.0.1:0", "127.0.0.1:9")
         process.send_signal(number)
-        assert process.wait(10) == 0
+        assert process.wait(PATIENCE_S) == 0
 
 
 @pytest.mark.parametrize(

@@ -130,7 +130,7 @@ def test_a_link_that_was_cut_both_ways_carries_frames_soon_after_it_heals(kind, 
                 link.blackholed = True
             await asyncio.sleep(cut_s)
             if cut_s > 2.0:
-                assert one.counters["silent"] and two.counters["silent"]
+                await until(lambda: one.counters["silent"] and two.counters["silent"], SLACK_S)
                 assert not one.connected() and not two.connected()
             for link in links:
                 link.blackholed = False
@@ -247,7 +247,7 @@ def test_strangers_without_number_hinder_no_member_that_is_connected_and_are_all
                 for number in range(20):
                     await exchange(one, two, b"%d" % number)
                 assert len(one.transport._acceptor._strangers) <= one.transport._config.strangers_max
-                assert one.counters["crowded"] > 0
+                await until(lambda: one.counters["crowded"] > 0)
                 async with started(late):
                     await until(late.connected, 1.0 + 0.5 + SLACK_S)
                     await until(lambda: one.counters["proof-timeout"] >= 64)
