@@ -1,6 +1,7 @@
 """Telemetry: the mesh in memory against its schema, and real nodes that export to a receiver of OTLP/HTTP."""
 
 import asyncio
+import gzip
 import json
 import re
 import socket
@@ -295,6 +296,29 @@ def test_the_receiver_of_the_harness_refuses_what_is_too_much_or_no_message() ->
 
     assert asyncio.run(send()) == [200, 400, 413]
     assert heard == []
+
+
+def test_the_receiver_takes_gzip_within_its_limit() -> None:
+    heard: list[tuple] = []
+    message = ExportTraceServiceRequest()
+    message.resource_spans.add().scope_spans.add().spans.add(name="merge")
+    packed, large = gzip.compress(message.SerializeToString()), gzip.compress(bytes(BODY_BYTES_MAX + 1))
+    exports = [("gzip", packed), ("gzip", packed[:-5]), ("gzip", b"plain"), ("gzip", large), ("br", packed)]
+
+    async def send() -> list[int]:
+        receiver = Receiver(lambda *event: heard.append(event))
+        url = f"{await receiver.start()}/ab/v1/traces"
+        try:
+            async with aiohttp.ClientSession(trust_env=False) as session:
+                return [
+                    (await session.post(url, data=body, headers={"Content-Encoding": coding})).status
+                    for coding, body in exports
+                ]
+        finally:
+            await receiver.stop()
+
+    assert asyncio.run(send()) == [200, 400, 400, 413, 415]
+    assert [data["spans"][0]["name"] for *_, data in heard] == ["merge"]
 
 
 def test_the_dashboard_shows_metrics_that_there_are() -> None:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import gzip
+import io
 import time
+import zlib
 from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -10,6 +13,7 @@ from typing import Any
 from aiohttp import web
 
 BODY_BYTES_MAX = 4 * 1024 * 1024
+"""The limit of an export, both as it is sent and after decompression."""
 EXPORTS_MAX = 100_000
 """The most exports of all nodes together.  Later ones are refused."""
 LOCALHOST = "127.0.0.1"
@@ -45,13 +49,29 @@ class Receiver:
             return web.Response(status=400, text="too many exports")
         read = metrics_in if request.match_info["signal"] == "metrics" else spans_in
         try:
-            told = read(await request.read())
+            told = read(await _body(request))
         except DecodeError as error:
             return web.Response(status=400, text=str(error))
         now, wall = time.monotonic_ns(), time.time_ns()
         for at, data in told:
             self._heard(request.match_info["agent"], now - wall + (at or wall), at or wall, data)
         return web.Response(content_type="application/x-protobuf")
+
+
+async def _body(request: web.Request) -> bytes:
+    """Return the decompressed body.  Raises the HTTP error for a body that is too large or cannot be decompressed."""
+    coding = request.headers.get("Content-Encoding", "").strip().lower()
+    if coding not in ("", "identity", "gzip"):
+        raise web.HTTPUnsupportedMediaType(text="Content-Encoding: must be gzip or identity")
+    body = await request.read()
+    if coding == "gzip":
+        try:
+            body = gzip.GzipFile(fileobj=io.BytesIO(body)).read(BODY_BYTES_MAX + 1)
+        except (OSError, EOFError, zlib.error) as error:
+            raise web.HTTPBadRequest(text=f"the body is not gzip: {error}") from None
+        if len(body) > BODY_BYTES_MAX:
+            raise web.HTTPRequestEntityTooLarge(BODY_BYTES_MAX, len(body))
+    return body
 
 
 def metrics_in(body: bytes) -> list[tuple[int, dict[str, Any]]]:
