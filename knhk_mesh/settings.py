@@ -123,6 +123,7 @@ class Settings(msgspec.Struct, frozen=True):
     listen: str
     control: str
     telemetry: TelemetryTable | None = None
+    clock_file: Path | None = None
 
 
 def read_settings(path: Path) -> Settings:
@@ -196,6 +197,7 @@ def _settings(file: NodeFile, base: Path) -> Settings:
         listen=file.listen,
         control=file.control,
         telemetry=file.telemetry,
+        clock_file=base / "node.clock",
     )
 
 

@@ -5,6 +5,7 @@ This checker is never invalid.  It is unknown if one of these is true:
     - A required fault was not put in force, or was not lifted.
     - A required fault had no effect on one of its nodes or links. Its evidence says that it affected `bit` of `of`
       nodes or links. If the evidence only has a count of effects, one effect is enough.
+    - A node ran without a fault that was in force, required or not. The evidence `fault_lost` says how.
     - A Byzantine node could reach no correct node while its required fault lasted (`evidence.reach`).
     - A value reached a node although faults blocked every way (`crossing`).
     - Too few operations were answered under load.
@@ -43,6 +44,7 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
     """Unknown if there is any reason, else valid.  The figures count the effects of each fault."""
     crossed = crossings(evidence)
     unknown = [_crossing(crossed)] if crossed else []
+    unknown += [str(event.evidence["fault_lost"]) for _, event in evidence.faults if "fault_lost" in event.evidence]
     notes: list[str] = []
     faults = [_Fault(entry, evidence) for entry in evidence.header.faults]
     unheard = evidence.reach.unheard()

@@ -17,7 +17,7 @@ import msgspec
 from aiohttp import web
 
 from harness.errors import BadInput
-from harness.node import Answer, Config, Refuse
+from harness.node import FRAME_BYTES_MAX, Answer, Config, Refuse
 from harness.node_class import NodeFailed, load_class
 from harness.node_process.links import Address, open_links
 from harness.node_process.server import EXIT_NODE, NodeServer
@@ -143,10 +143,11 @@ async def serve(node_class: type, table: dict[str, Any], home: Path) -> None:
         interval_ns=int(gossip.get("interval_ms", 100.0) * 1e6),
         fanout=min(gossip.get("fanout", 3), len(peers)),
         random=SystemRandom(),
+        frame_bytes_max=gossip.get("frame_bytes_max", FRAME_BYTES_MAX),
     )
     data = home / table["data"]
     data.mkdir(parents=True, exist_ok=True)
-    server = NodeServer(node_class, config, data / "journal", fail)
+    server = NodeServer(node_class, config, data / "journal", fail, clock_file=home / "node.clock")
     server.links = await open_links(
         table["transport"],
         _address(table["listen"]),

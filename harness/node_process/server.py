@@ -19,9 +19,20 @@ HEAD_BYTES = 8
 
 
 class NodeServer:
-    """One node, made from the records in its journal.  `fail` gets a reason and an exit code, and ends the process."""
+    """One node, made from the records in its journal.  `fail` gets a reason and an exit code, and ends the process.
 
-    def __init__(self, node_class: type, config: Config, journal: Path, fail: Callable[[str, int], NoReturn]) -> None:
+    `clock_file` has the offset of the wall clock after a restart or a pause.
+    """
+
+    def __init__(
+        self,
+        node_class: type,
+        config: Config,
+        journal: Path,
+        fail: Callable[[str, int], NoReturn],
+        *,
+        clock_file: Path | None = None,
+    ) -> None:
         records = read_journal(journal)
         self._node = CheckedNode(node_class, config, records)
         self._journal = journal.open("ab")
@@ -32,15 +43,23 @@ class NodeServer:
         self._requests = 0
         self.links: Links | None = None
         self._wall_offset_ns = 0
+        self._clock_file = clock_file
 
     def turn_clock(self, offset_ns: int) -> int:
         """Set how much the node's wall clock is off.  Return what it shows now (Unix ns)."""
+        self._take_clock_file()  # an unread file is older than this offset
         self._wall_offset_ns = offset_ns
         return self.now().wall
 
     def now(self) -> Instant:
         """Return the time on the node's clocks."""
+        self._take_clock_file()
         return Instant(time.monotonic_ns(), time.time_ns() + self._wall_offset_ns)
+
+    def _take_clock_file(self) -> None:
+        if self._clock_file is not None and self._clock_file.exists():
+            self._wall_offset_ns = int(self._clock_file.read_text())
+            self._clock_file.unlink()
 
     async def ask(self, action: str, object: str = "", type: str = "", value: Any = None) -> Answer | Refuse:
         """Give a client's request to the node, and return its answer.  There is no time-out."""

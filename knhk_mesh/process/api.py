@@ -19,6 +19,7 @@ from aiohttp.typedefs import Handler, Middleware
 
 from knhk_mesh.errors import MeshError
 from knhk_mesh.formats.certificates import Certificate
+from knhk_mesh.process.clock import OFFSET_NS_MAX
 from knhk_mesh.process.connections import CONNECTIONS_MAX, BoundedRunner
 from knhk_mesh.process.server import NodeServer
 from knhk_mesh.requests import (
@@ -42,7 +43,6 @@ BODY_BYTES_MAX = 1024 * 1024
 BODY_SECONDS_MAX = 5.0
 ANSWER_SECONDS_MAX = 10.0
 EVENTS_AT_ONCE = 2048
-OFFSET_NS_MAX = 10**18
 
 SERVER: web.AppKey[NodeServer] = web.AppKey("server", NodeServer)
 

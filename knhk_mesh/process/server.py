@@ -18,6 +18,7 @@ from knhk_mesh.errors import ConfigError, StorageError
 from knhk_mesh.formats.commits import open_commit
 from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.node import Node
+from knhk_mesh.process.clock import Clock
 from knhk_mesh.process.events import EventLog
 from knhk_mesh.process.journal import JournalWriter
 from knhk_mesh.process.storage import Storage
@@ -59,7 +60,7 @@ class NodeServer:
     ) -> None:
         self.settings = settings
         self.events = EventLog()
-        self.wall_offset_ns = 0
+        self._clock = Clock(settings.clock_file, monotonic=time.monotonic_ns, wall=time.time_ns)
         self.draining = False
         self.finished: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._loop = asyncio.get_running_loop()
@@ -91,9 +92,17 @@ class NodeServer:
         self._requests: dict[int, asyncio.Future[Result]] = {}
         self._next_request = 0
 
+    @property
+    def wall_offset_ns(self) -> int:
+        return self._clock.offset_ns
+
+    @wall_offset_ns.setter
+    def wall_offset_ns(self, offset_ns: int) -> None:
+        self._clock.set_offset(offset_ns)
+
     def instant(self) -> Instant:
         """This node's clocks now.  `wall_offset_ns` changes only the wall clock."""
-        return Instant(time.monotonic_ns(), time.time_ns() + self.wall_offset_ns)
+        return self._clock.now()
 
     async def start(self) -> None:
         """Listen to the peers and start the node.  Raises TransportError.  Call `stop` even then."""

@@ -8,6 +8,7 @@ from faults.kinds.cut import Cut
 from faults.kinds.link import Link
 from harness.backends.real import proof
 from harness.backends.real.control import NoAnswer
+from harness.backends.real.interference import Interference
 from harness.backends.real.proof import ObservedProof
 
 S = 1_000_000_000
@@ -78,3 +79,43 @@ def test_latency_shows_on_each_link_and_jitter_on_one(monkeypatch, jitter_ms, fo
     slow = Link(links=LINKS, latency_ms=100.0, jitter_ms=jitter_ms)
     now = links(peer(0.1, trip_ms=120), peer(0.1), peer(0.1), peer(0.1))
     assert evidence(monkeypatch, links(peer(0.1)), now, fault=slow) == found
+
+
+CUT, SLOW = Cut(links=LINKS), Link(links=LINKS, latency_ms=100.0)
+OTHERS = {"cut": Cut(links=LINKS), "slower": Link(links=LINKS, latency_ms=400.0)}
+FAST, SLOWED, DOWN = peer(0.1), peer(0.1, trip_ms=101), peer(connected=False)
+
+
+@pytest.mark.parametrize(
+    ("fault", "steps", "found"),
+    [
+        (SLOW, [("", FAST), ("", SLOWED), ("cut", DOWN)], (4, 4)),
+        (SLOW, [("", FAST), ("", FAST), ("cut", DOWN)], (0, 4)),
+        (SLOW, [("cut", DOWN), ("", SLOWED)], (4, 4)),
+        (SLOW, [("cut", DOWN), ("", FAST)], (0, 4)),
+        (SLOW, [("cut", DOWN), ("cut", DOWN)], (0, 0)),
+        (SLOW, [("", FAST), ("", SLOWED), ("dead", DOWN)], (4, 4)),
+        (SLOW, [("", FAST), ("", SLOWED), ("", FAST)], (0, 4)),
+        (SLOW, [("", FAST), ("slower", peer(0.1, trip_ms=501))], (4, 4)),
+        (SLOW, [("", FAST), ("slower", peer(0.1, trip_ms=401))], (0, 4)),
+        (CUT, [("", FAST), ("", DOWN), ("dead", DOWN)], (4, 4)),
+        (CUT, [("", FAST), ("", FAST), ("dead", DOWN)], (0, 4)),
+        (CUT, [("dead", DOWN), ("", DOWN)], (4, 4)),
+        (CUT, [("dead", DOWN), ("", FAST)], (0, 4)),
+        (CUT, [("cut", DOWN), ("", DOWN)], (4, 4)),
+    ],
+)
+def test_a_fault_is_judged_by_the_times_when_no_other_hides_it(monkeypatch, fault, steps, found):
+    """Each step lasts two seconds, and has the other fault in force and the report about each link."""
+    step = 0
+    monkeypatch.setattr(proof.time, "monotonic_ns", lambda: step * 2 * S)
+    others = Interference(lambda node: node == 0 and steps[step][0] == "dead")
+
+    async def status(node):
+        return {"peers": [{"agent": str(b), **steps[step][1]} for a, b in LINKS if a == node]}
+
+    observed = ObservedProof(fault, ["0", "1", "2"], status, others)
+    for step, (other, _) in enumerate(steps):
+        others.in_force = {other: OTHERS[other]} if other in OTHERS else {}
+        result = asyncio.run(observed.evidence() if step else observed.begin())
+    assert (result["bit"], result["of"]) == found

@@ -35,6 +35,7 @@ class Hosts:
         self.pause_fails: set[int] = set()
         self.disconnect_fails: set[int] = set()
         self.crashes_at_restart: set[int] = set()
+        self.clock_files: dict[int, int] = {}
         self.kills_nothing = self.wipes_nothing = False
         self.unconfirmed: set[str] = set()  # orders that fail once, after they have taken effect
 
@@ -63,6 +64,10 @@ class Hosts:
         await self._do("restart", node, "up")
         self.emptied.discard(node)
         self.lives[node] = self.lives.get(node, 0) + (not self.kills_nothing)
+
+    async def preset_clock(self, node: int, offset_ns: int) -> None:
+        assert self.state[node] != "up"
+        self.clock_files[node] = offset_ns
 
     def life(self, node: int) -> str:
         return f"{node}:{self.lives.get(node, 0)}"
@@ -117,6 +122,8 @@ class Run:
         self.broke: list[str] = []
         self.restarted: list[int] = []
         self.stuck_clocks = False
+        self.reads_clock_file = True
+        self.boot_clocks: list[int] = []
         self.slow_s = (0.0, 0.0)  # before the clock is read, and after
         self.lying: dict[tuple[str, int], int] = {}  # how often it will have lied
         self.faults = RealFaults(
@@ -126,9 +133,14 @@ class Run:
             set_clock=self.set_clock,
             lie=self.lie,
             before_kill=self.before_kill,
-            before_restart=self.restarted.append,
+            before_restart=self.boot,
             broke=self.broke.append,
         )
+
+    def boot(self, node: int) -> None:
+        self.restarted.append(node)
+        self.clocks[node] = self.hosts.clock_files.get(node, 0) if self.reads_clock_file else 0
+        self.boot_clocks.append(self.clocks[node])
 
     async def ask(self, node: int, path: str, timeout_s: float):
         if self.hosts.state.get(node, "up") != "up" and node not in self.restless:
@@ -146,7 +158,7 @@ class Run:
             self.clocks[node] = offset
 
     async def lie(self, node: int, fault: str, strategy: str | None) -> int:
-        if node in self.deaf:
+        if node in self.deaf or self.hosts.paused(node):
             raise NoAnswer("deaf")
         if strategy is None:
             return self.lying.pop((fault, node))
@@ -579,3 +591,68 @@ def test_a_clock_that_cannot_be_set_is_said(problem: str) -> None:
 
     told = play(script).told
     assert told[0 if problem == "inject" else 1][2]
+
+
+NODE_FAULTS = {
+    "kill": Kill(nodes=(0,)),
+    "wipe": Kill(nodes=(0,), disk="wipe"),
+    "pause": Pause(nodes=(0,)),
+    "skew": Skew(nodes=(0,), offset_ms=60_000.0),
+    "step": Skew(nodes=(0,), mode="step", offset_ms=60_000.0),
+    "strobe": Skew(nodes=(0,), mode="strobe", offset_ms=60_000.0, period_ms=600_000.0),
+}
+
+
+def in_order(steps: str, *, reads_clock_file: bool = True) -> Run:
+    def script(run):
+        run.reads_clock_file = reads_clock_file
+        for step in steps.split():
+            (run.inject if step[0] == "+" else run.lift)(step[1:], NODE_FAULTS[step[1:]])
+            yield
+
+    return play(script)
+
+
+@pytest.mark.parametrize("reads_clock_file", [True, False])
+@pytest.mark.parametrize(
+    ("steps", "boot_minutes"),
+    [
+        ("+skew +kill -kill -skew", [1]),
+        ("+wipe +skew -wipe -skew", [1]),
+        ("+kill +strobe -kill -strobe", [1]),
+        ("+step -step +skew +kill -kill -skew", [2]),
+        ("+kill +step -step -kill", [1]),
+        ("+skew +kill +pause -kill -pause -skew", [1]),
+        ("+skew +kill -kill +wipe -skew -wipe", [1, 0]),
+        ("+skew +kill -skew -kill", [0]),
+        ("+skew +pause -skew -pause", []),
+        ("+pause +skew -pause -skew", []),
+    ],
+)
+def test_a_node_starts_with_the_skews_in_force_or_their_loss_is_reported(steps, boot_minutes, reads_clock_file):
+    run = in_order(steps, reads_clock_file=reads_clock_file)
+    lifts = [evidence for name, evidence, _ in run.told if name[0] == "-"]
+    assert any("fault_lost" in evidence for evidence in lifts) == (any(boot_minutes) and not reads_clock_file)
+    if reads_clock_file:
+        assert run.boot_clocks == [minutes * 60 * 10**9 for minutes in boot_minutes]
+        assert all(evidence["bites"] == evidence["bit"] == 1 for evidence in lifts)
+
+
+@pytest.mark.parametrize("inner", ["skew", "strobe", "pause"])
+def test_a_fault_that_begins_and_ends_on_a_dead_node_has_no_effect(inner):
+    assert in_order(f"+kill +{inner} -{inner} -kill").told[2][1]["bites"] == 0
+
+
+def test_a_strategy_begins_and_ends_when_its_paused_node_continues():
+    strategy, pause = Byzantine(nodes=(0,), strategy="silent"), Pause(nodes=(0,))
+
+    def script(run):
+        for change in (run.inject, run.lift):
+            run.inject("p", pause)
+            yield
+            change("b", strategy)
+            run.lift("p", pause)
+            yield
+
+    run = play(script)
+    assert ("-b", {"bites": 5, "node0": 5}, None) in run.told and not run.broke

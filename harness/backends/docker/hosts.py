@@ -8,6 +8,7 @@ import sys
 import tarfile
 import tempfile
 import time
+from collections import defaultdict
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
@@ -39,7 +40,7 @@ from harness.backends.docker.filter import PacketFilter, try_filter
 from harness.backends.docker.leftovers import remove_leftovers
 from harness.backends.docker.vigil import Life, Vigil, life_of
 from harness.backends.docker.workshop import Workshop, archive_of, last_words, own_directory
-from harness.backends.real.configuration import CONFIG, DATA, make_node_files, write_configuration
+from harness.backends.real.configuration import CONFIG, DATA, make_node_files, write_clock, write_configuration
 from harness.backends.real.hosts import Hosts, node_directory, proxy_name
 from harness.backends.real.links import traffic_of
 from harness.backends.real.readiness import READY_EVERY_S, READY_SECONDS, answers
@@ -82,6 +83,7 @@ class DockerHosts(Hosts):
         self._containers: dict[int, Any] = {}
         self._killed: set[int] = set()
         self._wiped: set[int] = set()
+        self._network_faults: defaultdict[int, set[str]] = defaultdict(set)
         self._relay: ToxiproxyServer | None = None
         self._up = False
         self._lives: dict[int, Life] = {}
@@ -285,10 +287,8 @@ class DockerHosts(Hosts):
         container = self._containers[node]
         with engine_errors(f"node {node}"):
             container.reload()
-            if container.status == "paused":
-                container.unpause()  # a frozen process does not end when it is killed
             if container.status != "exited":  # another fault may have killed it already
-                container.kill()
+                container.kill()  # the engine unfreezes a paused container after the signal, so the node never runs
                 container.wait(timeout=STOP_SECONDS)
             if wipe:
                 container.remove(force=True, v=True)  # v=True removes the volumes that its image declares
@@ -297,11 +297,25 @@ class DockerHosts(Hosts):
 
     async def restart(self, node: int) -> None:
         """Start the node's container again.  After a wipe, first make a new container with an empty volume."""
-        if node in self._wiped:
-            await asyncio.to_thread(self._create, node)
-            self._wiped.discard(node)
+        if self._network_faults[node]:  # `overlaps` knows only planned times, and a fault may end late
+            raise HostError(f"node {node} cannot restart under {', '.join(sorted(self._network_faults[node]))}")
+        await asyncio.to_thread(self._replace_wiped, node)
         await asyncio.to_thread(self._start, node)
         await self._ready(node)
+
+    def _replace_wiped(self, node: int) -> None:
+        if node in self._wiped:
+            self._create(node)
+            self._wiped.discard(node)
+
+    async def preset_clock(self, node: int, offset_ns: int) -> None:
+        await asyncio.to_thread(self._preset_clock, node, offset_ns)
+
+    def _preset_clock(self, node: int, offset_ns: int) -> None:
+        self._replace_wiped(node)
+        with tempfile.TemporaryDirectory() as directory, engine_errors(f"node {node}"):
+            write_clock(Path(directory), offset_ns)
+            self._containers[node].put_archive(NODE_HOME, archive_of(Path(directory)))
 
     def life(self, node: int) -> str:
         """Return a text that is different after each start of the node: the container's id and its start time."""
@@ -348,10 +362,12 @@ class DockerHosts(Hosts):
     async def disconnect(self, node: int) -> None:
         """Disconnect the container from the network `mesh`."""
         await asyncio.to_thread(self._set_connected, node, False)
+        self._network_faults[node].add("a disconnect")
 
     async def reconnect(self, node: int) -> None:
         """Connect the container to the network `mesh` again, with its old address."""
         await asyncio.to_thread(self._set_connected, node, True)
+        self._network_faults[node].discard("a disconnect")
 
     def _set_connected(self, node: int, connected: bool) -> None:
         container, name = self._containers[node], self._made.name("mesh")
@@ -375,11 +391,13 @@ class DockerHosts(Hosts):
     async def drop(self, node: int, peers: list[int], fault: str) -> None:
         assert self._filter is not None
         await asyncio.to_thread(self._filter.drop, self._containers[node], peers, fault)
+        self._network_faults[node].add(fault)
 
     async def allow(self, node: int, peers: list[int], fault: str) -> int:
         assert self._filter is not None
         dropped = await asyncio.to_thread(self._filter.dropped, self._containers[node], fault)
         await asyncio.to_thread(self._filter.allow, self._containers[node], peers, fault)
+        self._network_faults[node].discard(fault)
         return dropped
 
     def memory(self) -> dict[int, int]:

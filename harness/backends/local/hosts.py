@@ -19,7 +19,7 @@ from faults.toxiproxy import ToxiproxyError, ToxiproxyServer, find_server, insta
 from harness.backends.local.leftovers import make_run_directory, remove_leftovers
 from harness.backends.local.ports import free_ports
 from harness.backends.local.processes import Process, missing_for_all, resident_bytes, started_at, stop_or_continue
-from harness.backends.real.configuration import CONFIG, DATA, make_node_files, write_configuration
+from harness.backends.real.configuration import CONFIG, DATA, make_node_files, write_clock, write_configuration
 from harness.backends.real.hosts import LIAR, Hosts, keep_file, node_directory, proxy_name
 from harness.backends.real.links import traffic_of
 from harness.backends.real.readiness import READY_EVERY_S, READY_SECONDS, answers
@@ -250,6 +250,10 @@ class LocalHosts(Hosts):
     async def restart(self, node: int) -> None:
         self._spawn(node)
         await self._ready(node)
+
+    async def preset_clock(self, node: int, offset_ns: int) -> None:
+        assert self._directory is not None
+        write_clock(self._directory / f"node{node}", offset_ns)
 
     def life(self, node: int) -> str:
         """Return a text that is different after each start of the node: the process id and its start time."""

@@ -19,6 +19,7 @@ from harness.plan.plan import PlannedCluster
 
 ROSTER_DOMAIN = b"knhk.roster.v1"
 CONFIG = "node.toml"
+CLOCK = "node.clock"
 DATA = "data"
 TELEMETRY_INTERVAL_MS = 1000
 
@@ -96,6 +97,11 @@ def write_configuration(
     path = directory / CONFIG
     path.write_bytes(_toml(table))
     return path
+
+
+def write_clock(directory: Path, offset_ns: int) -> None:
+    """Write the clock file.  The offset is not in the configuration, because a node may refuse unknown keys."""
+    (directory / CLOCK).write_text(f"{offset_ns}\n")
 
 
 def signed_roster(authority: SigningKey, network: str, faulty: int, members: Sequence[str]) -> dict[str, Any]:

@@ -11,12 +11,14 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
+from faults.kinds.kind import LinksFault
 from faults.planned import PlannedFault
 from faults.toxiproxy import ToxiproxyError
 from harness.backends.backend import FaultDone
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.handlers import HANDLERS, Handler, Means
 from harness.backends.real.hosts import Hosts
+from harness.backends.real.interference import Interference
 from harness.backends.real.node_states import NodeStates
 from harness.errors import HostError
 
@@ -46,10 +48,11 @@ class RealFaults:
         self.states = NodeStates(
             hosts, ask=ask, set_clock=set_clock, before_kill=before_kill, before_restart=before_restart
         )
-        means = Means(hosts, self.states, transport, ask, lie)
+        means = Means(hosts, self.states, transport, ask, lie, Interference(self.states.stopped))
         self._handlers = {kind: handler(means) for kind, handler in HANDLERS.items()}
         self._broke = broke
         self._chains: dict[str, asyncio.Task[None]] = {}
+        self._link_starts: set[asyncio.Task[None]] = set()
         self._failed: dict[str, str] = {}
 
     def _handler(self, planned: PlannedFault) -> Handler:
@@ -58,6 +61,9 @@ class RealFaults:
     def inject(self, planned: PlannedFault, done: FaultDone) -> None:
         """Start a fault, and call `done` when the start is confirmed or has failed."""
         self._chain(planned, self._injecting(planned, done))
+        if isinstance(planned.fault, LinksFault):
+            self._link_starts.add(self._chains[planned.id])
+            self._chains[planned.id].add_done_callback(self._link_starts.discard)
 
     def lift(self, planned: PlannedFault, done: FaultDone) -> None:
         """End a fault.  If its start is still under way, wait for it first."""
@@ -110,10 +116,13 @@ class RealFaults:
         if planned.id in self._failed:
             done({}, f"was never in force: {self._failed[planned.id]}")
             return
+        if self._link_starts:  # a node must not restart, nor a link open, ahead of a link fault that began earlier
+            await asyncio.wait(self._link_starts)
         try:
             evidence = await self._handler(planned).lift(planned.id, planned.fault)
         except PROBLEMS as error:
             done({}, f"could not be lifted: {error}")
             self._broke(f"{planned.id} could not be lifted: {error}")
             return
-        done(evidence, None)
+        lost = self.states.lost(planned.id)
+        done(evidence if lost is None else {**evidence, "fault_lost": lost}, None)

@@ -9,7 +9,9 @@ should have one.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -25,6 +27,7 @@ from faults.kinds.skew import Skew
 from harness.backends.backend import Evidence
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.hosts import Hosts
+from harness.backends.real.interference import Interference
 from harness.backends.real.links import CAPABILITIES as LINK_CAPABILITIES
 from harness.backends.real.links import LinkFaults
 from harness.backends.real.node_states import ASK_SECONDS, NodeStates
@@ -43,6 +46,7 @@ class Means(NamedTuple):
     transport: str
     ask: Callable[[int, str, float], Any]
     lie: Callable[[int, str, str | None], Any]
+    interference: Interference
 
 
 class Handler:
@@ -54,6 +58,7 @@ class Handler:
     def __init__(self, means: Means) -> None:
         self.means = means
         self.states = means.states
+        self._tasks: dict[str, asyncio.Task[None]] = {}  # fault -> the task that runs while the fault is in force
 
     @staticmethod
     def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
@@ -74,6 +79,18 @@ class Handler:
 
     async def close(self) -> None:
         """Cancel the tasks of this handler."""
+        for task in self._tasks.values():
+            task.cancel()
+        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+
+    async def _cancel(self, name: str) -> None:
+        """End the task of a fault, if there is one.  Raise its error, if the task has failed."""
+        task = self._tasks.pop(name, None)
+        if task is not None:
+            task.cancel()
+            await asyncio.wait([task])
+            if not task.cancelled():
+                task.result()
 
 
 class OnLinks(Handler):
@@ -96,19 +113,23 @@ class OnLinks(Handler):
         if self.means.transport == "quic":
             proof: LinkProof = CountedProof(relay, name, fault)
         else:
-            proof = ObservedProof(fault, self.means.hosts.agents(), self._status)
+            proof = ObservedProof(fault, self.means.hosts.agents(), self._status, self.means.interference)
         await proof.begin()
+        self.means.interference.in_force[name] = fault
         confirmed = await asyncio.to_thread(LinkFaults(relay).apply, name, fault)
         self._proofs[name] = proof
+        self._tasks[name] = asyncio.ensure_future(proof.watch())
         return {"toxics": confirmed, "links": len(fault.links)}
 
     async def lift(self, name: str, fault: Cut | Link) -> Evidence:
+        await self._cancel(name)
         evidence = await self._proofs.pop(name).evidence()
         await self.take_back(name, fault)
         return evidence
 
     async def take_back(self, name: str, fault: Cut | Link) -> None:
         await asyncio.to_thread(LinkFaults(self.means.hosts.relay()).lift, name, fault)
+        self.means.interference.in_force.pop(name, None)
 
     async def _status(self, node: int) -> Any:
         return await self.means.ask(node, "/status", ASK_SECONDS)
@@ -156,16 +177,19 @@ class OnDisconnects(Handler):
         return ()
 
     async def inject(self, name: str, fault: Disconnect) -> Evidence:
+        self.means.interference.in_force[name] = fault
         await self.states.each(fault.nodes, self.means.hosts.disconnect)
         return {"disconnected": len(fault.nodes)}
 
     async def lift(self, name: str, fault: Disconnect) -> Evidence:
         without = [not await self.means.hosts.is_connected(node) for node in fault.nodes]
         await self.states.undo_each(fault.nodes, self.means.hosts.reconnect)
+        del self.means.interference.in_force[name]
         return _seen_on(fault.nodes, sum(without))
 
     async def take_back(self, name: str, fault: Disconnect) -> None:
         await self.states.undo_each(fault.nodes, self._connect)
+        del self.means.interference.in_force[name]
 
     async def _connect(self, node: int) -> None:
         if not await self.means.hosts.is_connected(node):
@@ -175,18 +199,24 @@ class OnDisconnects(Handler):
 class OnPauses(Handler):
     """Pauses processes.  Until the fault is lifted, each process must stand still and must not answer."""
 
+    def __init__(self, means: Means) -> None:
+        super().__init__(means)
+        self._found_dead: dict[str, list[int]] = {}
+
     @staticmethod
     def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
         return ("pause",)
 
     async def inject(self, name: str, fault: Pause) -> Evidence:
         await self.states.each(fault.nodes, partial(self.states.pause, name))
+        self._found_dead[name] = list(filter(self.states.dead, fault.nodes))
         return {"paused": len(fault.nodes)}
 
     async def lift(self, name: str, fault: Pause) -> Evidence:
         still = sum(await asyncio.gather(*map(self.states.stands_still, fault.nodes)))
         await self.take_back(name, fault)
-        return _seen_on(fault.nodes, still)
+        always_dead = sum(map(self.states.held, self._found_dead.pop(name)))
+        return {**_seen_on(fault.nodes, still), "bites": still - always_dead}
 
     async def take_back(self, name: str, fault: Pause) -> None:
         await self.states.undo_each(fault.nodes, partial(self.states.let_go, name))
@@ -225,8 +255,7 @@ class OnSkews(Handler):
 
     def __init__(self, means: Means) -> None:
         super().__init__(means)
-        self._flips: dict[str, int] = {}  # fault -> the flips that all its clocks have shown
-        self._strobes: dict[str, asyncio.Task[None]] = {}
+        self._flips: dict[str, dict[int, int]] = {}  # fault -> node -> the flips that its clock has shown
 
     @staticmethod
     def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
@@ -236,51 +265,60 @@ class OnSkews(Handler):
         offset = int(fault.offset_ms * 1e6)
         await self.states.each(fault.nodes, partial(self.states.turn, name, offset))
         if fault.mode == "strobe":
-            self._flips[name] = int(await self._all_off(fault))
-            self._strobes[name] = asyncio.ensure_future(self._strobe(name, fault, offset))
+            self._flips[name] = {node: int(bool(self.states.clocks.shown(name, node))) for node in fault.nodes}
+            self._tasks[name] = asyncio.ensure_future(self._strobe(name, fault, offset))
         return {"clocks": len(fault.nodes)}
 
-    async def _all_off(self, fault: Skew) -> bool:
-        return all(await asyncio.gather(*map(self.states.is_off, fault.nodes)))
-
     async def _strobe(self, name: str, fault: Skew, offset: int) -> None:
-        """After each period, turn the offset off if it is on, or on if it is off.  This goes on until cancelled."""
-        on = True
-        while True:
-            await asyncio.sleep(fault.period_ms / 1000)
-            on = not on
-            try:
-                await self.states.each(fault.nodes, partial(self.states.turn, name, offset if on else 0))
-            except NoAnswer:
-                continue  # a node does not answer, perhaps because it has crashed; the next turn sets its clock
-            if on:
-                self._flips[name] += await self._all_off(fault)
+        """Turn the offset off and on after each period, until cancelled.  A node that restarts delays no other."""
+        begun, period_s = time.monotonic(), fault.period_ms / 1000
+        on = dict.fromkeys(fault.nodes, True)
+
+        async def flip(node: int) -> None:
+            on[node] = not on[node]
+            await self.states.turn(name, offset if on[node] else 0, node)
+            if on[node] and not self.states.held(node):
+                self._flips[name][node] += bool(self.states.clocks.shown(name, node))
+
+        async def keep_flipping(node: int) -> None:
+            while True:
+                # The offset goes off at odd multiples of the period, so a late node falls into step again.
+                await asyncio.sleep((begun + on[node] * period_s - time.monotonic()) % (2 * period_s))
+                with suppress(NoAnswer):  # the node may have crashed; otherwise the next flip sets its clock
+                    await self.states.each([node], flip)
+
+        async with asyncio.TaskGroup() as group:
+            for node in fault.nodes:
+                group.create_task(keep_flipping(node))
 
     async def lift(self, name: str, fault: Skew) -> Evidence:
-        strobe = self._strobes.pop(name, None)
-        if strobe is not None:
-            strobe.cancel()
-            await asyncio.wait([strobe])
-        seen = await asyncio.gather(*map(self.states.is_off, fault.nodes))
-        flips = self._flips.pop(name, 0)
-        if fault.mode != "step":
-            await self.states.undo_each(fault.nodes, partial(self.states.turn, name, 0))
-        bit = sum(seen) if fault.mode != "strobe" else len(fault.nodes) if flips else 0
-        bites = flips if fault.mode == "strobe" else bit
-        return {"bites": bites, "bit": bit, "of": len(fault.nodes), "flips": flips, "nodes": _names(fault.nodes)}
+        await self._cancel(name)
+        counts = self._flips.pop(name, {})
+        seen: list[bool] = []
+
+        async def end(node: int) -> None:
+            await self.states.observe_clock(node)
+            shown = self.states.clocks.shown(name, node)
+            if shown is None and fault.mode == "step":  # a step stays, and is observed when the node continues
+                shown = self.states.held(node)
+            seen.append(bool(shown or counts.get(node)))
+            if fault.mode != "step":
+                await self.states.turn(name, 0, node)
+
+        await self.states.undo_each(fault.nodes, end)
+        flips = min(counts.values(), default=0)
+        return {**_seen_on(fault.nodes, sum(seen)), "bites": flips or sum(seen), "flips": flips}
 
     async def take_back(self, name: str, fault: Skew) -> None:
-        turned = [node for node in fault.nodes if self.states.turned_by(name, node)]
+        turned = [node for node in fault.nodes if self.states.clocks.turned_by(name, node)]
         await self.states.undo_each(turned, partial(self.states.turn, name, 0))
-
-    async def close(self) -> None:
-        for strobe in self._strobes.values():
-            strobe.cancel()
-        await asyncio.gather(*self._strobes.values(), return_exceptions=True)
 
 
 class OnLies(Handler):
-    """Makes nodes follow a Byzantine strategy.  The nodes count their lies."""
+    """Makes nodes follow a Byzantine strategy.  The nodes count their lies.
+
+    On a paused node, a strategy begins or ends when the node continues.
+    """
 
     def __init__(self, means: Means) -> None:
         super().__init__(means)
@@ -297,7 +335,7 @@ class OnLies(Handler):
             await self.means.lie(node, name, fault.strategy)
             liars.append(node)
 
-        await self.states.each(fault.nodes, start)
+        await self.states.each(fault.nodes, start, running=True)
         return {"liars": len(liars)}
 
     async def lift(self, name: str, fault: Byzantine) -> Evidence:
@@ -306,7 +344,7 @@ class OnLies(Handler):
         async def stop(node: int) -> None:
             lies[node] = await self.means.lie(node, name, None)
 
-        await self.states.undo_each(self._liars.pop(name), stop)
+        await self.states.undo_each(self._liars.pop(name), stop, running=True)
         return {"bites": sum(lies.values()), **{f"node{node}": count for node, count in lies.items()}}
 
     async def take_back(self, name: str, fault: Byzantine) -> None:

@@ -63,6 +63,9 @@ class Hosts(Protocol):
     async def restart(self, node: int) -> None:
         """Start the node again on its disk, and return when it answers."""
 
+    async def preset_clock(self, node: int, offset_ns: int) -> None:
+        """Write the clock file of a dead or paused node, just before `restart` or `resume`."""
+
     def life(self, node: int) -> str:
         """Return a text that is different after each start of the node."""
         ...

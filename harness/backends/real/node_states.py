@@ -1,7 +1,7 @@
-"""Holds real nodes paused or dead, or keeps their wall clocks off, for as long as faults need it.
+"""Holds real nodes paused or dead for as long as faults need it.
 
-Faults may overlap.  As in the simulator, a node stays paused or dead while any fault holds it so.  Its wall clock is
-off by the sum of the skews in force.
+Faults may overlap.  As in the simulator, a node stays paused or dead while any fault holds it so.  The skews in force
+hold from the first instant of a restarted node.  Otherwise `lost` says so, and the verdict is unknown.
 
 If a node has ended by itself, there is nothing to undo.  The run continues, because this is a finding against the mesh.
 """
@@ -14,11 +14,11 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
 from harness.backends.real.answers import NoAnswer
+from harness.backends.real.clocks import Clocks
+from harness.backends.real.configuration import CLOCK
 from harness.backends.real.hosts import Hosts
 from harness.errors import HostError
 
-CLOCK_ERROR_NS = 50_000_000
-"""A node's clock may seem to be wrong by this much, because its answer takes a while."""
 ASK_SECONDS = 2.0
 ENDED_SECONDS = 1.0
 """A node's host knows that the node has ended within this time."""
@@ -54,15 +54,15 @@ class NodeStates:
     ) -> None:
         self._hosts = hosts
         self._ask = ask
-        self._set_clock = set_clock
+        self.clocks = Clocks(hosts, status=lambda node: ask(node, "/status", ASK_SECONDS), set_clock=set_clock)
         self._before_kill = before_kill
         self._before_restart = before_restart
         self._held: dict[int, set[str]] = {}  # node -> the faults that hold it dead or paused
         self._dead: set[int] = set()
         self._deaths: dict[int, Death] = {}
         self._seen_dead: dict[int, bool] = {}  # node -> whether its last death and restart were observed
-        self._offsets: dict[int, dict[str, int]] = {}
-        self._locks: dict[int, asyncio.Lock] = {}
+        self._lost: dict[str, str] = {}
+        self._locks: dict[int, asyncio.Condition] = {}
 
     def dead(self, node: int) -> bool:
         """Return whether a fault holds the node dead."""
@@ -72,22 +72,35 @@ class NodeStates:
         """Return whether a fault holds the node dead or paused."""
         return bool(self._held.get(node))
 
-    async def each(self, nodes: Sequence[int], what: OnNode) -> None:
+    def stopped(self, node: int) -> bool:
+        """Return whether the node is dead, paused or still starting."""
+        return self.held(node) or self.dead(node)
+
+    def lost(self, fault: str) -> str | None:
+        """Return one line if the end of `fault` let a node run without a skew that was in force."""
+        return self._lost.get(fault)
+
+    async def each(self, nodes: Sequence[int], what: OnNode, *, running: bool = False) -> None:
         """Call `what` for all nodes in parallel, and wait for all.  Then raise the first error, if there is one.
 
-        Two faults never act on one node at the same time.
+        Two faults never act on one node at the same time.  With `running`, wait until no fault holds the node.
         """
 
         async def one(node: int) -> None:
-            async with self._locks.setdefault(node, asyncio.Lock()):
-                await what(node)
+            lock = self._locks.setdefault(node, asyncio.Condition())
+            async with lock:
+                await lock.wait_for(lambda: not (running and self.held(node)))
+                try:
+                    await what(node)
+                finally:
+                    lock.notify_all()
 
         results = await asyncio.gather(*(one(node) for node in nodes), return_exceptions=True)
         for result in results:
             if isinstance(result, BaseException):
                 raise result
 
-    async def undo_each(self, nodes: Sequence[int], what: OnNode) -> None:
+    async def undo_each(self, nodes: Sequence[int], what: OnNode, *, running: bool = False) -> None:
         """Call `what` as `each` does, but ignore errors of nodes that have ended by themselves."""
 
         async def one(node: int) -> None:
@@ -97,7 +110,7 @@ class NodeStates:
                 if not await self._has_ended(node):
                     raise
 
-        await self.each(nodes, one)
+        await self.each(nodes, one, running=running)
 
     async def _has_ended(self, node: int) -> bool:
         """Return whether the node has ended by itself.
@@ -165,11 +178,22 @@ class NodeStates:
         try:
             if await asyncio.to_thread(self._hosts.ended, node) is not None:
                 return
-            await (self._restart(node) if node in self._dead else self._hosts.resume(node))
+            restarts = self.dead(node)
+            await (self._restart(node) if restarts else self._resume(node))
         finally:
             self._dead.discard(node)
-        if self._offsets.get(node):  # a restart has put the clock right, and a skew may have begun or ended meanwhile
-            await self._set_clock(node, self._offset(node))
+        if restarts and (skews := await self.clocks.observe(node)):
+            self._lost[fault] = (
+                f"node {node} restarted, and its clock did not show {', '.join(skews)}: "
+                f"a node must read {CLOCK} at its start (docs/node-contract.md)"
+            )
+        await self.clocks.send(node)
+        if not restarts and (skews := await self.clocks.observe(node)):
+            self._lost[fault] = f"node {node} continued, and its clock did not show {', '.join(skews)}"
+
+    async def _resume(self, node: int) -> None:
+        await self.clocks.preset(node)
+        await self._hosts.resume(node)
 
     async def _restart(self, node: int) -> None:
         """Start the node again, and record whether its death and its new start were observed.
@@ -181,6 +205,7 @@ class NodeStates:
             await self._hosts.kill(node, wipe=False)
         empty = await asyncio.to_thread(self._hosts.is_empty, node)
         self._seen_dead[node] = death is not None and death.silent and (empty or not death.wiped)
+        await self.clocks.preset(node)
         self._before_restart(node)
         await self._hosts.restart(node)  # if this fails, the death still counts as observed
         life = await asyncio.to_thread(self._hosts.life, node)
@@ -198,32 +223,10 @@ class NodeStates:
 
         The clock of a dead or paused node is set when the node continues.
         """
-        offsets = self._offsets.setdefault(node, {})
-        offsets[fault] = offset
-        try:
-            if not self.held(node):
-                await self._set_clock(node, self._offset(node))
-        except NoAnswer:
-            del offsets[fault]
-            raise
+        await self.clocks.turn(fault, offset, node, running=not self.held(node))
+        await self.observe_clock(node)
 
-    def turned_by(self, fault: str, node: int) -> bool:
-        """Return whether `fault` has set the node's clock, or will do so when the node continues."""
-        return fault in self._offsets.get(node, {})
-
-    def _offset(self, node: int) -> int:
-        return sum(self._offsets.get(node, {}).values())
-
-    async def is_off(self, node: int) -> bool:
-        """Return whether the node's own wall clock is off by the planned amount.
-
-        The node reads its clock at some time between question and answer.  On a busy machine, this can take long.
-        """
-        wanted, asked = self._offset(node), time.time_ns()
-        try:
-            told = int((await self._ask(node, "/status", ASK_SECONDS))["wall"])
-        except (NoAnswer, KeyError, TypeError, ValueError):
-            return False
-        answered = time.time_ns()
-        fits = asked - CLOCK_ERROR_NS < told - wanted < answered + CLOCK_ERROR_NS
-        return fits and not asked <= told <= answered
+    async def observe_clock(self, node: int) -> None:
+        """Read the node's clock, unless a fault holds the node."""
+        if not self.held(node):
+            await self.clocks.observe(node)

@@ -5,6 +5,9 @@ that no echo has come since the fault began, or that the round trip has grown by
 the relay.  So the effect must show on every link that carried data just before the fault.  Links of nodes that do not
 answer are not counted.
 
+Another fault can hide the effect: a cut link has no round trip, and a dead node reports nothing.  So the links are
+observed at intervals, and such a link is judged by the times when the effect could show.
+
 One case is not detected: a link that bypasses the relay, and whose echoes come less often than the fault lasts.
 """
 
@@ -22,10 +25,14 @@ from faults.kinds.link import Link
 from faults.toxiproxy import ToxiproxyServer
 from harness.backends.backend import Evidence
 from harness.backends.real.answers import NoAnswer
+from harness.backends.real.interference import Edge, Interference
 from harness.backends.real.links import placed
 
 EFFECTS = "relay_udp_effects_total"
 SETTLE_SECONDS = 1.0
+LOOK_EVERY_S = 0.2
+REDIAL_NS = 1_000_000_000
+"""A link needs this long to carry data again after another fault has blocked it."""
 
 
 class LinkProof(Protocol):
@@ -33,6 +40,9 @@ class LinkProof(Protocol):
 
     async def begin(self) -> None:
         """Observe the links without the fault."""
+
+    async def watch(self) -> None:
+        """Observe the links under the fault, until cancelled."""
 
     async def evidence(self) -> Evidence:
         """Return the observed effects of the fault."""
@@ -49,6 +59,9 @@ class CountedProof:
     async def begin(self) -> None:
         """Do nothing, because the counters of new toxics begin at 0."""
 
+    async def watch(self) -> None:
+        """Do nothing, because the relay keeps its counts."""
+
     async def evidence(self) -> Evidence:
         """Return `bites` and the count of each effect, such as dropped or delayed."""
         counts: Counter[str] = Counter()
@@ -62,12 +75,24 @@ class CountedProof:
 class ObservedProof:
     """Observes a fault on TCP links, by what the nodes that dial them report.  `status` fetches GET /status."""
 
-    def __init__(self, fault: LinksFault, agents: list[str], status: Callable[[int], Awaitable[Any]]) -> None:
+    def __init__(
+        self,
+        fault: LinksFault,
+        agents: list[str],
+        status: Callable[[int], Awaitable[Any]],
+        others: Interference | None = None,
+    ) -> None:
         self._fault = fault
         self._agents = agents
         self._status = status
-        self._before: dict[tuple[int, int], dict[str, Any]] = {}
+        self._others = others or Interference(lambda node: False)
+        self._before: dict[Edge, dict[str, Any]] = {}
         self._begun_ns = 0
+        self._blocked_before: set[Edge] = set()
+        self._shared: set[Edge] = set()  # links on which another fault has acted meanwhile
+        self._hidden_ns: dict[Edge, int] = {}  # when another fault last hid this one
+        self._shown: dict[Edge, bool | None] = {}
+        self._visible_ns: dict[Edge, int] = {}  # for how long the fault could show, at the look in `_shown`
 
     async def begin(self) -> None:
         """Observe every link without the fault.  Wait a little for links that are still being dialled."""
@@ -75,33 +100,89 @@ class ObservedProof:
         while True:
             self._begun_ns = time.monotonic_ns()
             self._before = await self._links()
-            if all(link.get("connected") for link in self._before.values()) or time.monotonic() > until:
-                return
+            self._blocked_before |= {link for link in self._before if self._others.blocks(self._fault, link)}
+            awaited = self._before.keys() - self._blocked_before
+            if all(self._before[link].get("connected") for link in awaited) or time.monotonic() > until:
+                break
             await asyncio.sleep(0.05)
+        for link, report in self._before.items():
+            trip = report.get("round_trip_ns")
+            known = self._others.trips_ns
+            if isinstance(trip, int) and trip > 0:
+                known[link] = min(trip, known.get(link, trip))
+            if link in self._blocked_before:
+                known.setdefault(link, 0)
+            self._is_hidden(link)
+
+    async def watch(self) -> None:
+        while True:
+            await asyncio.sleep(LOOK_EVERY_S)
+            await self._look()
 
     async def evidence(self) -> Evidence:
         """Return `bites`, the number of links with an effect.  `of` is the number of links that should have one."""
-        lasted_ns = time.monotonic_ns() - self._begun_ns
-        now = await self._links()
-        # If a target does not answer the harness either, its silence proves nothing about the link.
-        targets = sorted({target for _, target in self._fault.links})
-        told = dict(zip(targets, await asyncio.gather(*map(self._peers, targets)), strict=True))
-        able = [
-            self._fault.shows(self._before[link], now[link], lasted_ns)
-            for link in self._fault.links
-            if told[link[1]] and self._carried(self._before[link], lasted_ns)
-        ]
-        shown = [one for one in able if one is not None]
+        await self._look()
+        shown = [found for found in map(self._result, self._fault.links) if found is not None]
         meant = self._fault.shows_on(len(shown))
         return {"bites": sum(shown), "bit": min(sum(shown), meant), "of": meant, "links": len(self._fault.links)}
 
-    async def _links(self) -> dict[tuple[int, int], dict[str, Any]]:
-        """Return what the dialling node reports about each link."""
-        sources = sorted({source for source, _ in self._fault.links})
-        told = dict(zip(sources, await asyncio.gather(*map(self._peers, sources)), strict=True))
-        return {(source, target): told[source].get(self._agents[target], {}) for source, target in self._fault.links}
+    def _result(self, link: Edge) -> bool | None:
+        """Return whether the link showed the fault.  None if the link cannot tell."""
+        shown = self._shown.get(link)
+        if shown is False and link in self._shared:
+            own_ns = self._fault.latency_ms * 1e6 if isinstance(self._fault, Link) else 0
+            return False if self._visible_ns[link] > REDIAL_NS + 2 * own_ns else None
+        return shown
+
+    def _is_hidden(self, link: Edge) -> bool:
+        """Note what other faults do to the link, and return whether they hide this fault now."""
+        hidden = self._others.hides(self._fault, link)
+        if hidden:
+            self._hidden_ns[link] = time.monotonic_ns()
+        if hidden or (isinstance(self._fault, Link) and self._others.latency_ns(self._fault, link)):
+            self._shared.add(link)
+        return hidden
+
+    async def _look(self) -> None:
+        now_ns = time.monotonic_ns()
+        visible = [link for link in self._fault.links if not self._is_hidden(link)]
+        reports = await self._links()
+        for link in visible:
+            if self._is_hidden(link):
+                continue
+            visible_ns = now_ns - self._hidden_ns.get(link, self._begun_ns)
+            shown = self._shows(link, reports[link], visible_ns)
+            # A round trip lags behind the other faults, so it does not refute an earlier one.
+            proven = isinstance(self._fault, Link) and self._shown.get(link)
+            if link not in self._shared or (shown is not None and not proven):
+                self._shown[link], self._visible_ns[link] = shown, visible_ns
+
+    def _shows(self, link: Edge, report: dict[str, Any], visible_ns: int) -> bool | None:
+        before = self._before[link]
+        if link not in self._blocked_before and not self._carried(before, visible_ns):
+            return None
+        if isinstance(self._fault, Cut) and link in self._hidden_ns and visible_ns < REDIAL_NS:
+            return None
+        if link in self._others.trips_ns:
+            usual_ns = self._others.trips_ns[link] + self._others.latency_ns(self._fault, link)
+            before = {**before, "round_trip_ns": usual_ns}
+        return self._fault.shows(before, report, visible_ns)
+
+    async def _links(self) -> dict[Edge, dict[str, Any]]:
+        """Return what the dialling node reports about each link.
+
+        If a target does not answer the harness either, its silence proves nothing, and the report is empty.
+        """
+        nodes = sorted({node for link in self._fault.links for node in link})
+        peers = dict(zip(nodes, await asyncio.gather(*map(self._peers, nodes)), strict=True))
+        return {
+            (source, target): peers[source].get(self._agents[target], {}) if peers[target] else {}
+            for source, target in self._fault.links
+        }
 
     async def _peers(self, node: int) -> dict[str, Any]:
+        if self._others.is_stopped(node):
+            return {}
         try:
             return {peer["agent"]: peer for peer in (await self._status(node))["peers"]}
         except (NoAnswer, KeyError, TypeError):

@@ -52,15 +52,21 @@ class SimulatedFaults:
         self._holders: dict[int, set[str]] = {}  # node -> the faults that hold it dead or paused
         self._counted: dict[str, dict[int, int]] = {}  # fault -> node -> what was counted when it began
         self._flips: dict[str, int] = {}
+        self._unskewed: dict[str, tuple[Skew, set[int]]] = {}  # fault -> its nodes that have not yet run under it
+        self._injected_at = -1
 
     def inject(self, planned: PlannedFault) -> None:
         """Start a fault.  Its start is part of the trace hash."""
         self._loop.note(b"inject " + planned.id.encode())
+        if self._injected_at < self._loop.now:
+            self._observe_clocks()
+        self._injected_at = self._loop.now
         HANDLERS[type(planned.fault)].inject(self, planned.id, planned.fault)
 
     def lift(self, planned: PlannedFault) -> Evidence:
         """End a fault, and return its observed effects."""
         self._loop.note(b"lift " + planned.id.encode())
+        self._observe_clocks()
         return HANDLERS[type(planned.fault)].lift(self, planned.id, planned.fault)
 
     def inject_links(self, fault: str, links: Cut | Link) -> None:
@@ -96,8 +102,9 @@ class SimulatedFaults:
     def resume(self, fault: str, pause: Pause) -> Evidence:
         before = self._counted.pop(fault)
         deferred = sum(self._hosts[node].deferred - count for node, count in before.items())
+        late_restarts = sum(self._hosts[node].killed and self._holders[node] == {fault} for node in pause.nodes)
         self._release(fault, pause.nodes)
-        return {"bites": deferred, "deferred": deferred}
+        return {"bites": deferred + late_restarts, "deferred": deferred}
 
     def kill(self, fault: str, kill: Kill) -> None:
         alive = [node for node in kill.nodes if self._hosts[node].node is not None]
@@ -142,7 +149,18 @@ class SimulatedFaults:
 
     def skew(self, fault: str, skew: Skew) -> None:
         self._flips[fault] = 0
+        self._unskewed[fault] = (skew, set(skew.nodes))
         self._turn(fault, skew)
+
+    def _observe_clocks(self) -> None:
+        """Note the nodes that run with a wrong clock.  A step stays, so it also counts for a dead or paused node."""
+        for skew, nodes in self._unskewed.values():
+            nodes -= {
+                node
+                for node in nodes
+                if (skew.mode == "step" or not self._holders.get(node))
+                and (skew.mode == "strobe" or self._hosts[node].wall_offset_ns)
+            }
 
     def _turn(self, fault: str, skew: Skew) -> None:
         """Set the offset of the nodes' wall clocks.  In the mode "strobe", switch it off or on after each period."""
@@ -158,11 +176,11 @@ class SimulatedFaults:
 
     def unskew(self, fault: str, skew: Skew) -> Evidence:
         flips = self._flips.pop(fault)
-        seen = sum(self._hosts[node].wall_offset_ns != 0 for node in skew.nodes)
+        seen = len(skew.nodes) - len(self._unskewed.pop(fault)[1])
         if skew.mode != "step":
             for node in skew.nodes:
                 self._hosts[node].set_wall_offset(fault, 0)
-        return {"bites": flips if skew.mode == "strobe" else seen, "flips": flips}
+        return {"bites": flips if seen and skew.mode == "strobe" else seen, "flips": flips}
 
 
 class Handler(NamedTuple):
