@@ -37,8 +37,12 @@ class _Table(msgspec.Struct):
     """The keys of [tool.knhk] that decide where the new files go."""
 
     subject: str = ""
-    campaigns: list[str] = []
+    campaigns: list[str] | str = "campaigns"
     store: str = "store"
+
+    @property
+    def folders(self) -> list[str]:
+        return [self.campaigns] if isinstance(self.campaigns, str) else self.campaigns
 
 
 class _Tools(msgspec.Struct):
@@ -55,6 +59,9 @@ def init(directory: Path) -> int:
     steps = ["pytest                   runs the project's campaigns", "knhk nightly --for 1m    also the bundled ones"]
     if _add_example(directory, table):
         steps.append(f"to see a failure, set ACKNOWLEDGE_EARLY = True in {MESH} and run them again")
+    for folder in table.folders:
+        if not (directory / folder).is_dir():  # a named folder must exist, and git keeps no empty one
+            _create(directory, Path(folder, ".gitkeep"), b"")
     steps.append(f"add {table.store}/ to .gitignore")
     source = _source()
     if _create(directory, WORKFLOW, _workflow(source, table.store)):
@@ -103,8 +110,8 @@ def _add_example(directory: Path, table: _Table) -> bool:
         say("no example mesh: the project has its own subject")
         return False
     new = _create(directory, subject.with_name(MESH), read_bytes(TEMPLATES / MESH))
-    if table.campaigns:
-        _create(directory, Path(table.campaigns[0], CAMPAIGN), read_bytes(TEMPLATES / CAMPAIGN))
+    if table.folders:
+        _create(directory, Path(table.folders[0], CAMPAIGN), read_bytes(TEMPLATES / CAMPAIGN))
     return new
 
 

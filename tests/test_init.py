@@ -73,7 +73,7 @@ def test_a_bad_pyproject_is_refused_before_anything_is_written(before, tmp_path)
 
 
 def test_an_existing_table_says_where_the_files_go(tmp_path):
-    (tmp_path / "pyproject.toml").write_text('[tool.knhk]\nsubject = "a/s.toml"\ncampaigns = ["b"]\nstore = "c: #d"')
+    (tmp_path / "pyproject.toml").write_text('[tool.knhk]\nsubject = "a/s.toml"\ncampaigns = "b"\nstore = "c: #d"')
     init(tmp_path)
     assert set(files(tmp_path)) == {"pyproject.toml", "a/s.toml", f"a/{MESH}", f"b/{CAMPAIGN}", str(WORKFLOW)}
     assert yaml.safe_load((tmp_path / WORKFLOW).read_text())["env"]["NIGHTS"] == "c: #d/nights"
@@ -82,7 +82,7 @@ def test_an_existing_table_says_where_the_files_go(tmp_path):
 def test_a_project_with_its_own_subject_gets_no_example(tmp_path):
     (tmp_path / "subject.toml").write_text('name = "mine"')
     init(tmp_path)
-    assert set(files(tmp_path)) == {"pyproject.toml", "subject.toml", str(WORKFLOW)}
+    assert set(files(tmp_path)) == {"pyproject.toml", "subject.toml", "campaigns/.gitkeep", str(WORKFLOW)}
 
 
 def test_nothing_is_written_through_a_link_to_the_outside(tmp_path):
