@@ -1,0 +1,1 @@
+"""The files that `knhk init` copies into a project."""
