@@ -71,7 +71,9 @@ def check(evidence: Evidence, options: PartitionOptions) -> CheckResult:
     unknown: list[str | Doubt] = [*excused[:EXCUSED_MAX], *mute]
     if len(times.detections) < wanted:
         few = f"{len(times.detections)} partitions were detected, at least {wanted} are needed"
-        unknown.append(Doubt(excused[0].load, few) if len(times.detections) + len(excused) >= wanted else few)
+        # A node whose peers are late may be partitioned before the fault, and then has nothing to detect.
+        busy = excused[0] if excused else evidence.starvation(Span(0, evidence.end))
+        unknown.append(Doubt(busy.load, f"{few}; the machine was busy") if busy and times.anything_to_detect() else few)
     unknown += times.unknown()
     figures: dict[str, Any] = {
         "detections": len(times.detections),

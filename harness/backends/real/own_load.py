@@ -9,22 +9,24 @@ Cannot see: containers whose processes are outside of the harness's PID namespac
 from __future__ import annotations
 
 import os
+from collections import deque
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
 import psutil
 
+from harness.backends.real.starvation import IDLE_MIN
 from harness.scheduler import ThreadTimes, thread_times
 
 OWNER = "KNHK_HARNESS_OWNER"
 """In the environment of each process of a run.  The value begins with the process id of its harness."""
-FULL = 0.8
+FULL = 1 - IDLE_MIN
 """A run that needs this share of its processors fills the machine."""
-RESTLESS = 0.6
+RESTLESS = 0.7
 """A thread that runs for this share of the time in which it could, would also use the time in which it waits."""
-WINDOW_NS = 400_000_000
-"""The shortest time between two measurements.  The kernel counts in steps of 10 ms."""
+EVERY_NS, READINGS = 400_000_000, 6
+"""A measurement spans so many readings, about two seconds.  In a shorter time, a burst of work looks like spinning."""
 
 
 class Usage(NamedTuple):
@@ -59,7 +61,7 @@ class OwnLoad:
         self._containers: frozenset[str] = frozenset()
         self._members = {os.getpid(): psutil.Process()}
         self._examined: dict[int, int] = {}
-        self._before, self._looked = self.read(), now
+        self._readings = deque([(now, self.read())], maxlen=READINGS)
         self._fills = False
 
     def follow(self, containers: frozenset[str]) -> None:
@@ -69,10 +71,11 @@ class OwnLoad:
 
     def fills(self, now: int) -> bool:
         """Return whether the run alone would have filled its processors in the latest measurement."""
-        if now - self._looked >= WINDOW_NS:
+        if now - self._readings[-1][0] >= EVERY_NS:
             after = self.read()
-            self._fills = demand(self._before, after, now - self._looked) >= FULL * len(self.processors) > 0
-            self._before, self._looked = after, now
+            self._readings.append((now, after))
+            begun, before = self._readings[0]
+            self._fills = demand(before, after, now - begun) >= FULL * len(self.processors) > 0
         return self._fills
 
     def read(self) -> dict[int, Usage]:
