@@ -110,9 +110,11 @@ def run(path: Path, **beside: Any) -> int:
         return _say(ConfigError(f"{path}: {error}"), EXIT_USAGE)
     except MeshError as error:
         return _say(error, EXIT_UNAVAILABLE)
-    except Exception:
+    except Exception as error:
         traceback.print_exc()
-        return _say(Exception("a bug: this node ended because its state is in doubt"), EXIT_BUG)
+        last = traceback.extract_tb(error.__traceback__)[-1]
+        cause = f"{type(error).__name__} ({Path(last.filename).name}:{last.lineno} in {last.name})"
+        return _say(Exception(f"a bug: this node ended because its state is in doubt: {cause}"), EXIT_BUG)
     return 0
 
 

@@ -23,6 +23,7 @@ from harness.node_process.links import Address, open_links
 from harness.node_process.server import EXIT_NODE, NodeServer
 from harness.output import say
 from harness.plan.workloads import WORKLOADS, TypeName
+from harness.watchdog.detect import watching
 
 EXIT_USAGE, EXIT_ADDRESS = 64, 69
 DRAIN_S = 5.0
@@ -187,7 +188,8 @@ def main(arguments: list[str]) -> int:
     directory, python, path = Path(arguments[0]), arguments[1], Path(arguments[2])
     try:
         node_class = load_class(python, directory)
-        asyncio.run(serve(node_class, tomllib.loads(path.read_text()), path.parent))
+        with watching(lambda hang: fail(hang.message, EXIT_NODE)):
+            asyncio.run(serve(node_class, tomllib.loads(path.read_text()), path.parent))
     except BadInput as error:
         return failed(EXIT_USAGE, error)
     except (KeyError, ValueError, TypeError) as error:

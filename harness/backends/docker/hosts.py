@@ -400,6 +400,9 @@ class DockerHosts(Hosts):
         self._network_faults[node].discard(fault)
         return dropped
 
+    def containers(self) -> frozenset[str]:
+        return frozenset(self._workshop.containers if self._workshop else ())
+
     def memory(self) -> dict[int, int]:
         """Return the resident bytes of all processes in each node's container.
 

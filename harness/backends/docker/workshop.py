@@ -45,6 +45,7 @@ class Workshop:
         self.client = client
         self.run = secrets.token_hex(4)
         self.subnets: dict[str, Subnet] = {}
+        self.containers: list[str] = []  # the ids of all that were made
         self._closed = False
 
     def close(self) -> None:
@@ -140,6 +141,7 @@ class Workshop:
             host_config=host,
             networking_config=api.create_networking_config({self.name("mesh"): endpoint}),
         )
+        self.containers.append(made["Id"])
         control = address(self.subnets["control"])
         api.connect_container_to_network(made["Id"], self.name("control"), ipv4_address=control)
         container = self.client.containers.get(made["Id"])

@@ -455,6 +455,7 @@ class RealBackend:
             before, looked = looked, time.monotonic_ns()
             if looked - before > STALL_NS_MAX:
                 raise RunBroken(f"the harness itself stood still for {(looked - before) / 1e9:.1f} s")
+            own_load.follow(self._hosts.containers())
             span, own = starvation.look(looked), own_load.fills(looked)
             if span is not None and self._observer is not None:
                 for node in range(self._plan.cluster.nodes):

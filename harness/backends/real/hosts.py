@@ -74,6 +74,10 @@ class Hosts(Protocol):
         """Return whether the disk of a dead node is empty."""
         ...
 
+    def containers(self) -> frozenset[str]:
+        """Return the ids of the run's containers, if it has any."""
+        return frozenset()
+
     def memory(self) -> dict[int, int]:
         """Return the resident bytes of each running node, if they are known.
 
