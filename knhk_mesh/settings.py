@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 import stat
+from codecs import BOM_UTF8
 from pathlib import Path
 from typing import Annotated, Literal
 
@@ -22,6 +23,9 @@ from knhk_mesh.transport.carrier import split_address
 
 TOKEN_CHARACTERS_MIN = 16
 SECRET_BYTES_MAX = 4096
+FILE_BYTES_MAX = 1 << 20
+_DEEP_KEY = re.compile(rb"""(?:\.[ \t]*+(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+){100}""")
+"""A dotted key with too many parts.  The parser's memory grows with the square of their number."""
 _PLACE = re.compile(r" - at `(?:key in )?\$\.?(.*)`$")
 
 Hex32 = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{64}\Z")]
@@ -136,7 +140,13 @@ def read_settings(path: Path) -> Settings:
 
 def _decoded(path: Path) -> NodeFile:
     try:
-        return msgspec.toml.decode(path.read_bytes(), type=NodeFile)
+        with path.open("rb") as file:
+            text = file.read(FILE_BYTES_MAX + 1)
+        if len(text) > FILE_BYTES_MAX:
+            raise ConfigError(f"is larger than the limit of {FILE_BYTES_MAX >> 20} MiB")
+        if _DEEP_KEY.search(text):
+            raise ConfigError("has a key of more than 100 parts")
+        return msgspec.toml.decode(text.removeprefix(BOM_UTF8), type=NodeFile)
     except OSError as error:
         raise ConfigError(f"cannot be read: {error.strerror}") from None
     except msgspec.ValidationError as error:
@@ -266,7 +276,7 @@ def _read_secret(path: Path, what: str) -> str:
             secret = file.read(SECRET_BYTES_MAX + 1)
             if len(secret) > SECRET_BYTES_MAX:
                 raise ConfigError(f"{what}: {path} has more than {SECRET_BYTES_MAX} bytes")
-            return secret.decode("ascii").strip()
+            return secret.removeprefix(BOM_UTF8).decode("ascii").strip()
     except UnicodeDecodeError:
         raise ConfigError(f"{what}: {path} is not text") from None
     except OSError as error:

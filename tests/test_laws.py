@@ -11,6 +11,7 @@ from knhk_mesh.crdt import TYPES
 from tests.own_types import replica_of
 
 
+@pytest.mark.hypothesis
 @pytest.mark.parametrize("name", TYPES)
 def test_every_type_of_the_mesh_keeps_the_laws(name):
     laws(replica_of(name))()

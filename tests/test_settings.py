@@ -188,3 +188,13 @@ def test_no_bytes_do_more_than_be_refused(tmp_path_factory: pytest.TempPathFacto
     path.write_bytes(data)
     with pytest.raises(ConfigError):
         read_settings(path)
+
+
+def test_files_may_have_a_byte_order_mark_and_have_a_limit(home):
+    (home / "node.toml").write_text(GOOD + GOSSIP + PEER)
+    token = read_settings(home / "node.toml").token
+    for path in home.glob("node.*"):
+        path.write_text(path.read_text() + "\n", encoding="utf-8-sig", newline="\r\n")
+    assert read_settings(home / "node.toml").token == token
+    with pytest.raises(ConfigError, match="larger than the limit"):
+        read_settings(Path("/dev/zero"))

@@ -67,7 +67,7 @@ def _in_process(function: str, path: Path, argument: int) -> Any:
     call = f"checking.{function}({str(path)!r}, {argument})"
     code = f"import json; from harness.bench import checking; print(json.dumps({call}))"
     done = subprocess.run(
-        [sys.executable, "-c", code], stdout=subprocess.PIPE, text=True, timeout=GIVE_UP_S, check=True
+        [sys.executable, "-P", "-c", code], stdout=subprocess.PIPE, text=True, timeout=GIVE_UP_S, check=True
     )
     return json.loads(done.stdout)
 

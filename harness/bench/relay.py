@@ -57,7 +57,7 @@ def bench() -> list[str]:
 
 @contextmanager
 def _relay(*, seed: int) -> Iterator[ToxiproxyServer]:
-    command = [sys.executable, "-m", "faults.relay_udp", "--listen", "127.0.0.1:0", "--seed", str(seed)]
+    command = [sys.executable, "-P", "-m", "faults.relay_udp", "--listen", "127.0.0.1:0", "--seed", str(seed)]
     with _stopped(subprocess.Popen(command, stdout=subprocess.PIPE, text=True)) as process:
         assert process.stdout is not None
         said = process.stdout.readline()

@@ -38,7 +38,7 @@ _CODE = "import json; from harness.bench.set_full import _measure; print(json.du
 
 def bench() -> dict[str, float]:
     """Return `seconds` of the check, `peak_mb` of the process, and the numbers `adds`, `reads` and `largest_read`."""
-    done = subprocess.run([sys.executable, "-c", _CODE], capture_output=True, text=True, check=True)
+    done = subprocess.run([sys.executable, "-P", "-c", _CODE], capture_output=True, text=True, check=True)
     figures: dict[str, float] = json.loads(done.stdout)
     return figures
 

@@ -33,7 +33,7 @@ def bench() -> list[str]:
 
 def _measured(module: str) -> Any:
     done = subprocess.run(
-        [sys.executable, "-m", module], stdout=subprocess.PIPE, text=True, timeout=GIVE_UP_S, check=True
+        [sys.executable, "-P", "-m", module], stdout=subprocess.PIPE, text=True, timeout=GIVE_UP_S, check=True
     )
     return json.loads(done.stdout)
 

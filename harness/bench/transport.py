@@ -46,7 +46,7 @@ def run(kind: str, seconds: float = SECONDS) -> list[tuple[float, float]]:
     ports = [str(port) for port in free_ports(2)]
     with ExitStack() as stack:
         ends = [
-            stack.enter_context(_end([sys.executable, "-m", ENDS, kind, end, *ports, "--seconds", str(seconds)]))
+            stack.enter_context(_end([sys.executable, "-P", "-m", ENDS, kind, end, *ports, "--seconds", str(seconds)]))
             for end in ("0", "1")
         ]
         told = [json.loads(end.communicate(timeout=GIVE_UP_S)[0]) for end in ends]

@@ -157,7 +157,7 @@ async def serve(node_class: type, table: dict[str, Any], home: Path) -> None:
         peers=peers,
         receive=lambda peer, frame: server.call("receive", peer, frame),
     )
-    control = Control(server, config.name, (home / table["token"]).read_text().strip())
+    control = Control(server, config.name, (home / table["token"]).read_text("utf-8-sig").strip())
     runner = web.AppRunner(control.application(), access_log=None, shutdown_timeout=DRAIN_S)
     await runner.setup()
     server.call("start")
@@ -189,7 +189,7 @@ def main(arguments: list[str]) -> int:
     try:
         node_class = load_class(python, directory)
         with watching(lambda hang: fail(hang.message, EXIT_NODE)):
-            asyncio.run(serve(node_class, tomllib.loads(path.read_text()), path.parent))
+            asyncio.run(serve(node_class, tomllib.loads(path.read_text("utf-8-sig")), path.parent))
     except BadInput as error:
         return failed(EXIT_USAGE, error)
     except (KeyError, ValueError, TypeError) as error:

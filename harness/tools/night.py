@@ -38,6 +38,8 @@ from harness.tools.all_campaigns import CORES_A_RUN
 from harness.tools.corpus import CORPUS, entry_files, read_entry, relapse, where_of
 from harness.tools.coverage import Coverage
 from harness.tools.mutants import LAUNCHER, hunt
+from harness.tools.night_laws import ENDING_S as ENDING_S
+from harness.tools.night_laws import LAWS_SAID as LAWS_SAID
 from harness.tools.night_laws import begin_laws, end_laws
 from harness.tools.render import failing_anomalies
 from harness.tools.smallest import SMALLEST, fingerprint
@@ -57,6 +59,14 @@ REAL_SHARE = 0.25
 SHARE_MIN = 0.5
 """A sweep keeps this share of its time, even if the work before it took too long."""
 REPEATED_MAX = 50
+INTERRUPTED = (2, -2)
+RUN_PYTEST = """
+import pytest, signal, sys
+signal.signal(signal.SIGINT, signal.default_int_handler)
+sys.exit(pytest.main())
+"""
+INTERRUPTS_MAX = 6
+"""These three names are only for programs that import them."""
 TRENDS = {
     "converged_after_ms": "convergence in ms",
     "latency_p99_ms": "99th percentile latency in ms",

@@ -40,7 +40,7 @@ def _relay() -> Finding:
 async def _start_relay() -> str:
     (port,) = free_ports(1)
     with tempfile.TemporaryDirectory() as directory:
-        command = [sys.executable, "-m", "faults.relay_udp", "--listen", f"127.0.0.1:{port}"]
+        command = [sys.executable, "-P", "-m", "faults.relay_udp", "--listen", f"127.0.0.1:{port}"]
         process = Process(command, log=Path(directory) / "log", directory=ROOT)
         try:
             until = time.monotonic() + 10

@@ -185,7 +185,7 @@ class LocalHosts(Hosts):
         self._killed.discard(node)
         command = self._subject.command_for(home / CONFIG)
         if node in self._liars:
-            command = [sys.executable, "-m", LIAR, "run", "--config", str(home / CONFIG)]
+            command = [sys.executable, "-P", "-m", LIAR, "run", "--config", str(home / CONFIG)]
         try:
             self._processes[node] = Process(
                 command, log=home / LOG, directory=self._subject.directory, environment=environment
