@@ -54,6 +54,11 @@ STOP_SECONDS = 10
 """The node contract allows a node this long to end after SIGTERM."""
 NODE_MEMORY = "256m"
 RELAY_MEMORY = "512m"
+RELAY_SYSCTLS = {"net.ipv4.tcp_syn_retries": "1"}
+"""Toxiproxy accepts nothing on a link while it dials the target, and a dead or disconnected container sends no reset.
+
+With the kernel's usual backoff, the link would stay blocked for up to a minute after the fault has ended.
+"""
 LOG_BYTES_MAX = 20_000_000
 DATA_BYTES_MAX = 1_000_000_000
 """If a node leaves more data than this, its data is not kept."""
@@ -176,7 +181,7 @@ class DockerHosts(Hosts):
     def _start_relay_container(self, command: list[str]) -> Any:
         with engine_errors("the relay"):
             container = self._made.make_container(
-                "relay", RELAY_IMAGE, command, lambda subnet: subnet.relay, RELAY_MEMORY
+                "relay", RELAY_IMAGE, command, lambda subnet: subnet.relay, RELAY_MEMORY, sysctls=RELAY_SYSCTLS
             )
             self._watch.over(container)
             container.start()

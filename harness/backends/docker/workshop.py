@@ -111,6 +111,8 @@ class Workshop:
         address: Callable[[Subnet], str],
         memory: str,
         mounts: dict[str, str] | None = None,
+        *,
+        sysctls: dict[str, str] | None = None,
     ) -> Any:
         """Make a container with limits and without privileges, but do not start it.
 
@@ -128,6 +130,7 @@ class Workshop:
             cap_drop=["ALL"],
             security_opt=["no-new-privileges"],
             read_only=True,
+            sysctls=sysctls,
             tmpfs={"/tmp": "size=16m"},
             log_config=LogConfig(type=LogConfig.types.JSON, config={"max-size": "20m", "max-file": "1"}),
         )
