@@ -24,7 +24,7 @@ from checkers.partition import partition
 from checkers.quorum import quorum
 from checkers.service import availability, crashes, telemetry
 from checkers.types import TYPES
-from checkers.values import convergence, counter, durability, register, sessions, set_full, visibility
+from checkers.values import convergence, counter, durability, last_writes, register, sessions, set_full, visibility
 from checkers.verdict import CheckResult, Doubt, Verdict, joint_load, result, worst
 
 _ALL = (
@@ -39,6 +39,7 @@ _ALL = (
     set_full.CHECKER,
     counter.CHECKER,
     register.CHECKER,
+    last_writes.CHECKER,
     sessions.CHECKER,
     quorum.CHECKER,
     partition.CHECKER,

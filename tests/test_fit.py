@@ -12,12 +12,11 @@ from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import encode_plan
 from harness.plan.stored_plan import read_plan
+from harness.plan.workloads import WORKLOADS
 from harness.run.execution import execute
 from harness.run.fit import SIMULATOR, Where, fault_kinds, lacking, needs, plan_for, possible, situations_for, why_not
 from harness.subject import REFERENCE, Subject
 from harness.tools.mutants import planted
-
-JUDGED = ("gset", "orset", "gcounter", "pncounter", "lwwregister")
 
 
 def only(type, node="Node", backend="sim", **fields):
@@ -45,7 +44,7 @@ def test_one_type_is_enough_for_every_campaign_whose_point_needs_no_more(type):
     assert all(reason.startswith("mine ") for _, reason in skipped)
 
 
-@pytest.mark.parametrize("type", JUDGED)
+@pytest.mark.parametrize("type", WORKLOADS)
 def test_an_early_acknowledgement_is_found_with_one_type(type):
     assert validity("power-cuts", only(type)) == "valid"
     assert validity("power-cuts", only(type, "Hasty")) == "invalid"
@@ -68,6 +67,12 @@ def test_every_seed_of_anything_can_run(where, monkeypatch):
         assert lacking(plan, where.backend, where.subject) == ([], [])
         kinds.update(*fault_kinds(plan).values())
     assert {"partition", "kill", "pause"} <= kinds <= {kind for kind, why in why_not(where).items() if why is None}
+
+
+@pytest.mark.parametrize("name", ["kills", "all-types"])
+def test_a_correct_class_with_types_of_last_writes_is_valid(name):
+    types = ("ewflag", "mvregister", "ormap", "rwset", "twopset")
+    assert validity(name, Where("sim", replace(only("gset").subject, types=types))) == "valid"
 
 
 def test_a_sweep_must_reach_only_possible_situations():

@@ -8,11 +8,13 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
+from checkers.history import CheckEntry
+from checkers.values import last_writes
 from faults.planned import PlannedFault, all_capabilities, capabilities_needed
 from harness.backends.registry import BACKENDS
 from harness.plan.campaign import Campaign, OpenCampaign, Transport, read_campaign
 from harness.plan.compiler import compile_campaign
-from harness.plan.plan import Plan
+from harness.plan.plan import Plan, byzantine_seats
 from harness.run.abilities import kind_named, probe, why_lacking
 from harness.run.fitting import Fitting
 from harness.subject import REFERENCE, Subject, why_no_roster
@@ -34,8 +36,23 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str) -> Pla
 
     If the campaign fits itself, the plan's `fitted` lists the changes.  `lacking` says whether the plan can run.
     """
-    if not campaign.fit.enabled or replace(where, transport=None) == SIMULATOR:
-        return compile_campaign(campaign, seed, source=source, transport=where.transport)
+    if campaign.fit.enabled and replace(where, transport=None) != SIMULATOR:
+        plan = _fitted(campaign, seed, where, source)
+    else:
+        plan = compile_campaign(campaign, seed, source=source, transport=where.transport)
+    return plan if "visibility" in where.subject.offers else _with_last_writes(plan)
+
+
+def _with_last_writes(plan: Plan) -> Plan:
+    """Add the checker for the types that only `visibility` would judge.  It must know every write from the clients."""
+    named = any(check.name == last_writes.NAME for check in plan.checks)
+    written = any(op.type in last_writes.JUDGED and op.action != "read" for op in plan.operations)
+    if named or not written or byzantine_seats(plan) or plan.expect.anomalies:
+        return plan
+    return replace(plan, checks=(*plan.checks, CheckEntry(last_writes.NAME, {})))
+
+
+def _fitted(campaign: Campaign, seed: int, where: Where, source: str) -> Plan:
     written = compile_campaign(campaign, seed, source=source)  # errors name the places in the file
     drawn = campaign.drawn(seed, source)[0] if isinstance(campaign, OpenCampaign) else campaign
     transports = transports_for(replace(drawn, fit=campaign.fit), where)

@@ -1,0 +1,135 @@
+"""Last writes: every part of a read comes from a write that its node had not replaced.
+
+    `unexplained-read`  a read shows something that no client had written, or that an acknowledged write had replaced
+
+This checker needs only the clients' operations.  It judges the types that otherwise only `visibility` judges, so it
+finds lost writes in a mesh that does not offer visibility.
+
+An object has parts: a flag or a register has one, a set has one for each element, and a map has one for each key and
+type.  A write replaces the writes to the same part that its node had acknowledged before.  A read includes the writes
+that its node had acknowledged.  A final read includes those of all core nodes.  A wiped node's writes may be missing.
+
+Unknown: a final read is missing, or no write was acknowledged.  Complexity: O(parts x nodes x log n) a read.  Cannot
+see: which of the writes of different nodes wins, and the values inside a map.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from typing import Any
+
+from checkers.checker import Checker, Options
+from checkers.evidence.elements import SetState
+from checkers.evidence.evidence import Evidence
+from checkers.evidence.operations import Operation
+from checkers.evidence.spans import FOREVER
+from checkers.verdict import Anomaly, CheckResult, result
+
+NAME = "last_writes"
+JUDGED = ("ewflag", "mvregister", "ormap", "rwset", "twopset")
+WHOLE = None
+"""The only part of a flag or a register."""
+ABSENT, PRESENT = None, True
+
+
+class _Part:
+    """The writes to one part of an object."""
+
+    def __init__(self) -> None:
+        self.over_by: dict[Any, dict[int, int]] = defaultdict(dict)  # value -> node -> end of its last write
+        self.acknowledged: dict[int, list[tuple[int, Operation]]] = defaultdict(list)
+
+    def begin(self, write: Operation, value: Any, over_by: int) -> None:
+        self.over_by[value][write.node] = max(over_by, self.over_by[value].get(write.node, 0))
+
+    def last(self, nodes: Collection[int], read: Operation) -> dict[int, Operation]:
+        """The write that each of `nodes` acknowledged last before `read` began."""
+        counts = {node: bisect_left(self.acknowledged[node], (read.invoke.t,)) for node in nodes}
+        return {node: self.acknowledged[node][count - 1][1] for node, count in counts.items() if count}
+
+    def explains(self, value: Any, last: dict[int, Operation]) -> bool:
+        """Whether a read that includes the writes `last` may show `value`."""
+        if value is ABSENT and not last:
+            return True
+        return any(node not in last or end >= last[node].invoke.t for node, end in self.over_by[value].items())
+
+
+def check(evidence: Evidence, options: Options) -> CheckResult:
+    """Judge all reads.  Never valid without all final reads, or without an acknowledged write."""
+    anomalies: list[Anomaly] = []
+    unknown = []
+    written = False
+    for entry in evidence.header.objects:
+        if entry.type not in JUDGED:
+            continue
+        anomalies += _judge(evidence, entry.name, entry.type)
+        answered = [op for op in evidence.on(entry.name)[0] if op.ok]
+        written |= any(op.writes for op in answered)
+        if missing := set(evidence.header.core) - {op.node for op in answered if op.invoke.final}:
+            unknown.append(f"{entry.name}: no final read of core nodes {sorted(missing)}")
+    return result(NAME, anomalies, unknown=unknown if written else [*unknown, "no write was acknowledged"])
+
+
+def _judge(evidence: Evidence, name: str, type: str) -> Iterator[Anomaly]:
+    finished, unfinished = evidence.on(name)
+    writes = [op for op in (*finished, *unfinished) if op.writes and op.complete.outcome != "fail"]
+    steps = {op.invoked_at: op for op in writes} | {op.completed_at: op for op in finished if op.ok}
+    entries = dict.fromkeys((op.invoke.value[0], op.invoke.value[1]) for op in writes if op.invoke.action == "update")
+    wipes, core = evidence.wipes, evidence.header.core
+    kept = {node for node in evidence.correct if not wipes.ever(node) and not wipes.untold(FOREVER, node)}
+    parts: dict[Any, _Part] = defaultdict(_Part)
+    sets: dict[int, SetState] = defaultdict(SetState)
+    for number, op in sorted(steps.items()):
+        if op.writes:
+            for key, value in _written(type, op, entries).items():
+                if number == op.invoked_at:  # no write replaces a remove from a twopset
+                    parts[key].begin(op, value, FOREVER if type == "twopset" and value is ABSENT else op.over_by)
+                else:
+                    parts[key].acknowledged[op.node].append((op.complete.t, op))
+        elif op.invoke.action == "read":
+            shown = _shown(type, op, sets[op.node])
+            included = sorted(kept.intersection(core if op.invoke.final and op.node in core else [op.node]))
+            for key in {**parts, **shown}:
+                last = parts[key].last(included, op)
+                if wrong := [value for value in shown.get(key) or [ABSENT] if not parts[key].explains(value, last)]:
+                    yield _anomaly(name, op, key, wrong[0], last.values())
+                    break
+
+
+def _written(type: str, write: Operation, entries: Collection[tuple[str, str]]) -> dict[Any, Any]:
+    """The value that a write gives to each part.  `entries` has every (key, type) of a map."""
+    action, value = write.invoke.action, write.invoke.value
+    if type == "ormap" and action == "update":
+        return {f"{value[0]}:{value[1]}": PRESENT}
+    if type == "ormap":
+        return {f"{key}:{inner}": ABSENT for key, inner in entries if key == value}
+    if type == "mvregister":
+        return {WHOLE: value}
+    return {WHOLE if type == "ewflag" else value: PRESENT if action in ("add", "enable") else ABSENT}
+
+
+def _shown(type: str, read: Operation, state: SetState) -> dict[Any, list[Any]]:
+    """The values that a read shows for each part."""
+    value = read.complete.value
+    if type == "mvregister":
+        return {WHOLE: value}
+    if type == "ewflag":
+        return {WHOLE: [PRESENT if value else ABSENT]}
+    if type != "ormap":
+        state.follow(read)
+        value = state.members
+    return {key: [PRESENT] for key in value}
+
+
+def _anomaly(name: str, read: Operation, key: Any, value: Any, last: Collection[Operation]) -> Anomaly:
+    verb = "lacks" if value is ABSENT else "shows"
+    what = f"reads {read.complete.value!r:.80}" if key is WHOLE else f"{verb} {key!r:.80}"
+    writes = ", ".join(f"node {op.node} last acknowledged {op.invoke.action} {op.invoke.value!r:.80}" for op in last)
+    message = f"{name}: node {read.node} {what}, though {writes or 'no client had written this'}"
+    events = [*(op.number for op in last), read.number]
+    return Anomaly("unexplained-read", message, events, {"object": name, "nodes": [read.node]})
+
+
+CHECKER = Checker(name=NAME, check=check, anomalies=("unexplained-read",), usual=lambda run: False)
