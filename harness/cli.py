@@ -370,6 +370,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except KeyboardInterrupt:
         say("interrupted", file=sys.stderr)
         return EXIT_INTERRUPTED
+    except MemoryError:
+        pass  # the end of this block frees the run
     except BrokenPipeError:
         sys.stderr.close()
         return 141
@@ -377,3 +379,5 @@ def main(arguments: Sequence[str] | None = None) -> int:
         say(*traceback.format_exc().rstrip().split("\n"), file=sys.stderr)
         say("a crash of the harness itself, not a verdict: please report it", file=sys.stderr)
         return EXIT_CRASH
+    say(f"{options.command}: needs more memory than this process may use; see docs/limits.md", file=sys.stderr)
+    return EXIT_BAD_INPUT

@@ -33,7 +33,7 @@ class Config:
 
     A node must draw all its random numbers from `random`, so that a simulated run can be repeated.
 
-    `frame_bytes_max` is the size of the largest frame that the node may send: the campaign's, at most FRAME_BYTES_MAX.
+    `frame_bytes_max` is the size of the largest frame that the node may send: the campaign's, or FRAME_BYTES_MAX.
     """
 
     name: str
@@ -42,9 +42,6 @@ class Config:
     fanout: int
     random: Random
     frame_bytes_max: int = FRAME_BYTES_MAX
-
-    def __post_init__(self) -> None:
-        object.__setattr__(self, "frame_bytes_max", min(self.frame_bytes_max, FRAME_BYTES_MAX))
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,9 +22,10 @@ import msgspec
 
 from checkers.compose import CHECKERS
 from harness.errors import BadInput
+from harness.node import FRAME_BYTES_MAX
 from harness.plan import limits
-from harness.plan.campaign import Transport
-from harness.plan.plan import Plan
+from harness.plan.campaign import Cluster, Transport
+from harness.plan.plan import Plan, PlannedCluster
 from harness.plan.reading import decode, read_bytes
 from harness.plan.workloads import WORKLOADS, TypeName
 
@@ -112,3 +113,8 @@ def lacks(plan: Plan, subject: Subject) -> list[str]:
         reasons.append(reason)
     wanted = {checker.offers for checker in CHECKERS.values() if {*checker.anomalies} & {*plan.expect.anomalies}}
     return reasons + [f"{subject.name} does not offer {offer}" for offer in sorted(wanted - {"", *subject.offers})]
+
+
+def frame_limit(cluster: PlannedCluster) -> int:
+    """Return the size of the largest frame of a class.  Its default is below a campaign's, to fit into a datagram."""
+    return FRAME_BYTES_MAX if cluster.frame_bytes_max == Cluster().frame_bytes_max else cluster.frame_bytes_max

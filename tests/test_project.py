@@ -197,3 +197,13 @@ def test_two_crashes_in_one_campaign_are_two_failures(mesh, monkeypatch):
     monkeypatch.setattr(timed_sweep, "islice", lambda seeds, size: range(8))
     lane = timed_sweep.Lane(possible([Path("campaigns/small.toml")], where_to("sim", Path("subject.toml")))[0])
     assert len(timed_sweep.sweep_for(0.05, lane, store=Path("store")).failures) == 2
+
+
+def test_a_class_gets_larger_frames_in_the_simulator_and_a_reason_elsewhere(mesh, knhk):
+    mesh(
+        "Node.start = lambda self, now: [SetTimer('', 1), Send(self.config.peers[0], encode(['adds', []]).ljust(70000))]"
+    )
+    assert "at most 60000" in knhk("sweep", "small", "--seeds", "0")[1]
+    Path("campaigns/small.toml").write_text(SMALL.replace("nodes = 2", "nodes = 2, frame_bytes_max = 70000"))
+    assert knhk("run", "small")[0] == 0
+    assert "frame_bytes_max of at most 60000" in knhk("run", "small", "--backend", "local")[1]

@@ -144,7 +144,7 @@ async def serve(node_class: type, table: dict[str, Any], home: Path) -> None:
         interval_ns=int(gossip.get("interval_ms", 100.0) * 1e6),
         fanout=min(gossip.get("fanout", 3), len(peers)),
         random=SystemRandom(),
-        frame_bytes_max=gossip.get("frame_bytes_max", FRAME_BYTES_MAX),
+        frame_bytes_max=min(gossip.get("frame_bytes_max", FRAME_BYTES_MAX), FRAME_BYTES_MAX),
     )
     data = home / table["data"]
     data.mkdir(parents=True, exist_ok=True)

@@ -19,7 +19,7 @@ import msgspec
 from harness.backends.registry import has_virtual_time
 from harness.ending import end_as_interrupted, end_with_parent
 from harness.plan.campaign import Campaign, OpenCampaign, read_campaign
-from harness.run.fit import plan_for, situations_for
+from harness.run.fit import plan_for, situations_for, transports_for
 from harness.run.where import SIMULATOR, Where, needs
 from harness.tools.coverage import Coverage
 from harness.tools.progress import progress
@@ -107,7 +107,7 @@ def sweep_campaign(
     needed = needs(campaign, where, seed=seeds[0], source=path.name)
     done: list[SeedResult] = []
     skipped: dict[int, str] = {}
-    redrawn = isinstance(campaign, OpenCampaign) and where.transport in (None, *campaign.cluster.transports)
+    redrawn = isinstance(campaign, OpenCampaign) and where.transport in (None, *transports_for(campaign, where))
     if not needed or redrawn:
         results = _results(campaign, seeds, jobs, where, store)
         for result in progress(results, total=len(seeds), what=campaign.name):

@@ -19,7 +19,7 @@ from harness.backends.real import backend as backend_module
 from harness.backends.real.backend import RealBackend
 from harness.backends.real.control import NoAnswer
 from harness.backends.real.hosts import Hosts
-from harness.backends.real.starvation import Span
+from harness.backends.real.starvation import Span, Starvation
 from harness.errors import HostError, RunBroken
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
@@ -239,6 +239,7 @@ def test_a_foreign_mesh_is_judged_by_the_phases_that_it_has(
     ticks: int, verdict: str, machines: Machines, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Answers, "compact_ticks", ticks)
+    monkeypatch.setattr(Starvation, "look", lambda *_: None)  # these ticks do not depend on this machine
     budget = 'budget = "own"\nsamples_min = 1\nown = { compact = { p50 = 100 } }\n'
     results = run(machines, monkeypatch, f'[[checks]]\nname = "ticks"\n[checks.options]\n{budget}').verdict.results
     assert [one.validity for one in results if one.checker == "ticks"] == [verdict]

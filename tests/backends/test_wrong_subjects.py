@@ -39,7 +39,7 @@ def test_it_is_one_line_and_nothing_is_left(tmp_path: Path, capsys, command: lis
 
 def test_what_a_subject_has_not_is_a_skip_by_name(tmp_path: Path, capsys) -> None:
     assert run(tmp_path, 'name = "odd"\ncommand = ["{config}"]\ntypes = ["orset"]\n') == 2
-    assert "gset (odd)" in capsys.readouterr().out
+    assert "odd has no gset" in capsys.readouterr().out
     assert run(tmp_path, 'name = "odd"\ncommand = ["{config}"]\ntransports = ["tcp"]\n') == 2
     assert "quic (odd)" in capsys.readouterr().out
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from harness.backends.real.handlers import HANDLERS
 from harness.backends.real.links import CAPABILITIES as LINK_CAPABILITIES
 from harness.backends.real.links import is_shaped
+from harness.node import FRAME_BYTES_MAX
 from harness.plan.network import ordinary_link
 from harness.plan.plan import Plan
-from harness.subject import Subject, lacks
+from harness.subject import Subject, frame_limit, lacks
 
 NODES_MAX = 16
 """Real nodes share the cores of one machine, so there cannot be many."""
@@ -29,6 +30,8 @@ def subject_lacks(plan: Plan, subject: Subject) -> list[str]:
     missing = lacks(plan, subject)
     if cluster.transport not in subject.transports:
         missing.append(f"{subject.name} has no {cluster.transport} links")
+    if "harness.node_process" in subject.command and frame_limit(cluster) > FRAME_BYTES_MAX:
+        missing.append(f"as a process, a class has a frame_bytes_max of at most {FRAME_BYTES_MAX}")
     if cluster.nodes > NODES_MAX:
         missing.append(f"a backend with real nodes runs at most {NODES_MAX}, not {cluster.nodes}")
     possible = LINK_CAPABILITIES[cluster.transport]

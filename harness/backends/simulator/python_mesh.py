@@ -13,6 +13,7 @@ from harness import node as own
 from harness.backends.backend import Answer, Ask
 from harness.node_class import CheckedNode
 from harness.plan.plan import Plan, PlannedCluster
+from harness.subject import frame_limit
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Record, Reply, Send, SetTimer
 
 
@@ -35,7 +36,7 @@ class PythonMesh:
         names = [agent.hex() for agent in self.agents]
         peers = tuple(names[:number] + names[number + 1 :])
         fanout = min(cluster.fanout, len(peers))
-        return own.Config(names[number], peers, cluster.gossip_interval_ns, fanout, random, cluster.frame_bytes_max)
+        return own.Config(names[number], peers, cluster.gossip_interval_ns, fanout, random, frame_limit(cluster))
 
     def to_request(self, ask: Ask) -> Ask:
         """Return `ask` unchanged, because `PythonNode.submit` translates it."""
