@@ -9,7 +9,7 @@ import msgspec
 from msgspec import Meta
 
 from checkers.evidence.evidence import Evidence
-from checkers.types import TYPES
+from checkers.types import type_named
 from checkers.verdict import CheckResult
 
 Share = Annotated[float, Meta(ge=0, le=1)]
@@ -44,10 +44,12 @@ class Run(NamedTuple):
     """Whether clients ask for certificates."""
     observe: frozenset[str]
     """The optional events that the nodes report."""
+    converges: bool = True
+    """Whether the nodes must become equal."""
 
     def judged_by(self, checker: str) -> bool:
         """Whether the run has an object of a type that `checker` was made for, such as a set for `set_full`."""
-        return any(checker in TYPES[one].judged_by for one in self.types)
+        return any(checker in type_named(one).judged_by for one in self.types)
 
 
 class Checker(NamedTuple):

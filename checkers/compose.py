@@ -7,13 +7,15 @@ unknown.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from pathlib import PurePath
+from traceback import extract_tb
 from typing import Any
 
 import msgspec
 
 from checkers.byzantine import accountability, resources, selection
-from checkers.checker import Checker, Options
+from checkers.checker import Checker, ObjectOptions, Options
 from checkers.cost import footprint, ticks, work
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.load import OWN_LOAD, lasted
@@ -23,7 +25,7 @@ from checkers.history import History, ObjectEntry, no_search_for_cycles
 from checkers.partition import partition
 from checkers.quorum import quorum
 from checkers.service import availability, crashes, telemetry
-from checkers.types import TYPES
+from checkers.types import TYPES, type_named
 from checkers.values import convergence, counter, durability, last_writes, register, sessions, set_full, visibility
 from checkers.verdict import CheckResult, Doubt, Verdict, joint_load, result, worst
 
@@ -56,24 +58,22 @@ BREACHES_SHOWN = 5
 
 
 @no_search_for_cycles()
-def check(history: History, *, names: Sequence[str] | None = None) -> Verdict:
+def check(history: History, *, names: Sequence[str] | None = None, custom: Mapping[str, Checker] = {}) -> Verdict:
     """Judge a whole history with the checkers of its header, or with those in `names`.
 
-    Raises ValueError, one line, for an unknown checker, option or type, and for a checker that is listed twice.
+    `custom` has the users' checkers, by "module:name".  One that the header names and `custom` lacks is unknown.
+    Raises ValueError, one line, for an unknown checker or option, and for a checker that is listed twice.
     """
     header = history.header
-    unknown = [f'{one.name}: unknown type "{one.type}"' for one in header.objects if one.type not in TYPES]
-    if unknown:
-        raise ValueError(f"{unknown[0]}; one of {', '.join(TYPES)}")
     options = {entry.name: entry.options for entry in header.checks}
     if len(options) < len(header.checks):
         raise ValueError("a checker is listed twice: " + ", ".join(entry.name for entry in header.checks))
     asked = {
-        name: read_options(name, options.get(name, {}), header.objects)
+        name: read_options(name, options.get(name, {}), header.objects, custom)
         for name in (names if names is not None else options)
     }
     evidence = Evidence(history)
-    results = [_result(CHECKERS[name], evidence, chosen) for name, chosen in asked.items()]
+    results = [_result(_named(name, custom), evidence, chosen) for name, chosen in asked.items()]
     if any(one.figures.get("bypassed") for one in results):
         results = [_without_cuts(one) for one in results]
     problems: list[str | Doubt] = [*_problems(evidence, results)]
@@ -87,42 +87,60 @@ def check(history: History, *, names: Sequence[str] | None = None) -> Verdict:
         results.append(result("run", [], unknown=problems))
     validity = worst(found.validity for found in results)
     load = joint_load(found.load for found in results if found.validity == "unknown") if validity == "unknown" else None
-    return Verdict(validity, results, notes + _never_sent(evidence) + _told_breaches(evidence), load)
+    return Verdict(
+        validity, results, notes + _never_sent(evidence) + _without_checker(evidence) + _told_breaches(evidence), load
+    )
 
 
-def read_options(name: str, told: dict[str, Any], objects: Collection[ObjectEntry]) -> Options:
+def read_options(
+    name: str, told: dict[str, Any], objects: Collection[ObjectEntry], custom: Mapping[str, Checker] = {}
+) -> Options:
     """The options of the checker `name`, for a run with these objects.
 
     Raises ValueError, one line, if the checker or an option is unknown, if an option has a wrong value, or if `objects`
     names an object that the checker does not judge.
     """
-    if name not in CHECKERS:
-        raise ValueError(f'unknown checker "{name}"; one of {", ".join(sorted(CHECKERS))}')
+    checker = _named(name, custom)
+    if name not in CHECKERS and name not in custom:
+        return Options()
     try:
-        options = msgspec.convert(told, CHECKERS[name].options)
+        options = msgspec.convert(told, checker.options)
     except msgspec.ValidationError as error:
         what, _, where = str(error).partition(" - at `$.")
         raise ValueError(f"checker {name}: {where.rstrip('`')}{': ' if where else ''}{what}") from None
-    judged = [one.name for one in objects if name in TYPES[one.type].judged_by]
-    for one in getattr(options, "objects", None) or ():
+    judged = [one.name for one in objects if name in type_named(one.type).judged_by]
+    for one in options.objects or () if isinstance(options, ObjectOptions) else ():
         if one not in judged:
             raise ValueError(f'checker {name}: objects: it judges {", ".join(judged) or "none"}, and not "{one}"')
     return options
 
 
+def _named(name: str, custom: Mapping[str, Checker]) -> Checker:
+    if name in CHECKERS:
+        return CHECKERS[name]
+    if ":" not in name:
+        raise ValueError(f'unknown checker "{name}"; one of {", ".join(sorted(CHECKERS))}, or "module:name"')
+    why = "was not imported, because that runs its code; allow it by --import, or by `modules` in [tool.knhk]"
+    return custom.get(name) or Checker(name, lambda evidence, options: result(name, [], unknown=[why]))
+
+
 def _result(checker: Checker, evidence: Evidence, options: Options) -> CheckResult:
     try:
         found = checker.check(evidence, options)
+        if checker.name not in CHECKERS:
+            return msgspec.structs.replace(found, checker=checker.name)
         strange = {one.name for one in found.anomalies}.difference(checker.anomalies)
         assert not strange, f"anomalies that it does not declare: {', '.join(sorted(strange))}"
         return found
     except Exception as error:
-        return CheckResult(checker.name, "unknown", notes=[f"crashed: {type(error).__name__}: {error}"])
+        frame = extract_tb(error.__traceback__)[-1]
+        place = "" if checker.name in CHECKERS else f" ({PurePath(frame.filename).name}:{frame.lineno})"
+        return CheckResult(checker.name, "unknown", notes=[f"crashed: {type(error).__name__}: {error}{place}"])
 
 
 def _without_cuts(found: CheckResult) -> CheckResult:
     """The result for a run in which a cut did not hold.  Anomalies that depend on cuts become reasons for unknown."""
-    rest_on_cuts = CHECKERS[found.checker].rest_on_cuts
+    rest_on_cuts = _named(found.checker, {}).rest_on_cuts
     resting = [one.message for one in found.anomalies if one.name in rest_on_cuts]
     if not resting:
         return found
@@ -140,6 +158,12 @@ def _problems(evidence: Evidence, results: list[CheckResult]) -> list[str]:
         problems.append('the run did not reach its end: no event of phase "done"')
     if not any(one.ok for one in evidence.operations):
         problems.append("no operation was answered, so nothing was tested")
+    if not any(
+        ":" in name
+        for name in (*(found.checker for found in results), *(entry.name for entry in evidence.header.checks))
+    ):
+        strange = [entry for entry in evidence.header.objects if entry.type not in TYPES and not entry.workload]
+        problems += [f'{entry.name}: no checker knows the type "{entry.type}"' for entry in strange]
     if not results:
         problems.append("no checker was asked")
     return problems
@@ -160,8 +184,17 @@ def _never_sent(evidence: Evidence) -> list[str]:
     for entry in evidence.header.objects:
         for operations in evidence.on(entry.name):
             sent.setdefault(entry.type, set()).update(operation.invoke.action for operation in operations)
-    missing = {name: [action for action in TYPES[name].writes if action not in sent[name]] for name in sent}
+    missing = {name: [action for action in type_named(name).writes if action not in sent[name]] for name in sent}
     return [f"{name}: never sent, so not tested: {', '.join(actions)}" for name, actions in missing.items() if actions]
+
+
+def _without_checker(evidence: Evidence) -> list[str]:
+    """A note for each workload of a user whose results no checker judges."""
+    header = evidence.header
+    if any(":" in entry.name for entry in header.checks):
+        return []
+    workloads = {entry.workload for entry in header.objects if entry.workload and entry.type not in TYPES}
+    return [f"{name} has no checker, so its results were not judged" for name in sorted(workloads)]
 
 
 def _told_breaches(evidence: Evidence) -> list[str]:

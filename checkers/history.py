@@ -11,8 +11,8 @@ accepted.
       campaign, seed, backend   the campaign's name, the seed, and the backend of the run
       nodes       [{index, agent (hex), region, byzantine}]
       faulty      f, the greatest number of Byzantine nodes that the cluster must tolerate
-      objects     [{name, type}]; the types are those of `checkers.types`
-      core        indexes of the correct nodes that must converge after the heal
+      objects     [{name, type}]; for a user's workload also {workload, reads, final, converges}
+      core        indexes of the correct nodes that must converge after the heal; default: all
       deadline    {total_ns, rounds, interval_ns, reconnect_ns, transfer_ns, exchange_ns, specification_rounds, inputs}:
                   how long convergence may take, and the values that it was computed from
       quorum      {epoch, network, size, detection_ns, recovery_ns, gated}; null without a roster. The members are
@@ -38,7 +38,7 @@ accepted.
       node        the node that gets the request
       t, intended   the actual and the planned time of the request (ns)
       object      the object's name, "" for a digest
-      action      read, digest, certificate, or a write of the object's type
+      action      read, digest, certificate, or any action of the object's type
       level       local; stable: the write needs a certificate; quorum: the read first reconciles with a quorum
       value       the argument; for "certificate" a commit's id
       symbol      the plan's name for the value, if it depended on a read
@@ -61,6 +61,7 @@ accepted.
       evidence    how the fault's effect was seen; "bites" counts the effects
       note        one line for people
       begun       for lifted: the time when lifting began. Until then the fault was in force
+      entry       for injected, if another fault has started this one: as in the header's `faults`
 
     phase
       phase, t, note   load, heal, quiesce, final or done; the time; one line for people
@@ -167,23 +168,38 @@ class NodeEntry(msgspec.Struct, frozen=True):
     byzantine: bool = False
 
 
-class ObjectEntry(msgspec.Struct, frozen=True):
-    """An object and its type, one of `checkers.types`."""
+class ObjectEntry(msgspec.Struct, frozen=True, omit_defaults=True):
+    """An object and its type.  The other fields are for a user's `workload`, which is named as "module:name".
+
+    `reads` are the actions that change nothing, and `final` those that each core node gets after the heal.
+    """
 
     name: str
     type: str
+    workload: str = ""
+    reads: tuple[str, ...] = ("read",)
+    final: tuple[str, ...] = ("read",)
+    converges: bool = True
+
+    @property
+    def compared(self) -> tuple[str, ...]:
+        """The final reads whose results must be equal on all core nodes."""
+        return tuple(action for action in self.final if self.converges and action in self.reads)
 
 
 class Deadline(msgspec.Struct, frozen=True):
-    """The longest time that convergence may take after the heal (ns), and the values that it was computed from."""
+    """The longest time that convergence may take after the heal (ns); 0 is no limit.
 
-    total_ns: int
-    rounds: int
-    interval_ns: int
-    reconnect_ns: int
-    transfer_ns: int
-    exchange_ns: int
-    specification_rounds: float
+    The other fields are for a gossip mesh: the values that the time was computed from.
+    """
+
+    total_ns: int = 0
+    rounds: int = 0
+    interval_ns: int = 0
+    reconnect_ns: int = 0
+    transfer_ns: int = 0
+    exchange_ns: int = 0
+    specification_rounds: float = 0.0
     inputs: dict[str, Any] = {}
 
 
@@ -246,6 +262,9 @@ class QuorumEntry(msgspec.Struct, frozen=True):
     gated: bool = False
 
 
+_ALL_CORRECT: list[int] = []
+
+
 class Header(msgspec.Struct, frozen=True, kw_only=True, tag="header", tag_field="kind"):
     """The first line of a history.  The module's docstring explains every field."""
 
@@ -255,12 +274,12 @@ class Header(msgspec.Struct, frozen=True, kw_only=True, tag="header", tag_field=
     backend: str
     subject: SubjectEntry | None = None
     nodes: list[NodeEntry]
-    faulty: int
-    objects: list[ObjectEntry]
-    core: list[int]
-    deadline: Deadline
+    faulty: int = 0
+    objects: list[ObjectEntry] = []
+    core: list[int] = msgspec.field(default_factory=lambda: _ALL_CORRECT)
+    deadline: Deadline = Deadline()
     quorum: QuorumEntry | None = None
-    checks: list[CheckEntry]
+    checks: list[CheckEntry] = []
     left_out: dict[str, str] = {}
     network: NetworkEntry = NetworkEntry()
     faults: list[FaultEntry] = []
@@ -268,6 +287,10 @@ class Header(msgspec.Struct, frozen=True, kw_only=True, tag="header", tag_field=
     capabilities: list[str] = []
     versions: dict[str, str] = {}
     plan: dict[str, Any] = {}
+
+    def __post_init__(self) -> None:
+        if self.core is _ALL_CORRECT:
+            msgspec.structs.force_setattr(self, "core", [node.index for node in self.nodes if not node.byzantine])
 
 
 class Invoke(msgspec.Struct, frozen=True, kw_only=True, tag="invoke", tag_field="kind"):
@@ -285,6 +308,11 @@ class Invoke(msgspec.Struct, frozen=True, kw_only=True, tag="invoke", tag_field=
     final: bool = False
     level: Level = "local"
     request: int | None = None
+
+    @property
+    def by_client(self) -> bool:
+        """Whether the operation is part of the load.  The others are those of the observer and the nemesis."""
+        return not (self.final or self.action == "digest" or self.process.startswith(("observer", "nemesis/")))
 
 
 class Complete(msgspec.Struct, frozen=True, kw_only=True, tag="complete", tag_field="kind"):
@@ -309,6 +337,7 @@ class FaultEvent(msgspec.Struct, frozen=True, kw_only=True, tag="fault", tag_fie
     evidence: dict[str, int | float | str] = {}
     note: str = ""
     begun: int | None = None
+    entry: FaultEntry | None = None
 
 
 class Phase(msgspec.Struct, frozen=True, kw_only=True, tag="phase", tag_field="kind"):
@@ -565,6 +594,8 @@ class _References:
             if not self._in_flight.get(event.op):
                 return f"op: {event.op} is not in flight"
             self._in_flight[event.op] = False
+        elif type(event) is FaultEvent and event.entry is not None and event.entry.id == event.fault:
+            self._faults.add(event.fault)
         elif type(event) is FaultEvent and event.fault not in self._faults:
             return f"fault: {event.fault} is none of the header's"
         if (type(event) is Invoke or type(event) is NodeEvent) and event.node not in self._nodes:

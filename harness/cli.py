@@ -226,8 +226,18 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     check.add_argument(
         "--checker", action="append", default=[], help="use only this checker; can be given several times"
     )
+    check.add_argument(
+        "--import",
+        action="store_const",
+        const="all",
+        default="project",
+        dest="imports",
+        help="import the users' checkers that the run names; this runs their code",
+    )
     check.add_argument("--figures", action="store_true", help="print all figures")
-    check.set_defaults(call=lambda a: commands.check(a.history, names=a.checker, all_figures=a.figures))
+    check.set_defaults(
+        call=lambda a: commands.check(a.history, names=a.checker, all_figures=a.figures, imports=a.imports)
+    )
 
     report = subcommands.add_parser("report", help="write pages about the runs of a store")
     report.add_argument("store", type=Path, nargs="?", default=project.store, help="default store, or the project's")

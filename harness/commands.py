@@ -22,13 +22,13 @@ from harness.plan.bundled import campaign_file
 from harness.plan.campaign import Transport, read_campaign
 from harness.plan.plan import Plan
 from harness.project import find_project
-from harness.run.execution import Outcome, execute, lacking, meets
+from harness.run.execution import Result, execute, lacking, meets
 from harness.run.fit import plan_for
 from harness.run.store import HISTORY, VERDICT, RunDirectory, find, read_verdict
 from harness.run.where import Where, possible, read_replay
 from harness.subject import read_subject
 from harness.tools.coverage import Coverage
-from harness.tools.judge import expected, judge, judge_all, stored_history
+from harness.tools.judge import Imports, expected, judge, judge_all, stored_history
 from harness.tools.progress import share_of
 from harness.tools.render import failing_anomalies, fitted_lines, outcome_line, verdict_lines
 from harness.tools.smallest import AT_ONCE_S, SMALLEST, how_often, knhk, search_and_measure, smallest_lines
@@ -101,17 +101,17 @@ def shrink(path: Path, *, budget_s: float, as_json: bool = False) -> int:
     return EXIT_UNKNOWN
 
 
-def _exit_code(outcome: Outcome) -> int:
+def _exit_code(outcome: Result) -> int:
     if outcome.as_expected:
         return EXIT_VALID if outcome.unstored is None else EXIT_BAD_INPUT
     return EXIT_UNKNOWN if outcome.verdict.validity == "unknown" else EXIT_INVALID
 
 
-def check(path: Path, *, names: Sequence[str], all_figures: bool) -> int:
+def check(path: Path, *, names: Sequence[str], all_figures: bool, imports: Imports = "project") -> int:
     """Judge a stored history again with the current checkers, or all histories below a directory."""
     if path.is_dir() and not (path / HISTORY).is_file():
-        return _check_all(path, names)
-    history, verdict = _judged(find(path, HISTORY), names)
+        return _check_all(path, names, imports)
+    history, verdict = _judged(find(path, HISTORY), names, imports)
     say(*verdict_lines(verdict, all_figures=all_figures))
     print_ticks(verdict)
     if names:  # the expected verdict is that of all checkers together
@@ -124,17 +124,17 @@ def check(path: Path, *, names: Sequence[str], all_figures: bool) -> int:
     return EXIT_UNKNOWN if verdict.validity == "unknown" else EXIT_INVALID
 
 
-def _judged(path: Path, names: Sequence[str] = ()) -> tuple[History, Verdict]:
-    history, verdict = judge(path, names)
+def _judged(path: Path, names: Sequence[str] = (), imports: Imports = "none") -> tuple[History, Verdict]:
+    history, verdict = judge(path, names, imports=imports)
     if history.torn is not None:
         say(f"note: {history.torn}")
     return history, verdict
 
 
-def _check_all(store: Path, names: Sequence[str]) -> int:
+def _check_all(store: Path, names: Sequence[str], imports: Imports) -> int:
     """Judge all histories below `store`.  Print those with an unexpected verdict, or with another one than before."""
     counts = Counter[str]()
-    for one in judge_all(store, names, jobs=os.cpu_count() or 1):
+    for one in judge_all(store, names, jobs=os.cpu_count() or 1, imports=imports):
         counts["as expected" if one.as_expected else one.validity] += 1
         if not one.as_expected or one.before not in (None, one.validity):
             say(one.line())

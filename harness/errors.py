@@ -29,6 +29,18 @@ class RunBroken(Exception):
     """
 
 
+class OperationFailed(Exception):
+    """A node did not answer ok.  `outcome` is "fail" if the operation had no effect, and "info" if it may have one."""
+
+    def __init__(self, message: str, outcome: str = "info") -> None:
+        super().__init__(message)
+        self.outcome = outcome
+
+
+class Unsupported(Exception):
+    """The subject or the backend lacks what a campaign or a script needs.  The message has the reasons."""
+
+
 class BadInput(Exception):
     """Input that cannot be used.  The message is one line with the file, the place in it, and the problem."""
 

@@ -50,6 +50,8 @@ class Request:
 
     The answer to a read is a set or a list for a set, and an integer for a counter.  The answer to a digest is any
     JSON value or set.  It must be equal on two nodes exactly if both have the same data.
+
+    With your own workload, the value and the answer of any action are any JSON value.  `client` then names the sender.
     """
 
     number: int
@@ -57,6 +59,7 @@ class Request:
     object: str = ""
     type: str = ""
     value: Any = None
+    client: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +88,7 @@ class Persist:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """The request was carried out; `value` is for "read" and "digest"."""
+    """The request was carried out; `value` is its result."""
 
     request: Request
     value: Any = None

@@ -18,6 +18,7 @@ import msgspec
 from harness.errors import BadInput
 from harness.node import Answer, Config, Effect, Persist, Refuse, Request, Send, SetTimer
 from harness.plan.workloads import WORKLOADS
+from harness.plan.workloads.workload import as_json
 from harness.watchdog.detect import NOT_THEIRS, watch_calls_of
 from harness.watchdog.interrupt import Hung, guarded
 
@@ -145,6 +146,11 @@ def _answered(request: Request, value: Any) -> Any:
     if request.action == "digest":
         text = json.dumps(value, sort_keys=True, default=_in_order)
         return blake2b(text.encode(), digest_size=16).hexdigest()
+    if request.type not in WORKLOADS:
+        try:
+            return as_json(value, "")  # a copy, because the node may change its value later
+        except BadInput as error:
+            raise Misuse(f"Answer: {error}") from None
     if request.action != "read":
         return None
     read = WORKLOADS[request.type].read

@@ -27,6 +27,7 @@ class _Table(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     campaigns: tuple[str, ...] | str | None = None
     corpus: str = "corpus"
     store: str = "store"
+    modules: tuple[str, ...] = ()
 
 
 class Project(msgspec.Struct, frozen=True, kw_only=True):
@@ -37,6 +38,8 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
     folders: tuple[Path, ...] = ()
     corpus: Path = Path("corpus")
     store: Path = Path("store")
+    modules: tuple[str, ...] = ()
+    """The modules from which `check` may import the checkers that a stored run names."""
 
     def own_campaigns(self) -> dict[str, Path]:
         """Return the campaigns in the project's folders, by name.  A TOML file with no key of a campaign is none."""
@@ -89,6 +92,7 @@ def find_project(start: Path = Path()) -> Project:
             folders=tuple(_short(root / folder) for folder in named),
             corpus=_short(root / table.corpus),
             store=_short(root / table.store),
+            modules=table.modules,
         )
     return Project()
 

@@ -58,7 +58,7 @@ def is_of_project(path: Path, config: pytest.Config) -> bool:
     return path.resolve() in config.stash[_OWN]
 
 
-def _project(config: pytest.Config) -> Project:
+def project_of(config: pytest.Config) -> Project:
     from harness.project import Project
 
     return config.stash.get(_PROJECT, Project())
@@ -101,7 +101,7 @@ def check_options(config: pytest.Config) -> None:
     if backend is not None and backend not in BACKENDS:
         raise pytest.UsageError(plain(f'--knhk-backend: unknown backend "{backend}"; one of {", ".join(BACKENDS)}'))
     try:
-        where = _where(config)
+        where = where_of_options(config)
         problem = BACKENDS["sim"].missing(where.subject) if where.backend == "sim" else None
     except BadInput as error:
         raise pytest.UsageError(plain(str(error))) from None
@@ -109,7 +109,7 @@ def check_options(config: pytest.Config) -> None:
         raise pytest.UsageError(plain(f"--knhk-subject: {where.subject.name} in the simulator: {problem}"))
 
 
-def _where(config: pytest.Config, transport: str | None = None) -> Where:
+def where_of_options(config: pytest.Config, transport: str | None = None) -> Where:
     """Return where to run, from the options or from the plan to replay.  Raises BadInput."""
     from harness.run.where import read_replay, where_to
 
@@ -117,7 +117,7 @@ def _where(config: pytest.Config, transport: str | None = None) -> Where:
     file = Path(subject) if subject else None
     if replay is not None:
         return read_replay(Path(replay), backend=backend, subject=file).where
-    project = _project(config)
+    project = project_of(config)
     return where_to(backend or project.backend(file), file or project.subject, transport)
 
 
@@ -125,7 +125,7 @@ def markers(campaign: Campaign) -> set[str]:
     """Return a campaign's markers for `-m`: one for each kind of fault, and "quorum" if its nodes vote."""
     from faults.kinds import KINDS, kind_of
 
-    found = {KINDS[kind_of(fault)].marker for fault in campaign.faults}
+    found = {KINDS[kind_of(fault)].marker for fault in campaign.faults if kind_of(fault) in KINDS}
     return found | {"quorum"} if campaign.cluster.roster else found
 
 
@@ -139,15 +139,14 @@ class CampaignFile(pytest.File):
         """
         from harness.backends.registry import has_virtual_time
         from harness.plan.campaign import read_campaign
-        from harness.plan.compiler import compile_campaign
-        from harness.run.fit import transports_for
+        from harness.run.fit import plan_for, transports_for
 
         option = self.config.getoption
         name = self.path.stem
         try:
             campaign = read_campaign(self.path)
-            compile_campaign(campaign, option("--knhk-seed"), source=self.path.name)
-            where = _where(self.config)
+            where = where_of_options(self.config)
+            plan_for(campaign, option("--knhk-seed"), where, source=self.path.name)
         except BadInput as error:
             raise self.CollectError(plain(str(error))) from None
         for marker in sorted(markers(campaign)):
@@ -239,7 +238,7 @@ class CampaignItem(_Item):
         from harness.tools.sweep import sweep_campaign
 
         option = self.config.getoption
-        where = _where(self.config, self._transport)
+        where = where_of_options(self.config, self._transport)
         self._require_backend(where)
         coverage = Coverage()
         result = sweep_campaign(
@@ -247,7 +246,7 @@ class CampaignItem(_Item):
             seeds=self._seeds,
             until_caught=option("maxfail") == 1,
             where=where,
-            store=Path(option("--knhk-store") or _project(self.config).store),
+            store=Path(option("--knhk-store") or project_of(self.config).store),
             shrink_s=AT_ONCE_S,
             coverage=coverage,
         )
@@ -316,13 +315,13 @@ class CorpusItem(_Item):
         from harness.run.where import where_to
         from harness.tools.corpus import CORPUS, read_entry, relapse, where_of
 
-        entry, subject = read_entry(self.path), _where(self.config).subject
+        entry, subject = read_entry(self.path), where_of_options(self.config).subject
         if self.path.resolve().parent == CORPUS and subject.file is not None:
             pytest.skip(plain(f"a known bug of the reference mesh, and the subject is {subject.name}"))
         if self.config.getoption("--knhk-subject"):
             where = where_to(entry.backend, subject.file)
         else:
-            where = where_of(entry, self.path, _project(self.config))
+            where = where_of(entry, self.path, project_of(self.config))
         self._require_backend(where)
         explained = relapse(entry, where)
         if explained:

@@ -4,6 +4,7 @@
     command     the command that starts a node; "{config}" stands for the node's configuration file
     python      the Python class of a node, as "my_mesh:Node", instead of a command or beside it: see docs/own-mesh.md
     types       the types of objects that the mesh has, by their names in campaigns; default: all
+    takes       which of objects, long-strings, batches and digests the harness may send; default: all
     transports  the transports that its links can use: quic, tcp or both
     image       the image in which the backend docker runs the command
     offers      what the mesh can do beyond the required part of the contract, see Offer
@@ -21,13 +22,15 @@ from typing import Annotated, Literal
 import msgspec
 
 from checkers.compose import CHECKERS
+from checkers.history import ObjectEntry
 from harness.errors import BadInput
 from harness.node import FRAME_BYTES_MAX
 from harness.plan import limits
-from harness.plan.campaign import Cluster, Transport
+from harness.plan.campaign import TAKES, Cluster, Takes, Transport
+from harness.plan.custom import check_type
 from harness.plan.plan import Plan, PlannedCluster
 from harness.plan.reading import decode, read_bytes
-from harness.plan.workloads import WORKLOADS, TypeName
+from harness.plan.workloads import WORKLOADS
 
 Offer = Literal[
     "events", "visibility", "clock", "peers", "ticks", "failpoints", "stable", "byzantine", "telemetry", "work"
@@ -41,13 +44,25 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     name: str
     command: tuple[str, ...] = ()
     python: str = ""
-    types: tuple[TypeName, ...] = tuple(WORKLOADS)
+    types: tuple[str, ...] = tuple(WORKLOADS)
     transports: tuple[Transport, ...] = ("quic", "tcp")
     offers: tuple[Offer, ...] = ()
     image: str = ""
     directory: Path = msgspec.field(default_factory=Path)
     file: Path | None = None
     deadline_s: Annotated[float, limits.DEADLINE_S] = 0.0
+    takes: tuple[Takes, ...] = TAKES
+
+    @property
+    def python_path(self) -> tuple[str, ...]:
+        """The directories in which the subject's own workloads are found."""
+        return () if self.file is None else (str(self.file.parent),)
+
+    def has(self, entry: ObjectEntry) -> bool:
+        """Whether the subject has the object's type.  A file that lists no types claims the users' types, too."""
+        return not {entry.type, entry.workload}.isdisjoint(self.types) or (
+            self.file is not None and self.types == tuple(WORKLOADS)
+        )
 
     @property
     def is_reference(self) -> bool:
@@ -74,6 +89,8 @@ def read_subject(path: Path | None) -> Subject:
     subject = decode(read_bytes(path), Subject, msgspec.toml.decode, source=path.name, kind="TOML")
     if not subject.types or not subject.transports:
         raise BadInput(path.name, "types" if not subject.types else "transports", "names none")
+    for index, name in enumerate(subject.types):
+        check_type(name, path.name, f"types[{index}]")
     file = path.resolve()
     subject = msgspec.structs.replace(subject, directory=file.parent, file=file)
     if not subject.command:
@@ -102,12 +119,13 @@ def why_no_roster(subject: Subject) -> str | None:
     """Return why checkers could not judge the votes and quorums of `subject`, or None if they can."""
     wanted = {"stable": "stable writes", "events": "events", "visibility": "visibility"}
     missing = [words for offer, words in wanted.items() if offer not in subject.offers]
+    missing += [] if "digests" in subject.takes else ["digests"]
     return f"{subject.name} does not offer what quorums need ({', '.join(missing)})" if missing else None
 
 
 def lacks(plan: Plan, subject: Subject) -> list[str]:
     """Return the reasons why `subject` cannot run this plan on any backend."""
-    types = sorted({entry.type for entry in plan.objects}.difference(subject.types))
+    types = sorted({entry.workload or entry.type for entry in plan.objects if not subject.has(entry)})
     reasons = [f"{subject.name} has no {' or '.join(types)}"] if types else []
     if plan.cluster.roster and (reason := why_no_roster(subject)):
         reasons.append(reason)

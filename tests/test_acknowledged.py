@@ -3,7 +3,7 @@
 import pytest
 
 from checkers.history import Complete, Invoke
-from harness.run.acknowledged import ASKED_A_NODE_MAX, BEFORE_KILLS_MAX, Acknowledged
+from harness.adapters.mesh.acknowledged import ASKED_A_NODE_MAX, BEFORE_KILLS_MAX, Acknowledged
 
 
 def acknowledged(*writes):

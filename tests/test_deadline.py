@@ -3,12 +3,12 @@
 import msgspec
 import pytest
 
+from harness.adapters.mesh.deadline import RECONNECT_NS, TAIL_ROUNDS, deadline_for
+from harness.adapters.mesh.rounds import rounds_quantile
 from harness.plan.bounds import Allowance, deadline_on
 from harness.plan.campaign import Between, Campaign, Cluster, Network, WorkloadSpec
 from harness.plan.compiler import compile_campaign
-from harness.plan.deadline import RECONNECT_NS, TAIL_ROUNDS, deadline_for
 from harness.plan.limits import SECOND
-from harness.plan.rounds import rounds_quantile
 from harness.run.execution import execute
 
 

@@ -6,7 +6,7 @@ import pytest
 from hdrh.histogram import HdrHistogram
 from hdrh.log import HistogramLogReader
 
-from harness.run.hlog import histogram_logs
+from harness.adapters.mesh.hlog import histogram_logs
 from harness.run.store import RunDirectory
 from tests.checkers.cost.test_ticks import SECOND, Mesh
 

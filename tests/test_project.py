@@ -201,7 +201,7 @@ def test_two_crashes_in_one_campaign_are_two_failures(mesh, monkeypatch):
 
 def test_a_class_gets_larger_frames_in_the_simulator_and_a_reason_elsewhere(mesh, knhk):
     mesh(
-        "Node.start = lambda self, now: [SetTimer('', 1), Send(self.config.peers[0], encode(['adds', []]).ljust(70000))]"
+        "Node.start = lambda self, now: [SetTimer('', 1), Send(*self.config.peers, encode(['adds', []]).ljust(70000))]"
     )
     assert "at most 60000" in knhk("sweep", "small", "--seeds", "0")[1]
     Path("campaigns/small.toml").write_text(SMALL.replace("nodes = 2", "nodes = 2, frame_bytes_max = 70000"))

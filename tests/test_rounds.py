@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 import pytest
 
+from harness.adapters.mesh.rounds import default_trials, rounds_quantile, rounds_sample, specification_rounds
 from harness.plan import rounds
-from harness.plan.rounds import default_trials, rounds_quantile, rounds_sample, specification_rounds
 
 TABLE = {
     # nodes, fanout: mean of push, pull, push-pull, and push-pull with 30 % loss and a third silent; most of the latter

@@ -4,7 +4,7 @@ import pytest
 
 from checkers.compose import check
 from checkers.history import Phase
-from harness.backends.backend import Ask
+from harness.backends.backend import Op
 from harness.backends.simulator.backend import SimulatorBackend
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.plan.compiler import compile_campaign
@@ -38,7 +38,7 @@ class Latecomer(SimulatorBackend):
             self._left -= 1
             self._number += 1
             super().invoke(
-                0, Ask("late", "gset", "add", self._number), lambda _: super(Latecomer, self).invoke(0, ask, answer)
+                0, Op("late", "gset", "add", self._number), lambda _: super(Latecomer, self).invoke(0, ask, answer)
             )
             return
         super().invoke(node, ask, answer)

@@ -5,13 +5,13 @@ import json
 import msgspec
 import pytest
 
+from harness.adapters.mesh.deadline import deadline_for, writes_in
 from harness.cli import main
 from harness.errors import EXIT_BAD_INPUT, BadInput
 from harness.plan import limits
 from harness.plan.bundled import bundled
 from harness.plan.campaign import Cluster, Expect, Load, WorkloadSpec, read_campaign
 from harness.plan.compiler import compile_campaign
-from harness.plan.deadline import deadline_for, writes_in
 from harness.plan.plan import encode_plan
 from harness.plan.stored_plan import read_plan
 

@@ -8,7 +8,7 @@ from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.run import execution
-from harness.run.execution import TRIES, Outcome, until_decided
+from harness.run.execution import TRIES, Result, until_decided
 from harness.tools import seed
 from tests.test_timed_sweep import TINY
 
@@ -33,7 +33,7 @@ def test_the_field_decides_about_another_try_and_no_note_does(campaign, validity
     def run():
         tried.append(validity)
         result = CheckResult(checker="partition", validity=validity, notes=[NO_PROCESSOR])
-        return Outcome(PLANS[campaign], None, Verdict(validity, [result], load=load), None, 0.0, 0.0)
+        return Result(PLANS[campaign], None, Verdict(validity, [result], load=load), None, 0.0, 0.0)
 
     assert until_decided(run).verdict.validity == validity
     assert len(tried) == runs
@@ -42,7 +42,7 @@ def test_the_field_decides_about_another_try_and_no_note_does(campaign, validity
 def test_every_try_is_stored_and_shown(tmp_path, monkeypatch, capsys):
     """The simulator stands in for real nodes whose first try meets outside load."""
     first, check = [Verdict("unknown", [], load="outside")], execution.check
-    monkeypatch.setattr(execution, "check", lambda history: first.pop() if first else check(history))
+    monkeypatch.setattr(execution, "check", lambda history, custom: first.pop() if first else check(history))
     monkeypatch.setattr(seed, "has_virtual_time", lambda backend: False)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.chdir(tmp_path)

@@ -19,8 +19,11 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from heapq import merge
+from itertools import chain
 from operator import attrgetter
 from typing import Any, NamedTuple
+
+from msgspec.structs import replace
 
 from checkers.evidence.commits import Commits
 from checkers.evidence.elements import Elements
@@ -30,8 +33,20 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.reach import Reach
 from checkers.evidence.spans import Condition, Span
 from checkers.evidence.wipes import Wipes
-from checkers.history import FIRST_LINE, Complete, Event, FaultEvent, Header, History, Invoke, NodeEvent, Phase
-from checkers.types import TYPES, Shows
+from checkers.history import (
+    FIRST_LINE,
+    Complete,
+    Event,
+    FaultEvent,
+    Header,
+    History,
+    Invoke,
+    NodeEvent,
+    Outcome,
+    Phase,
+    as_set_read,
+)
+from checkers.types import Shows, type_named
 from checkers.verdict import Doubt
 
 UNHEARD_NS = 1_000_000_000
@@ -84,6 +99,29 @@ class Evidence:
         self._told: defaultdict[str, list[Told]] = defaultdict(list)
         self._offsets: dict[int, int] = {}
         self._read()
+        if unplanned := [event.entry for _, event in self.faults if event.entry is not None]:
+            self.header = replace(self.header, faults=[*self.header.faults, *unplanned])
+
+    def ops(
+        self, action: str | None = None, *, outcome: Outcome | None = None, object: str | None = None
+    ) -> Iterator[Operation]:
+        """Yield the operations on objects, in the order of their completions.  Each argument is a filter.
+
+        Operations that never ended come last, with the outcome "info".  The result of a read of a set is a whole list.
+        """
+        sets = set(self.objects("elements")) if action in (None, "read") else set()
+        last: dict[tuple[int, str], dict[Any, None]] = {}
+        for op in chain(self.operations, self.unfinished) if object is None else chain(*self.on(object)):
+            if not op.object or action not in (None, op.action) or outcome not in (None, op.outcome):
+                continue
+            if op.ok and op.action == "read" and op.object in sets:
+                change = as_set_read(op.result)
+                elements = last[op.node, op.object] = {} if change.base is None else last[op.node, op.object]
+                elements.update(dict.fromkeys(change.add))
+                for element in change.drop:
+                    del elements[element]
+                op = op._replace(complete=replace(op.complete, value=[*elements, *change.twice]))
+            yield op
 
     def _read(self) -> None:
         flying: dict[int, tuple[int, Invoke]] = {}
@@ -191,11 +229,11 @@ class Evidence:
 
     def objects(self, shows: Shows) -> list[str]:
         """The names of the objects whose reads the history records as `shows`: elements, number or value."""
-        return [entry.name for entry in self.header.objects if TYPES[entry.type].shows == shows]
+        return [entry.name for entry in self.header.objects if type_named(entry.type).shows == shows]
 
     def judged_by(self, checker: str) -> list[str]:
         """The names of the objects whose type has `checker` in its `judged_by`."""
-        return [entry.name for entry in self.header.objects if checker in TYPES[entry.type].judged_by]
+        return [entry.name for entry in self.header.objects if checker in type_named(entry.type).judged_by]
 
     @cached_property
     def commits(self) -> Commits:

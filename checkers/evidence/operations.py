@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from checkers.evidence.spans import FOREVER
-from checkers.history import Complete, Invoke
+from checkers.history import Complete, Invoke, Outcome
 
 QUESTIONS = ("read", "digest", "certificate")
 """The actions that do not change an object."""
 
 
 class Operation(NamedTuple):
-    """An invocation and its completion, with their event numbers."""
+    """An invocation and its completion, with their event numbers.  `value` is the argument."""
 
     invoked_at: int
     invoke: Invoke
@@ -35,6 +35,42 @@ class Operation(NamedTuple):
     @property
     def node(self) -> int:
         return self.invoke.node
+
+    @property
+    def process(self) -> str:
+        return self.invoke.process
+
+    @property
+    def object(self) -> str:
+        return self.invoke.object
+
+    @property
+    def action(self) -> str:
+        return self.invoke.action
+
+    @property
+    def value(self) -> Any:
+        return self.invoke.value
+
+    @property
+    def result(self) -> Any:
+        return self.complete.value
+
+    @property
+    def outcome(self) -> Outcome:
+        return self.complete.outcome
+
+    @property
+    def final(self) -> bool:
+        return self.invoke.final
+
+    @property
+    def start_ns(self) -> int:
+        return self.invoke.t
+
+    @property
+    def end_ns(self) -> int:
+        return self.complete.t
 
     @property
     def writes(self) -> bool:

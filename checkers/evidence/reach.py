@@ -34,7 +34,7 @@ from checkers.history import FaultEntry, FaultEvent, Header
 
 _STILL = ("kill", "pause")
 _ALONE = (*_STILL, "disconnect")
-HARMLESS = ("skew", "byzantine")
+HARMLESS = ("skew", "byzantine", "custom")
 """Kinds of faults that do not separate correct nodes from each other or from their clients."""
 
 

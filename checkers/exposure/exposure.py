@@ -56,7 +56,7 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
             (unknown if entry.required else notes).append(said)
     answered = _answered(evidence)
     for what, least in (("writes", options.writes_min), ("reads", options.reads_min)):
-        if answered[what] < least:
+        if answered[what] < least and _is_expected(what, evidence):
             unknown.append(f"{answered[what]} {what} were answered under load, at least {least} are needed")
     figures: dict[str, Any] = {
         "faults": len(faults),
@@ -71,14 +71,27 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
     return result(NAME, [], unknown=unknown, notes=notes, figures=figures)
 
 
+def _reads(evidence: Evidence) -> dict[tuple[str, str], str]:
+    return {(entry.name, action): "reads" for entry in evidence.header.objects for action in entry.reads}
+
+
+def _is_expected(what: str, evidence: Evidence) -> bool:
+    """Whether the load has "reads", or "writes".  A user's workload may have only one of the two."""
+    if not all(entry.workload for entry in evidence.header.objects):
+        return True
+    kinds = _reads(evidence)
+    sent = {kinds.get((op.object, op.action), "writes") for op in evidence.operations if op.invoke.by_client}
+    return what in sent or not sent
+
+
 def _answered(evidence: Evidence) -> Counter[str]:
-    loading = Condition()
+    loading, kinds = Condition(), _reads(evidence)
     for number, phase in evidence.phases:
         loading.set(number, phase.phase == "load")
     return Counter(
-        "reads" if one.invoke.action == "read" else "writes"
+        kinds.get((one.object, one.action), "writes")
         for one in evidence.operations
-        if one.ok and one.invoke.action != "digest" and loading.after(one.number)
+        if one.ok and one.invoke.by_client and loading.after(one.number)
     )
 
 

@@ -120,7 +120,7 @@ def check(evidence: Evidence, options: AvailabilityOptions) -> CheckResult:
 
 def _asked_by_client(invoke: Invoke) -> bool:
     """Whether a client asked for the operation.  The harness's own digests and final reads do not count."""
-    return invoke.action != "digest" and not invoke.final
+    return invoke.by_client
 
 
 def _one_a_request(operations: Iterable[Operation]) -> list[Operation]:

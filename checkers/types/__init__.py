@@ -19,4 +19,12 @@ TYPES: dict[str, DataType] = {
     "twopset": twopset.TYPE,
 }
 
-__all__ = ["TYPES", "DataType", "Fold", "Shows"]
+OPAQUE = DataType(shows="value", meaning=lambda updates: None)
+"""Stands for the type of a user's workload.  Only the workload's own checker knows its meaning."""
+
+
+def type_named(name: str) -> DataType:
+    return TYPES.get(name, OPAQUE)
+
+
+__all__ = ["TYPES", "DataType", "Fold", "Shows", "type_named"]

@@ -1,7 +1,7 @@
 """Convergence: nodes with equal commits have equal values, and after the heal all nodes become equal in time.
 
 A digest is a node's answer with two hashes: the root, over the commits that it has accepted, and one over its values.
-Core nodes are the correct nodes that must become equal after the heal.
+Core nodes are the correct nodes that must become equal after the heal.  Without digests, their reads are compared.
 
     `same-root-different-values`   two digests have one root and different values, at any time, on any nodes (strong
                                    convergence; Shapiro et al., "Conflict-free replicated data types", SSS 2011)
@@ -28,6 +28,8 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
 from checkers.history import Deadline
+from checkers.types import TYPES
+from checkers.values.equal_reads import EqualReads
 from checkers.verdict import Anomaly, CheckResult, Doubt, result
 
 NAME = "convergence"
@@ -45,6 +47,8 @@ class _Digest(NamedTuple):
 
 def check(evidence: Evidence, options: Options) -> CheckResult:
     """Invalid if the values differ or became equal too late.  Unknown if the final digest of a core node is missing."""
+    if not evidence.header.deadline.interval_ns:
+        return _by_reads(evidence)
     digests = [_digest(one) for one in evidence.operations if one.invoke.action == "digest" and one.ok]
     core, deadline = evidence.header.core, evidence.header.deadline
     anomalies = _contradictions(digests)
@@ -61,6 +65,9 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     }
     heals = [(number, phase.t) for number, phase in evidence.phases if phase.phase == "heal"]
     apart = [_diverged(final)] if len({(one.root, one.values) for one in final.values()}) > 1 else []
+    custom = EqualReads(evidence, [entry for entry in evidence.header.objects if entry.type not in TYPES])
+    apart += custom.diverged
+    unknown += custom.missing
     if not heals:
         unknown.append("the run never came to its heal")
     else:
@@ -81,6 +88,26 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     anomalies += apart
     why = [phase.note for _, phase in evidence.phases if phase.phase == "final" and phase.note]
     return result(NAME, anomalies, unknown=unknown, notes=why, figures=figures)
+
+
+def _by_reads(evidence: Evidence) -> CheckResult:
+    """Judge a run without digests.  Its deadline is no gossip deadline, so it has no interval."""
+    header = evidence.header
+    healed = next((phase.t for _, phase in evidence.phases if phase.phase == "heal"), None)
+    if healed is None:
+        return result(NAME, [], unknown=["the run never came to its heal"])
+    if not any(entry.compared for entry in header.objects):
+        return result(NAME, [], unknown=["no workload has final reads to compare"])
+    reads = EqualReads(evidence, header.objects)
+    apart, figures = reads.diverged, {"deadline_ms": header.deadline.total_ns / 1e6}
+    if reads.since is not None:
+        figures["converged_after_ms"] = (reads.since - healed) / 1e6
+        if 0 < header.deadline.total_ns < reads.since - healed:
+            apart.append(_late(reads.since - healed, header.deadline, []))
+    if starvation := evidence.starvation(Span(healed, evidence.end)):
+        doubts = [starvation.about(anomaly.message) for anomaly in apart]
+        return result(NAME, [], unknown=[*reads.missing, *doubts], figures=figures)
+    return result(NAME, apart, unknown=reads.missing, figures=figures)
 
 
 def _digest(one: Operation) -> _Digest:
@@ -155,4 +182,9 @@ def _late(took: int, d: Deadline, events: list[int]) -> Anomaly:
     return Anomaly("late", said, events, {"took_ns": took})
 
 
-CHECKER = Checker(name=NAME, check=check, anomalies=("same-root-different-values", "diverged", "late"))
+CHECKER = Checker(
+    name=NAME,
+    check=check,
+    anomalies=("same-root-different-values", "diverged", "late"),
+    usual=lambda run: run.converges,
+)

@@ -23,6 +23,7 @@ from checkers.checker import Checker, Options
 from checkers.evidence.commits import Commits
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
+from checkers.types import TYPES
 from checkers.verdict import Anomaly, CheckResult, result
 
 NAME = "sessions"
@@ -101,5 +102,6 @@ CHECKER = Checker(
     check=check,
     anomalies=(WRITE_UNSEEN, WENT_BACKWARDS),
     options=SessionsOptions,
+    usual=lambda run: not run.types.isdisjoint(TYPES),
     offers="visibility",
 )

@@ -244,5 +244,6 @@ CHECKER = Checker(
     name=NAME,
     check=check,
     anomalies=("wrong-value", "went-backwards", "own-write-unseen", "seen-and-left"),
+    usual=lambda run: not run.types.isdisjoint(TYPES),
     offers="visibility",
 )

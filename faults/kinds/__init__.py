@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from functools import reduce
 from operator import or_
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from faults.kinds import byzantine, cut, disconnect, kill, link, pause, skew
+from faults.kinds import byzantine, custom, cut, disconnect, kill, link, pause, skew
 from faults.kinds.kind import BaseFault, BaseSpec
 
 
@@ -32,15 +32,28 @@ KINDS = {
     "byzantine": Kind(byzantine.ByzantineSpec, byzantine.Byzantine, "byzantine"),
 }
 """The fault kinds by their name in a campaign, `fault = "..."`."""
+ALIASES = {"partition": "cut"}
 
 if TYPE_CHECKING:
     FaultSpec = BaseSpec
     Fault = BaseFault
 else:  # msgspec chooses the struct of a union by its tag
-    FaultSpec = reduce(or_, (kind.spec for kind in KINDS.values()))
-    Fault = reduce(or_, (kind.fault for kind in KINDS.values()))
+    FaultSpec = reduce(or_, (kind.spec for kind in KINDS.values())) | custom.CustomSpec
+    Fault = reduce(or_, (kind.fault for kind in KINDS.values())) | custom.Custom
 
 
 def kind_of(one: BaseFault | BaseSpec) -> str:
-    """The name of the fault's kind, a key of KINDS."""
+    """The name of the fault's kind, a key of KINDS or "custom"."""
     return str(one.__struct_config__.tag)
+
+
+def fault_table(table: Any) -> Any:
+    """Return a `[[faults]]` table as FaultSpec reads it: no alias, and the fields of a user's fault apart."""
+    name = table.get("fault") if isinstance(table, dict) else None
+    if not isinstance(name, str):
+        return table
+    if ":" not in name:
+        return {**table, "fault": ALIASES.get(name, name)}
+    common = {key: value for key, value in table.items() if key in BaseSpec.__struct_fields__}
+    fields = {key: value for key, value in table.items() if key not in common and key != "fault"}
+    return {**common, "fault": "custom", "name": name, "fields": fields}

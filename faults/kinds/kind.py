@@ -14,6 +14,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 from msgspec import Meta
 
+from faults.fault import Fault, Nemesis, Proof
 from faults.grudges import GRUDGES, Links, groups
 
 Wiring = Literal["relayed", "direct"]
@@ -37,8 +38,11 @@ def require(holds: bool, rule: str) -> None:
         raise ValueError(rule)
 
 
-class BaseFault(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, tag_field="fault"):
+class BaseFault(Fault, frozen=True, kw_only=True, forbid_unknown_fields=True, tag_field="fault"):
     """A planned fault.  Making one with invalid values raises ValueError, or ValidationError if msgspec reads it."""
+
+    async def stop(self, nemesis: Nemesis) -> Proof:
+        return await nemesis.undo()
 
     @classmethod
     def capabilities(cls) -> tuple[str, ...]:

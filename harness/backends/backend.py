@@ -1,6 +1,6 @@
 """The protocol of a backend, by which one runner drives the simulator, local processes and containers.
 
-The runner never waits.  The backend calls it back, in virtual or in real time.  Times are integer nanoseconds since the
+No method waits.  The backend calls back, in virtual or in real time.  Times are integer nanoseconds since the
 start of the load, on the harness's own clock.
 """
 
@@ -12,15 +12,15 @@ from typing import Any, Protocol
 import msgspec
 
 from checkers.history import Level
+from faults.fault import Proof
 from faults.planned import PlannedFault, Trigger
 from harness.plan.bounds import Allowance
 
 
-class Ask(msgspec.Struct, frozen=True):
-    """One request to one node, in the terms of the node contract.
+class Op(msgspec.Struct, frozen=True):
+    """One operation of `client` on one node.  `value` is its argument, any JSON value.
 
-    `action` is an operation of the type, "read", "digest", "status" or "certificate".  `value` is the element, the
-    amount, or the commit (hex) whose certificate is wanted.  `also` has further writes for the same commit.
+    An operation without an object and a type is about the node itself.  `also` has the further writes of a batch.
     """
 
     object: str
@@ -28,13 +28,14 @@ class Ask(msgspec.Struct, frozen=True):
     action: str
     value: Any = None
     level: Level = "local"
-    also: tuple[Ask, ...] = ()
+    also: tuple[Op, ...] = ()
+    client: str = ""
 
 
 class Answer(msgspec.Struct, frozen=True):
     """The outcome of a request: "ok", "fail" (certainly not carried out) or "info" (unknown).
 
-    The value of a write is a list with the effect of each operation, or None.
+    The value of a write to a CRDT type is a list with the effect of each operation, or None.
 
     With `breaks_contract`, the node's answer broke the node contract, and `error` says how.
     """
@@ -48,10 +49,7 @@ class Answer(msgspec.Struct, frozen=True):
     breaks_contract: bool = False
 
 
-Evidence = dict[str, int | float | str]
-"""What was observed of a fault.  At its end, `bites` is the number of effects."""
-
-FaultDone = Callable[[Evidence, str | None], None]
+FaultDone = Callable[[Proof, str | None], None]
 """Called with (evidence, problem) after a fault has started or ended.
 
 The problem is one line if the fault could not be started or ended, else None.
@@ -77,19 +75,8 @@ class Drift(msgspec.Struct, frozen=True):
         return f"timing drift p50 {p50:.1f} ms, p99 {p99:.1f} ms, max {most:.1f} ms"
 
 
-class Backend(Protocol):
-    """One cluster for one run of one plan."""
-
-    name: str
-    network_name: str
-    allowance: Allowance
-
-    def start(self, observer: NodeObserver) -> None:
-        """Start every node.  `observer` gets what nodes report, and what the backend observes of them."""
-
-    def agents(self) -> list[str]:
-        """Return the agent id (hex) of each node, by number."""
-        ...
+class Clock(Protocol):
+    """Virtual or real time."""
 
     def now(self) -> int:
         """Return the nanoseconds since the start of the load."""
@@ -98,17 +85,22 @@ class Backend(Protocol):
     def call_at(self, at: int, call: Callable[[], None]) -> None:
         """Call `call` once at the time `at`, or as soon as possible after it."""
 
-    def when(self, trigger: Trigger, call: Callable[[], None]) -> None:
-        """Call `call` once, right after the action that the trigger names.  Only possible before `start`."""
 
-    def invoke(self, node: int, ask: Ask, done: Callable[[Answer], None]) -> None:
+class Connection(Clock, Protocol):
+    """All that a client needs."""
+
+    def invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         """Send a request to a node, on a path that no fault affects.
 
         `done` is called at most once, and perhaps never if no answer comes.  So the caller needs its own time-out.
         """
 
-    def hear(self, done: Callable[[], None]) -> None:
-        """At the end of a run, record the nodes' remaining events and last measurements.  Then call `done`."""
+
+class Injector(Clock, Protocol):
+    """All that the nemesis needs."""
+
+    def when(self, trigger: Trigger, call: Callable[[], None]) -> None:
+        """Call `call` once, right after the action that the trigger names.  Only possible before `start`."""
 
     def inject(self, planned: PlannedFault, done: FaultDone) -> None:
         """Start a fault.
@@ -121,6 +113,24 @@ class Backend(Protocol):
 
         `done` is called once: with the observed effects when the end is confirmed, or with a problem.
         """
+
+
+class Backend(Connection, Injector, Protocol):
+    """The life cycle of one cluster for one run."""
+
+    name: str
+    network_name: str
+    allowance: Allowance
+
+    def start(self, observer: NodeObserver) -> None:
+        """Start every node.  `observer` gets what nodes report, and what the backend observes of them."""
+
+    def agents(self) -> list[str]:
+        """Return the agent id (hex) of each node, by number."""
+        ...
+
+    def hear(self, done: Callable[[], None]) -> None:
+        """At the end of a run, record the nodes' remaining events and last measurements.  Then call `done`."""
 
     def run(self) -> None:
         """Run until a callback calls `stop`."""

@@ -6,7 +6,7 @@ import asyncio
 import statistics
 import time
 
-from harness.backends.backend import Ask
+from harness.backends.backend import Op
 from harness.backends.docker.hosts import DockerHosts, missing_here
 from harness.backends.real.control import Control
 from harness.plan.campaign import Campaign, Cluster, WorkloadSpec
@@ -42,7 +42,7 @@ async def _measure(plan: Plan, aim_s: float) -> list[str]:
     try:
         begun = time.perf_counter()
         await hosts.start({})
-        asks = [Ask("elements", "gset", "add", node) for node in range(nodes)]
+        asks = [Op("elements", "gset", "add", node) for node in range(nodes)]
         answers = await asyncio.gather(*(control.ask(*hosts.control(node), ask) for node, ask in enumerate(asks)))
         up = time.perf_counter() - begun
         assert all(answer.outcome == "ok" for answer in answers), answers

@@ -18,7 +18,7 @@ from faults.kinds.cut import Cut
 from faults.kinds.kill import Kill
 from faults.planned import PlannedFault, Trigger
 from faults.streams import stream
-from harness.backends.backend import Answer, Ask, FaultDone, NodeObserver
+from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
 from harness.backends.simulator.loop import Loop
 from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan
@@ -46,7 +46,7 @@ class _Node:
         self._seen: dict[tuple[str, Any], dict[tuple[str, int], None]] = {}
         """What the next operation on an object, or on one of its elements or keys, has to name: (commit, place)."""
 
-    def value(self, ask: Ask) -> Any:
+    def value(self, ask: Op) -> Any:
         """What a read shows."""
         value = self._fold(ask.object, ask.type).value()
         return list(value) if TYPES[ask.type].shows == "elements" else value
@@ -54,7 +54,7 @@ class _Node:
     def _fold(self, name: str, kind: str) -> Fold:
         return self.folds.get(name) or self.folds.setdefault(name, TYPES[kind].fold())
 
-    def prepare(self, ask: Ask) -> dict[str, Any]:
+    def prepare(self, ask: Op) -> dict[str, Any]:
         """The operation for a client's request."""
         value = ask.value
         if ask.action in TYPES[ask.type].names_seen:
@@ -137,11 +137,11 @@ class InstantMesh:
     def when(self, trigger: Trigger, call: Callable[[], None]) -> None:
         raise NotImplementedError
 
-    def invoke(self, node: int, ask: Ask, done: Callable[[Answer], None]) -> None:
+    def invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         answer = Answer("fail", error="connection refused") if node in self._dead else self._answer(node, ask)
         self._loop.at(self._loop.now + ANSWER_NS, done, answer)
 
-    def _answer(self, number: int, ask: Ask) -> Answer:
+    def _answer(self, number: int, ask: Op) -> Answer:
         node = self._nodes[number]
         if ask.action == "digest":
             return Answer("ok", value={"root": _hash("root", *node.known), "digest": _hash("values", *node.known)})
@@ -150,7 +150,7 @@ class InstantMesh:
             return Answer("ok", value=node.value(ask), visible=sorted(heads))
         return Answer("ok", commit=self._commit(number, ask)["id"])
 
-    def _commit(self, number: int, ask: Ask) -> Commit:
+    def _commit(self, number: int, ask: Op) -> Commit:
         node, chain = self._nodes[number], self._chains[number]
         fresh = [author for author, count in enumerate(node.known) if author != number and count > node.named[author]]
         commit = {

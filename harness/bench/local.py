@@ -13,7 +13,7 @@ from typing import Any
 
 from faults.grudges import groups
 from faults.kinds.cut import Cut
-from harness.backends.backend import Ask
+from harness.backends.backend import Op
 from harness.backends.local.hosts import LocalHosts, missing_here
 from harness.backends.real.control import Control
 from harness.backends.real.links import LinkFaults
@@ -121,7 +121,7 @@ class _Nodes:
 
     async def write(self, what: str) -> None:
         """Add a different element on each node."""
-        asks = [Ask("elements", "gset", "add", f"{what} {node}") for node in range(NODES)]
+        asks = [Op("elements", "gset", "add", f"{what} {node}") for node in range(NODES)]
         answers = await asyncio.gather(
             *(self._control.ask(*self.hosts.control(node), ask) for node, ask in enumerate(asks))
         )

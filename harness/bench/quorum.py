@@ -16,13 +16,13 @@ from typing import Any
 from checkers.history import Complete, Invoke, NodeEvent
 from faults.kinds.byzantine import ByzantineSpec
 from faults.kinds.cut import CutSpec
-from harness.backends.backend import Ask
+from harness.backends.backend import Op
 from harness.backends.local.hosts import LocalHosts, missing_here
 from harness.backends.real.control import Control
 from harness.plan.campaign import Campaign, Cluster, Load, Network, Transport, WorkloadSpec
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
-from harness.run.execution import Outcome, execute, lacking
+from harness.run.execution import Result, execute, lacking
 from harness.subject import REFERENCE
 
 MILLISECOND = 1_000_000
@@ -68,7 +68,7 @@ def _partitions() -> list[str]:
     return lines
 
 
-def _partition_line(outcome: Outcome) -> str:
+def _partition_line(outcome: Result) -> str:
     figures = next(one.figures for one in outcome.verdict.results if one.checker == "partition")
     wanted = [one for one in sorted(figures) if one.startswith(("detection", "recover")) or one.endswith("bound_ms")]
     told = ", ".join(f"{name} {_number(figures[name])}" for name in wanted)
@@ -98,7 +98,7 @@ def _round_trips() -> list[str]:
     ]
 
 
-def _latencies_ms(outcome: Outcome) -> dict[tuple[str, str], list[float]]:
+def _latencies_ms(outcome: Result) -> dict[tuple[str, str], list[float]]:
     """Return the latencies by (read or write, level).
 
     Only operations that began on a healthy mesh count.  Earlier votes have to wait until all nodes may vote.
@@ -116,7 +116,7 @@ def _latencies_ms(outcome: Outcome) -> dict[tuple[str, str], list[float]]:
     return found
 
 
-def _ready_at(outcome: Outcome) -> int:
+def _ready_at(outcome: Result) -> int:
     """Return when the last node had become healthy and could vote (ns on the harness's clock)."""
     told = [one for one in outcome.history.events if isinstance(one, NodeEvent)]
     return max(one.t for one in told if one.name == "enrolled" or one.data.get("to") == "healthy")
@@ -183,7 +183,7 @@ async def _closed_loop(hosts: LocalHosts, control: Control, nodes: int, level: A
         while time.perf_counter() < until:
             begun = time.perf_counter()
             written += 1
-            ask = Ask("bench", "gset", "add", f"{level}/{node}/{number}/{written}", level)
+            ask = Op("bench", "gset", "add", f"{level}/{node}/{number}/{written}", level)
             answer = await control.ask(address, token, ask)
             if answer.outcome == "ok":
                 latencies.append((time.perf_counter() - begun) * 1000)
@@ -247,7 +247,7 @@ async def _open_loop(hosts: LocalHosts, control: Control, level: Any) -> list[fl
     latencies: list[float] = []
 
     async def write(number: int, begun: float) -> None:
-        ask = Ask("bench", "gset", "add", f"{level}/{begun}/{number}", level)
+        ask = Op("bench", "gset", "add", f"{level}/{begun}/{number}", level)
         if (await control.ask(address, token, ask)).outcome == "ok":
             latencies.append((time.perf_counter() - begun) * 1000)
 

@@ -38,6 +38,16 @@ class Operation(msgspec.Struct):
     value: Any = None
 
 
+class Invoked(msgspec.Struct):
+    """The body of POST /invoke."""
+
+    action: str
+    object: str = ""
+    type: str = ""
+    value: Any = None
+    client: str = ""
+
+
 class Asked(msgspec.Struct):
     """The body of POST /operations."""
 
@@ -59,6 +69,7 @@ class Control:
         made.add_routes(
             [
                 web.post("/operations", self._operations),
+                web.post("/invoke", self._invoke),
                 web.post("/clock", self._clock),
                 web.get("/objects/{name}", self._object),
                 web.get("/digest", self._digest),
@@ -93,6 +104,12 @@ class Control:
             if isinstance(answer, Refuse):
                 return _error(500 if done else 409, answer.reason)
         return web.json_response({"resolved": [{} for _ in operations]})
+
+    async def _invoke(self, request: web.Request) -> web.Response:
+        op = msgspec.json.decode(await request.read(), type=Invoked)
+        if self.state != "serving":
+            return _error(503, self.state)
+        return _told(await self._server.ask(op.action, op.object, op.type, op.value, op.client), "value")
 
     async def _object(self, request: web.Request) -> web.Response:
         kind = request.query.get("type", "")

@@ -61,10 +61,12 @@ class NodeServer:
             self._wall_offset_ns = int(self._clock_file.read_text())
             self._clock_file.unlink()
 
-    async def ask(self, action: str, object: str = "", type: str = "", value: Any = None) -> Answer | Refuse:
+    async def ask(
+        self, action: str, object: str = "", type: str = "", value: Any = None, client: str = ""
+    ) -> Answer | Refuse:
         """Give a client's request to the node, and return its answer.  There is no time-out."""
         self._requests += 1
-        request = Request(self._requests, action, object, type, value)
+        request = Request(self._requests, action, object, type, value, client)
         answer: asyncio.Future[Answer | Refuse] = asyncio.get_running_loop().create_future()
         self._waiting[request.number] = answer
         try:

@@ -12,16 +12,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, get_args
 
 import msgspec
 from msgspec import Meta
 from msgspec.structs import replace
 
-from faults.kinds import FaultSpec
+from faults.kinds import FaultSpec, fault_table
+from faults.kinds.custom import CustomSpec
 from harness.errors import BadInput
+from harness.named import is_reference, root_of
 from harness.plan import limits
 from harness.plan.bundled import CAMPAIGNS
+from harness.plan.custom import check_type
 from harness.plan.draw import cases, draw, leaves_open, place_in_file
 from harness.plan.reading import decode, read_bytes
 from harness.plan.workloads import TypeName
@@ -31,6 +34,9 @@ DelayMs = Annotated[float, Meta(ge=0, le=60_000)]
 Loss = Annotated[float, Meta(ge=0, lt=1)]
 Transport = Literal["quic", "tcp"]
 Observed = Literal["selections", "resources", "telemetry"]
+Takes = Literal["objects", "long-strings", "batches", "digests"]
+"""What a subject may be sent besides single operations with short values on one object of each type."""
+TAKES: tuple[Takes, ...] = get_args(Takes)
 Wiring = Literal["relayed", "direct"]
 Strategy = Literal["random", "nearest", "hybrid", "region"]
 
@@ -133,7 +139,7 @@ class WorkloadSpec(Shares, frozen=True, kw_only=True):
     correct nodes.
     """
 
-    type: TypeName
+    type: str
     object: str = ""
     objects: Annotated[int, Meta(ge=1, le=1000)] = 3
     rate: Annotated[float, Meta(gt=0, le=100_000)] = 20.0
@@ -205,6 +211,14 @@ class Campaign(_Table, frozen=True):
     assumes: Assumes = Assumes()
     requires: Requires = Requires()
     fit: Fit = Fit()
+    python_path: tuple[str, ...] = ()
+    """Further directories with the modules that the campaign names."""
+
+    @property
+    def names_code(self) -> bool:
+        """Whether the campaign names a user's workload, checker or fault."""
+        names = [*(spec.type for spec in self.workloads), *(check.name for check in self.checks)]
+        return any(map(is_reference, names)) or any(isinstance(spec, CustomSpec) for spec in self.faults)
 
     @property
     def load_s(self) -> float:
@@ -228,7 +242,7 @@ class OpenCampaign(Campaign, frozen=True, kw_only=True):
         The function turns a place in the drawn campaign into the place in the file.
         """
         tables = draw(self.tables, seed, source=source)
-        return _decode(tables, source), partial(place_in_file, tables)
+        return replace(_decode(tables, source), python_path=self.python_path), partial(place_in_file, tables)
 
 
 def read_campaign(path: Path) -> Campaign:
@@ -236,12 +250,18 @@ def read_campaign(path: Path) -> Campaign:
     campaign = parse_campaign(read_bytes(path), source=path.name)
     if path.resolve().is_relative_to(CAMPAIGNS):
         return replace(campaign, fit=replace(campaign.fit, enabled=True))
-    return campaign
+    folder = path.resolve().parent
+    directories = (*(folder / name for name in campaign.python_path), folder, root_of(folder), Path.cwd())
+    return replace(campaign, python_path=tuple(str(directory.resolve()) for directory in directories))
 
 
 def parse_campaign(text: bytes, *, source: str) -> Campaign:
     """Read the campaign in `text`.  Raises BadInput, which names `source`."""
-    tables = decode(text, dict[str, Any], msgspec.toml.decode, source=source, kind="TOML")
+    return campaign_from(decode(text, dict[str, Any], msgspec.toml.decode, source=source, kind="TOML"), source=source)
+
+
+def campaign_from(tables: dict[str, Any], *, source: str) -> Campaign:
+    """Return the campaign that plain tables describe.  Raises BadInput, which names `source`."""
     if not leaves_open(tables):
         return _decode(tables, source)
     draws = cases(tables, source=source)
@@ -251,8 +271,20 @@ def parse_campaign(text: bytes, *, source: str) -> Campaign:
     return OpenCampaign(**{name: getattr(first, name) for name in Campaign.__struct_fields__}, tables=tables)
 
 
+def workload_table(table: Any) -> Any:
+    """Return a `[[workloads]]` table with the default for a user's workload: one object."""
+    return {"objects": 1, **table} if isinstance(table, dict) and is_reference(str(table.get("type"))) else table
+
+
 def _decode(tables: dict[str, Any], source: str) -> Campaign:
+    ready = dict(tables)
+    for key, prepare in (("faults", fault_table), ("workloads", workload_table)):
+        if isinstance(tables.get(key), list):
+            ready[key] = [prepare(table) for table in tables[key]]
     try:
-        return decode(tables, Campaign, msgspec.convert, source=source, kind="a campaign")
+        campaign = decode(ready, Campaign, msgspec.convert, source=source, kind="a campaign")
+        for index, spec in enumerate(campaign.workloads):
+            check_type(spec.type, source, f"workloads[{index}].type")
+        return campaign
     except BadInput as error:
         raise BadInput(source, place_in_file(tables, error.place), error.problem) from None

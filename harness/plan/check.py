@@ -6,31 +6,31 @@ The limits of a single field stand at the field, in `campaign` and `plan`.  `cla
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from math import isclose
 
 from faults.planned import At, Trigger
 from harness.errors import BadInput, require
 from harness.plan import limits
+from harness.plan.adapter import ADAPTERS, adapter_named
 from harness.plan.claim import check_claim, check_required
-from harness.plan.deadline import deadline_for, writes_in
 from harness.plan.plan import Plan, PlannedCluster, PlannedOperation, byzantine_seats, fault_nodes, requests_of
 from harness.plan.workloads import WORKLOADS
 
 ASKS = ("read", "digest")
-SAMPLED = 2
-"""Two versions of a library may sample the same model with results that differ by this many rounds."""
+RESERVED = ("digest", "certificate")
+"""Checkers know these actions by their names alone, so a workload cannot have them."""
 
 
 def check_plan(plan: Plan, source: str) -> None:
     """Raise BadInput with `source` and the place if no run could carry out the plan or confirm its claim."""
     check_name(plan.campaign, limits.CAMPAIGN_NAME_BYTES_MAX, source, "campaign")
     require(bool(plan.shows.strip()), source, "shows", "is empty: say in one sentence what the campaign shows")
+    require(plan.adapter in ADAPTERS, source, "adapter", f"is one of {', '.join(ADAPTERS)}")
     named: set[str] = set()
     for index, entry in enumerate(plan.objects):
         check_object(entry.name, named, source, f"objects[{index}].name")
         named.add(entry.name)
         said = f'no type "{entry.type}"; one of {", ".join(WORKLOADS)}'
-        require(entry.type in WORKLOADS, source, f"objects[{index}].type", said)
+        require(entry.type in WORKLOADS or bool(entry.workload), source, f"objects[{index}].type", said)
     liars = byzantine_seats(plan)
     correct = [node for node in range(plan.cluster.nodes) if node not in liars]
     check_cluster(plan.cluster, source)
@@ -39,7 +39,7 @@ def check_plan(plan: Plan, source: str) -> None:
     _check_faults(plan, source)
     check_required(plan.requires, source, "requires")
     check_claim(plan, source)
-    _check_deadline(plan, source)
+    adapter_named(plan.adapter).check(plan, source)
 
 
 def check_name(name: str, bytes_max: int, source: str, place: str) -> None:
@@ -89,7 +89,7 @@ def _check_operations(plan: Plan, correct: Sequence[int], source: str) -> None:
             raise BadInput(source, f"{place}.node", f"is {operation.node}; the correct nodes are {correct}")
         if operation.again is not None and (operation.again not in asked or operation.action in ASKS):
             raise BadInput(source, f"{place}.again", f"is only for writes, and one of the correct nodes {correct}")
-        wrong = _wrong(operation, types, plan.cluster.roster)
+        wrong = wrong_field(operation, types, plan)
         if wrong is not None:
             raise BadInput(source, f"{place}.{wrong[0]}", wrong[1])
         if operation.id in ids:
@@ -109,21 +109,28 @@ def _common(one: PlannedOperation) -> tuple[object, ...]:
     return one.request, one.client, one.node, one.again, one.at_ns, one.level
 
 
-def _wrong(operation: PlannedOperation, types: dict[str, str], roster: bool) -> tuple[str, str] | None:
+def wrong_field(operation: PlannedOperation, types: dict[str, str], plan: Plan) -> tuple[str, str] | None:
     """Return (field, problem) if a field of `operation` does not fit the others, else None."""
     name, action = operation.object, operation.action
     if name not in types:
         return "object", f'no object "{name}"; one of {", ".join(filter(None, types))}'
     if operation.type != types[name]:
         return "type", f'is "{types[name]}" for the object "{name}"'
+    if name and operation.type not in WORKLOADS:
+        if action in RESERVED:
+            return "action", f'"{action}" is an action of the harness; choose another name'
+        plain = (operation.level, operation.seen, operation.request) == ("local", None, None)
+        return (
+            None if plain else ("level", "seen and request are only for CRDT types, and so are other levels than local")
+        )
     writes = WORKLOADS[operation.type].writes if name else {}
-    read = "read" if name else "digest"
-    if action != read and action not in writes:
-        return "action", f'no action "{action}"; one of {", ".join([*writes, read])}'
+    reads = ("read",) if name else adapter_named(plan.adapter).questions
+    if action not in reads and action not in writes:
+        return "action", f'no action "{action}"; one of {", ".join([*writes, *reads])}'
     levels = ("local", "stable") if action in writes else ("local", "quorum") if name else ("local",)
     if operation.level not in levels:
         return "level", f'of "{action}" is one of {", ".join(levels)}'
-    if operation.level != "local" and not roster:
+    if operation.level != "local" and not plan.cluster.roster:
         return "level", "needs cluster.roster = true"
     argument = writes.get(action)
     if operation.seen is not None:
@@ -147,29 +154,3 @@ def _check_faults(plan: Plan, source: str) -> None:
         for node in [*fault_nodes(planned), *([planned.start.node] if isinstance(planned.start, Trigger) else [])]:
             if not 0 <= node < nodes:
                 raise BadInput(source, place, f"no node {node}; nodes are 0 to {nodes - 1}")
-
-
-def _check_deadline(plan: Plan, source: str) -> None:
-    """Refuse a deadline other than the one computed for this plan, because verdicts depend on it.
-
-    `transfer_ns` may be longer: a shrunk plan has fewer writes, but keeps its first deadline.  `rounds` may differ by
-    SAMPLED.
-    """
-    told = plan.deadline
-    needed = deadline_for(plan.cluster, core=plan.core, writes=writes_in(plan.operations))
-    for field in ("interval_ns", "exchange_ns", "reconnect_ns"):
-        if getattr(told, field) != getattr(needed, field):
-            raise BadInput(source, f"deadline.{field}", f"is {getattr(needed, field)} for this cluster")
-    # Libraries may compute the logarithm differently.
-    if not isclose(told.specification_rounds, needed.specification_rounds):
-        raise BadInput(source, "deadline.specification_rounds", f"is {needed.specification_rounds} for this cluster")
-    if abs(told.rounds - needed.rounds) > SAMPLED:
-        raise BadInput(source, "deadline.rounds", f"is {needed.rounds} for this cluster")
-    # A workload plans at most OPERATIONS_MAX operations on average.  Shrinking may have removed objects from the plan.
-    drawn = 2 * limits.OPERATIONS_MAX * max(1, len(plan.objects))
-    most = deadline_for(plan.cluster, core=plan.core, writes=drawn).transfer_ns
-    if not needed.transfer_ns <= told.transfer_ns <= most:
-        raise BadInput(source, "deadline.transfer_ns", f"is {needed.transfer_ns} for this plan, {most} at most")
-    total_ns = told.reconnect_ns + told.transfer_ns + (told.rounds + 1) * (told.interval_ns + told.exchange_ns)
-    if told.total_ns != total_ns:
-        raise BadInput(source, "deadline.total_ns", f"is {total_ns} by its parts")

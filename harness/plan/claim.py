@@ -12,16 +12,22 @@ from faults.kinds.disconnect import Disconnect
 from faults.kinds.kill import Kill
 from faults.planned import PlannedFault, all_capabilities
 from harness.errors import BadInput, require
+from harness.named import is_reference
 from harness.plan.plan import Plan, fault_nodes, seats_of
 
 
 def check_claim(plan: Plan, source: str) -> None:
     """Raise BadInput with `source` and the place if no run could confirm what `plan` claims."""
-    _check_cluster(plan, source)
-    _check_kills(plan, source)
+    check_faults_fit(plan, source)
     _try_checks(plan, source)
     _check_expected(plan, source)
     _check_quorums(plan, source)
+
+
+def check_faults_fit(plan: Plan, source: str) -> None:
+    """Raise BadInput if the faults do not fit the cluster, or each other."""
+    _check_cluster(plan, source)
+    _check_kills(plan, source)
 
 
 def wiped_by(faults: Iterable[PlannedFault]) -> set[int]:
@@ -70,8 +76,8 @@ def _try_checks(plan: Plan, source: str) -> None:
     """Refuse unknown checkers and options before the run instead of after it."""
     named = [check.name for check in plan.checks]
     for index, check in enumerate(plan.checks):
-        said = f'unknown checker "{check.name}"; one of {", ".join(sorted(CHECKERS))}'
-        require(check.name in CHECKERS, source, f"checks[{index}].name", said)
+        said = f'unknown checker "{check.name}"; one of {", ".join(sorted(CHECKERS))}, or "module:name"'
+        require(check.name in CHECKERS or is_reference(check.name), source, f"checks[{index}].name", said)
         try:
             read_options(check.name, check.options, plan.objects)
         except ValueError as error:
@@ -85,10 +91,11 @@ def _check_expected(plan: Plan, source: str) -> None:
     Only a campaign that expects "invalid" names anomalies, and it must name one.
     """
     expect = plan.expect
-    possible = [name for check in plan.checks for name in CHECKERS[check.name].anomalies]
+    bundled = [CHECKERS[check.name] for check in plan.checks if check.name in CHECKERS]
+    possible = [name for checker in bundled for name in checker.anomalies]
     for index, name in enumerate(expect.anomalies):
         said = f'no check of this campaign finds "{name}"; they find {", ".join(possible)}'
-        require(name in possible, source, f"expect.anomalies[{index}]", said)
+        require(name in possible or len(bundled) < len(plan.checks), source, f"expect.anomalies[{index}]", said)
     named = bool(expect.anomalies)
     require(named or expect.validity == "valid", source, "expect.anomalies", "is empty: name those that must be found")
     require(not named or expect.validity == "invalid", source, "expect.anomalies", 'needs validity = "invalid"')

@@ -6,31 +6,38 @@ nodes or checkers, and a claim whose assumptions the campaign itself breaks.
 
 from __future__ import annotations
 
+from collections.abc import Collection, Sequence
 from itertools import chain
+from operator import attrgetter
 
 from checkers.checker import Run
-from checkers.compose import CHECKERS
+from checkers.compose import CHECKERS, read_options
 from checkers.exposure.situations import SITUATIONS
 from checkers.history import CheckEntry, ObjectEntry
 from faults.kinds.byzantine import ByzantineSpec
+from faults.kinds.custom import CustomSpec
 from faults.kinds.kind import FaultError
 from faults.planned import PlannedFault
 from faults.schedule import compile_faults
 from harness.errors import BadInput, require
+from harness.named import portable, search_in
 from harness.plan import limits
-from harness.plan.campaign import Campaign, OpenCampaign, Transport
+from harness.plan.adapter import adapter_named
+from harness.plan.campaign import TAKES, Campaign, OpenCampaign, Takes, Transport
 from harness.plan.check import check_cluster, check_name, check_nodes, check_object, check_plan
 from harness.plan.claim import check_required, wiped_by
-from harness.plan.deadline import deadline_for, writes_in
+from harness.plan.custom import checkers_named, fault_of, object_of, workload_named
 from harness.plan.limits import MILLISECOND, SECOND
-from harness.plan.load import plan_digests, plan_workload
+from harness.plan.load import plan_workload
 from harness.plan.plan import Plan, PlannedCluster, PlannedOperation, seats_of
 from harness.plan.requests import in_requests, plan_large_request
 from harness.plan.size import check_size
 from harness.plan.workloads import WORKLOADS
 
 
-def compile_campaign(campaign: Campaign, seed: int, *, source: str, transport: Transport | None = None) -> Plan:
+def compile_campaign(
+    campaign: Campaign, seed: int, *, source: str, transport: Transport | None = None, takes: Collection[Takes] = TAKES
+) -> Plan:
     """Return the plan of `campaign` with `seed` (0 to 2^63 - 1).  Raises BadInput with `source` and the place.
 
     `transport` is one of the campaign's transports, by default the first.  `check_plan` checks most fields.  A field
@@ -40,9 +47,11 @@ def compile_campaign(campaign: Campaign, seed: int, *, source: str, transport: T
     if isinstance(campaign, OpenCampaign):
         drawn, in_file = campaign.drawn(seed, source)
         try:
-            return compile_campaign(drawn, seed, source=source, transport=transport)
+            return compile_campaign(drawn, seed, source=source, transport=transport, takes=takes)
         except BadInput as error:
             raise BadInput(source, in_file(error.place), f"{error.problem} (drawn by seed {seed})") from None
+    if campaign.names_code:
+        search_in(campaign.python_path)
     check_name(campaign.name, limits.CAMPAIGN_NAME_BYTES_MAX, source, "name")
     check_required(campaign.requires.capabilities, source, "requires.capabilities")
     for index, name in enumerate(campaign.requires.situations):
@@ -61,8 +70,15 @@ def compile_campaign(campaign: Campaign, seed: int, *, source: str, transport: T
     liars = seats_of(faults)
     correct = tuple(node for node in range(cluster.nodes) if node not in liars)
     core = _core(campaign, correct, source)
-    objects = _objects(campaign, correct, source)
-    operations = _operations(campaign, objects, correct, seed, load_ns)
+    objects = objects_of(campaign, correct, source, takes)
+    entries = tuple(dict.fromkeys(chain.from_iterable(objects)))
+    digests = "digests" in takes and any(entry.type in WORKLOADS for entry in entries)
+    adapter = "mesh" if digests or cluster.roster else "plain"
+    operations = load_of(campaign, objects, correct, seed, takes)
+    interval_ns = int(campaign.load.digest_interval_ms * MILLISECOND)
+    operations += adapter_named(adapter).probes(
+        correct, interval_ns=interval_ns, load_ns=load_ns, first_id=len(operations)
+    )
     plan = Plan(
         campaign=campaign.name,
         shows=campaign.shows,
@@ -71,13 +87,15 @@ def compile_campaign(campaign: Campaign, seed: int, *, source: str, transport: T
         load_ns=load_ns,
         operation_timeout_ns=int(campaign.load.operation_timeout_ms * MILLISECOND),
         core=core,
-        objects=tuple(chain.from_iterable(objects)),
-        operations=operations,
+        objects=entries,
+        operations=tuple(sorted(operations, key=attrgetter("at_ns", "id"))),
         faults=faults,
-        deadline=deadline_for(cluster, core=core, writes=writes_in(operations)),
-        checks=_checks(campaign, liars),
+        deadline=adapter_named(adapter).deadline(cluster, core, operations),
+        checks=checks_of(campaign, entries, liars, source),
         expect=campaign.expect,
         requires=campaign.requires.capabilities,
+        adapter=adapter,
+        python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
     )
     check_plan(plan, source)
     return plan
@@ -112,7 +130,9 @@ def _cluster(campaign: Campaign, source: str, transport: Transport | None) -> Pl
     )
 
 
-def _objects(campaign: Campaign, correct: tuple[int, ...], source: str) -> list[tuple[ObjectEntry, ...]]:
+def objects_of(
+    campaign: Campaign, correct: tuple[int, ...], source: str, takes: Collection[Takes]
+) -> list[tuple[ObjectEntry, ...]]:
     """Return the objects of each workload."""
     said = "names none: a run without operations shows nothing"
     require(bool(campaign.workloads), source, "workloads", said)
@@ -122,18 +142,21 @@ def _objects(campaign: Campaign, correct: tuple[int, ...], source: str) -> list[
         for share in ("stable", "quorum"):
             certified = campaign.cluster.roster or not getattr(spec, share)
             require(certified, source, f"{place}.{share}", "needs cluster.roster = true")
-        removes = WORKLOADS[spec.type].removes or not spec.removes
+        removes = workload_named(spec.type, source, f"{place}.type").removes or not spec.removes
         require(removes, source, f"{place}.removes", f"must be 0: a {spec.type} has no such operation")
         check_nodes(correct if spec.nodes is None else spec.nodes, correct, source, f"{place}.nodes")
     named: dict[str, str] = {}
     objects = []
     for index, spec in enumerate(campaign.workloads):
-        first = spec.object or f"{spec.type}{index}"
-        names = [first, *(f"{first}-{number}" for number in range(2, spec.objects + 1))]
+        if "objects" not in takes and spec.type in named.values():
+            objects.append(tuple(object_of(name, kind) for name, kind in named.items() if kind == spec.type))
+            continue
+        first = spec.object or f"{workload_named(spec.type).type or spec.type}{index}"
+        names = [first, *(f"{first}-{number}" for number in range(2, spec.objects + 1) if "objects" in takes)]
         for name in names:
             check_object(name, named, source, f"workloads[{index}].object")
             named[name] = spec.type
-        objects.append(tuple(ObjectEntry(name=name, type=spec.type) for name in names))
+        objects.append(tuple(object_of(name, spec.type) for name in names))
     return objects
 
 
@@ -146,6 +169,9 @@ def _faults(
         )
     except FaultError as error:
         raise BadInput(source, error.place, error.message) from None
+    for index, spec in enumerate(campaign.faults):
+        if isinstance(spec, CustomSpec):
+            fault_of(spec, source, f"faults[{index}]")
     _check_assumption(campaign, cluster, planned, source)
     return tuple(planned)
 
@@ -172,12 +198,20 @@ def _core(campaign: Campaign, correct: tuple[int, ...], source: str) -> tuple[in
     return core
 
 
-def _operations(
-    campaign: Campaign, objects: list[tuple[ObjectEntry, ...]], nodes: tuple[int, ...], seed: int, load_ns: int
-) -> tuple[PlannedOperation, ...]:
+def load_of(
+    campaign: Campaign,
+    objects: list[tuple[ObjectEntry, ...]],
+    nodes: tuple[int, ...],
+    seed: int,
+    takes: Collection[Takes],
+    *,
+    first_index: int = 0,
+) -> list[PlannedOperation]:
+    """Return the operations of all clients.  `objects` has those of each workload."""
     operations: list[PlannedOperation] = []
-    working_ns = load_ns - int(campaign.load.quiet_s * SECOND)
-    for index, (spec, entries) in enumerate(zip(campaign.workloads, objects, strict=True)):
+    working_ns = int(campaign.load_s * SECOND) - int(campaign.load.quiet_s * SECOND)
+    workloads = list(zip(campaign.workloads, objects, strict=True))
+    for index, (spec, entries) in enumerate(workloads, first_index):
         operations += plan_workload(
             spec,
             index=index,
@@ -186,29 +220,41 @@ def _operations(
             seed=seed,
             load_ns=working_ns,
             first_id=len(operations),
+            long_strings="long-strings" in takes,
         )
-    operations = in_requests(operations, seed=seed)
-    hot = [(entries[0], spec.nodes or nodes) for spec, entries in zip(campaign.workloads, objects, strict=True)]
-    operations += plan_large_request(hot, seed=seed, load_ns=working_ns, first_id=len(operations))
-    operations += plan_digests(
-        nodes=nodes,
-        interval_ns=int(campaign.load.digest_interval_ms * MILLISECOND),
-        load_ns=load_ns,
-        first_id=len(operations),
-    )
-    return tuple(sorted(operations, key=lambda operation: (operation.at_ns, operation.id)))
+    if "batches" not in takes:
+        return operations
+    custom = {entry.name for entry in chain.from_iterable(objects) if entry.workload}
+    batched = in_requests([operation for operation in operations if operation.object not in custom], seed=seed)
+    if "long-strings" in takes:
+        hot = [(entries[0], spec.nodes or nodes) for spec, entries in workloads if not entries[0].workload]
+        batched += plan_large_request(hot, seed=seed, load_ns=working_ns, first_id=len(operations))
+    return [*batched, *(operation for operation in operations if operation.object in custom)]
 
 
-def _checks(campaign: Campaign, liars: tuple[int, ...]) -> tuple[CheckEntry, ...]:
-    """Return the checks that the campaign names, and the usual checks for a run like this."""
+def checks_of(
+    campaign: Campaign, objects: Sequence[ObjectEntry], liars: tuple[int, ...], source: str
+) -> tuple[CheckEntry, ...]:
+    """Return the checks that the campaign names, those of its workloads, and the usual checks for a run like this."""
     run = Run(
-        types=frozenset(spec.type for spec in campaign.workloads),
+        types=frozenset(entry.type for entry in objects),
         roster=campaign.cluster.roster,
         byzantine=bool(liars),
         stable=any(spec.stable for spec in campaign.workloads),
         observe=frozenset(campaign.cluster.observe),
+        converges=any(entry.compared for entry in objects),
     )
     asked = tuple(CheckEntry(check.name, check.options) for check in campaign.checks)
+    workloads = dict.fromkeys(entry.workload for entry in objects if entry.workload)
+    usual = [CheckEntry(name) for name in workloads if workload_named(name).checker is not None]
+    usual += [CheckEntry(name, one.usual_options(run)) for name, one in CHECKERS.items() if one.usual(run)]
     named = {entry.name for entry in asked}
-    usual = [CheckEntry(name, one.usual_options(run)) for name, one in CHECKERS.items() if one.usual(run)]
-    return (*asked, *(entry for entry in usual if entry.name not in named))
+    checks = (*asked, *(entry for entry in usual if entry.name not in named))
+    custom = checkers_named((entry.name for entry in checks), source)
+    for index, entry in enumerate(checks):
+        try:
+            if entry.name in custom:
+                read_options(entry.name, entry.options, objects, custom)
+        except ValueError as error:
+            raise BadInput(source, f"checks[{index}].options", str(error)) from None
+    return checks

@@ -7,23 +7,31 @@ others.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import count
 from operator import attrgetter
 from random import Random
+from typing import Any
 
 from msgspec.structs import replace
 
-from checkers.history import Level, ObjectEntry
+from checkers.history import Element, Level, ObjectEntry
 from faults.streams import stream
+from harness.errors import BadInput
+from harness.named import describe
 from harness.plan.campaign import WorkloadSpec
+from harness.plan.custom import workload_named
 from harness.plan.plan import PlannedOperation
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.elements import elements
+from harness.plan.workloads.workload import Draft, as_json
 
 MOVES = 0.15
 """The share of the operations that a client sends to a random node instead of its own."""
 RETRIES = 0.5
 """The share of the writes that a client sends again if the outcome is unknown."""
+VALUES_APART = 10**9
+"""A user's workload gets unique integers as values.  Those of two workloads are so far apart."""
 SKEW = 3
 """Of three objects, the first gets 69 % of the operations."""
 
@@ -37,12 +45,14 @@ def plan_workload(
     seed: int,
     load_ns: int,
     first_id: int,
+    long_strings: bool = True,
 ) -> list[PlannedOperation]:
     """Return the operations of workload number `index` on its objects, by time.
 
     The clients are spread over `nodes`, and move between them.  The first objects get most of the operations.
     """
     clients = spec.clients or len(nodes)
+    bundled = spec.type in WORKLOADS
     gap_ns = 1e9 * clients / spec.rate
     planned: list[PlannedOperation] = []
     for client in range(clients):
@@ -50,11 +60,15 @@ def plan_workload(
         levels = stream(seed, "levels", index, client)
         moves = stream(seed, "moves", index, client)
         places = stream(seed, "objects", index, client)
-        own = elements(client, clients, stream(seed, "elements", index, client))
-        operations = WORKLOADS[spec.type].operations(spec, random, own)
+        operations: Iterator[Any]
+        if bundled:
+            own = elements(client, clients, stream(seed, "elements", index, client), long=long_strings)
+            operations = iter(WORKLOADS[spec.type].operations(spec, random, own))
+        else:
+            operations = _drafts(spec, random, count(index * VALUES_APART + client + 1, clients))
         at = random.random() * gap_ns
-        while at < load_ns:
-            action, value, seen = next(operations)
+        while at < load_ns and (draft := next(operations, None)):
+            action, value, seen = draft
             node, again = _nodes(client, action, nodes, moves)
             planned.append(
                 PlannedOperation(
@@ -63,12 +77,12 @@ def plan_workload(
                     client=f"w{index}c{client}",
                     node=node,
                     object=objects[int(places.random() ** SKEW * len(objects))].name,
-                    type=spec.type,
+                    type=objects[0].type,
                     action=action,
                     value=value,
                     seen=seen,
-                    level=_level(spec, action, levels),
-                    again=again,
+                    level=_level(spec, action, levels) if objects[0].type in WORKLOADS else "local",
+                    again=again if bundled else None,  # a user's checker need not expect repeats
                 )
             )
             at += gap_ns * (0.5 + random.random())
@@ -93,26 +107,15 @@ def _level(spec: WorkloadSpec, action: str, random: Random) -> Level:
     return "stable" if draw < spec.stable else "local"
 
 
-def plan_digests(*, nodes: Sequence[int], interval_ns: int, load_ns: int, first_id: int) -> list[PlannedOperation]:
-    """Return the operations of the observers.  Each node has one observer.
-
-    An observer asks its node for the root and the value digest once in `interval_ns`.  The observers begin at different
-    times.
-    """
-    times = [
-        (at_ns, node)
-        for place, node in enumerate(nodes)
-        for at_ns in range(interval_ns * (place + 1) // len(nodes), load_ns, interval_ns)
-    ]
-    return [
-        PlannedOperation(
-            id=first_id + number,
-            at_ns=at_ns,
-            client=f"observer{node}",
-            node=node,
-            object="",
-            type="",
-            action="digest",
-        )
-        for number, (at_ns, node) in enumerate(sorted(times))
-    ]
+def _drafts(spec: WorkloadSpec, random: Random, values: Iterator[Element]) -> Iterator[Draft]:
+    """Yield the operations of a user's workload.  Raises BadInput."""
+    workload = workload_named(spec.type)
+    try:
+        for draft in workload.operations(spec, random, values):
+            if not (isinstance(draft, tuple) and len(draft) in (2, 3) and isinstance(draft[0], str)):
+                raise BadInput(spec.type, "operations", f"yielded {draft!r:.60}, and not (action, value)")
+            yield draft[0], as_json(draft[1], spec.type), draft[2] if len(draft) == 3 else None
+    except BadInput:
+        raise
+    except Exception as error:
+        raise BadInput(spec.type, "operations", describe(error)) from None

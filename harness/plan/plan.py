@@ -95,6 +95,9 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     expect: Expect
     requires: tuple[str, ...] = msgspec.field(default_factory=lambda: ())
     fitted: tuple[str, ...] = ()
+    adapter: str = "mesh"
+    python_path: tuple[str, ...] = ()
+    """The directories with the modules that the plan names.  It is empty if the plan names none."""
 
 
 def byzantine_seats(plan: Plan) -> tuple[int, ...]:

@@ -46,7 +46,7 @@ def memory_left() -> int:
     """Return the bytes that this process can still get, by its own limits and those of its container and machine."""
     import psutil
 
-    import harness.plan.rounds  # noqa: F401  (every plan needs numpy, which takes much address space)
+    import harness.adapters.mesh.rounds  # noqa: F401  (every plan needs numpy, which takes much address space)
 
     used = psutil.Process().memory_info()
     physical = [psutil.virtual_memory().total]

@@ -9,50 +9,69 @@ take effect (Jepsen's rule).  A read changes nothing, so a read without an answe
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from copy import deepcopy
+from functools import partial
+from itertools import count
 from typing import Any
 
 from msgspec.structs import replace
 
-from checkers.history import Complete, Invoke
-from harness.backends.backend import Answer, Ask, Backend
-from harness.plan.plan import PlannedOperation
+from checkers.history import Complete, Invoke, ObjectEntry
+from harness.backends.backend import Answer, Connection, Op
+from harness.errors import OperationFailed
+from harness.plan.plan import Plan, PlannedOperation, requests_of
 from harness.plan.workloads import WORKLOADS
+from harness.run.recorder import Recorder
+from harness.run.tasks import Future, sleep
 
 READ_ONLY = ("read", "digest", "status", "certificate")
+"""The actions that only read, unless the object says otherwise."""
 QUEUE_MAX = 100_000
 
 Number = Callable[[], int]
 """Gives a number that no operation of the run has."""
 Record = Callable[[Invoke | Complete], None]
-Request = Sequence[PlannedOperation]
+Batch = Sequence[PlannedOperation]
 """One operation, or several writes for one commit."""
 
 
 class Client:
     """One client.  It sends requests: an operation, or several writes for one commit.
 
-    The client gives the invocations and completions of all operations to `record`.
+    The client gives the invocations and completions of all operations to `record`, and the next completion also to
+    `answered`.  `objects` says which actions only read.
     """
 
-    def __init__(self, name: str, backend: Backend, record: Record, number: Number, *, timeout_ns: int) -> None:
+    def __init__(
+        self,
+        name: str,
+        backend: Connection,
+        record: Record,
+        number: Number,
+        *,
+        timeout_ns: int,
+        objects: Mapping[str, ObjectEntry] = {},
+    ) -> None:
+        self.answered: Future[Complete] | None = None
+        self._objects = objects
         self._name = name
         self._number = number
         self._backend = backend
         self._record = record
         self._timeout_ns = timeout_ns
         self._processes = 0
-        self._queue: deque[Request] = deque()
+        self._queue: deque[Batch] = deque()
         self._closed = False
         self._seen: dict[str, Sequence[Any]] = {}
-        self._current: Request = ()
+        self._current: Batch = ()
 
     @property
     def busy(self) -> bool:
         """Whether a request is in flight."""
         return bool(self._current)
 
-    def offer(self, request: Request) -> None:
+    def offer(self, request: Batch) -> None:
         """Begin `request`, whose planned start has come.  If the client is busy, queue the request."""
         if self._closed:
             return
@@ -69,18 +88,18 @@ class Client:
         self._queue.clear()
         return abandoned
 
-    def _invoke(self, planned: Request) -> None:
+    def _invoke(self, planned: Batch) -> None:
         request = [one for one in map(self._chosen, planned) if one is not None]
         if not request:
             self._next()
             return
-        backend = self._backend
+        backend, process = self._backend, f"{self._name}.{self._processes}"
         self._current = request
         for operation in request:
             self._record(
                 Invoke(
                     op=operation.id,
-                    process=f"{self._name}.{self._processes}",
+                    process=process,
                     node=operation.node,
                     t=backend.now(),
                     intended=operation.at_ns,
@@ -92,7 +111,7 @@ class Client:
                     request=operation.request,
                 )
             )
-        first, *others = (Ask(one.object, one.type, one.action, one.value, one.level) for one in request)
+        first, *others = (Op(one.object, one.type, one.action, one.value, one.level, (), process) for one in request)
         ask = replace(first, also=tuple(others)) if others else first
         backend.call_at(backend.now() + self._timeout_ns, lambda: self._time_out(request))
         backend.invoke(request[0].node, ask, lambda answer: self._complete(request, answer))
@@ -104,40 +123,42 @@ class Client:
         seen = self._seen.get(operation.object)
         return replace(operation, value=seen[int(operation.seen * len(seen))]) if seen else None
 
-    def _time_out(self, request: Request) -> None:
+    def _time_out(self, request: Batch) -> None:
         self._complete(request, Answer("info", error="time-out"))
 
-    def _complete(self, request: Request, answer: Answer) -> None:
+    def _complete(self, request: Batch, answer: Answer) -> None:
         if self._current is not request:
             return  # a late answer to a request that timed out, or the timer of one that has ended
         self._current = ()
-        outcome = answer.outcome
+        first, outcome = request[0], answer.outcome
+        entry, crdt = self._objects.get(first.object), WORKLOADS.get(first.type)
+        reads = first.action in (READ_ONLY if entry is None else entry.reads)
         if outcome == "info":
             self._processes += 1
-            if request[0].action in READ_ONLY:
-                outcome = "fail"
-        if outcome == "ok" and request[0].action == "read":
-            self._seen[request[0].object] = WORKLOADS[request[0].type].read.view(answer.value)
+            outcome = "fail" if reads else outcome
+        if outcome == "ok" and reads and crdt is not None:
+            self._seen[first.object] = crdt.read.view(answer.value)
         for place, operation in enumerate(request):
-            self._record(
-                Complete(
-                    op=operation.id,
-                    t=self._backend.now(),
-                    outcome=outcome,  # type: ignore[arg-type]
-                    value=answer.value if operation.action in READ_ONLY else _effect(answer.value, place),
-                    error=answer.error,
-                    commit=answer.commit,
-                    visible=answer.visible,
-                    certificate=answer.certificate,
-                )
+            complete = Complete(
+                op=operation.id,
+                t=self._backend.now(),
+                outcome=outcome,  # type: ignore[arg-type]
+                value=answer.value if reads or crdt is None else _effect(answer.value, place),
+                error=answer.error,
+                commit=answer.commit,
+                visible=answer.visible,
+                certificate=answer.certificate,
             )
+            self._record(complete)
         again = request[0].again
         if answer.outcome == "info" and again is not None and not self._closed:
             self._invoke(self._retried(request, again))
         else:
             self._next()
+        if self.answered is not None:
+            self.answered.set(complete)
 
-    def _retried(self, request: Request, node: int) -> Request:
+    def _retried(self, request: Batch, node: int) -> Batch:
         """Return new operations that send the same writes to `node`, because their first outcome is unknown."""
         now, numbers = self._backend.now(), [self._number() for _ in request]
         common = None if request[0].request is None else numbers[0]
@@ -156,41 +177,55 @@ def _effect(resolved: Sequence[Any] | None, place: int) -> Any:
     return resolved[place] or None if resolved and place < len(resolved) else None
 
 
-class Survey:
-    """Asks several nodes the same question at once.
+class Clients:
+    """All clients of a run, by name."""
 
-    `done` gets an answer for each node: "info" if the node was too late.
-    """
+    def __init__(self, plan: Plan, backend: Connection, recorder: Recorder) -> None:
+        self.number: Number = count(max((operation.id for operation in plan.operations), default=-1) + 1).__next__
+        self._backend = backend
+        self._recorder = recorder
+        self._timeout_ns = plan.operation_timeout_ns
+        self._clients: dict[str, Client] = {}
+        self._waited_for: dict[str, Client] = {}
 
-    def __init__(
-        self,
-        backend: Backend,
-        nodes: Sequence[int],
-        ask: Ask,
-        *,
-        timeout_ns: int,
-        started: Callable[[int], None],
-        answered: Callable[[int, Answer], None],
-        done: Callable[[dict[int, Answer]], None],
-    ) -> None:
-        self._answers: dict[int, Answer] = {}
-        self._missing = len(nodes)
-        self._answered = answered
-        self._done = done
-        for node in nodes:
-            started(node)
-            backend.invoke(node, ask, lambda answer, node=node: self._take(node, answer))  # type: ignore[misc]
-        backend.call_at(backend.now() + timeout_ns, lambda: self._give_up(nodes))
+    def schedule(self, operations: Iterable[PlannedOperation], wanted: Callable[[Batch], bool] = bool) -> None:
+        """Let each operation begin at its time, if it is still `wanted` then."""
 
-    def _take(self, node: int, answer: Answer) -> None:
-        if node in self._answers or not self._missing:
-            return
-        self._answers[node] = answer
-        self._answered(node, answer)
-        self._missing -= 1
-        if not self._missing:
-            self._done(self._answers)
+        def offer(batch: Batch) -> None:
+            if wanted(batch):
+                self.named(batch[0].client).offer(batch)
 
-    def _give_up(self, nodes: Sequence[int]) -> None:
-        for node in nodes:
-            self._take(node, Answer("info", error="time-out"))
+        for batch in requests_of(operations):
+            self._backend.call_at(batch[0].at_ns, partial(offer, batch))
+
+    @property
+    def busy(self) -> bool:
+        return any(client.busy for client in self._clients.values())
+
+    def named(self, name: str) -> Client:
+        if name not in self._clients:
+            self._clients[name] = self._new(name)
+        return self._clients[name]
+
+    def _new(self, name: str) -> Client:
+        record, objects = self._recorder.record, self._recorder.objects
+        return Client(name, self._backend, record, self.number, timeout_ns=self._timeout_ns, objects=objects)
+
+    async def invoke(self, operation: PlannedOperation) -> Any:
+        """Send an operation now, even after `close`, and return its result.  Raises OperationFailed."""
+        client = self._waited_for.setdefault(operation.client, self._new(operation.client))
+        answered = client.answered = Future[Complete]()
+        client.offer([operation])
+        complete = await answered
+        if complete.outcome != "ok":
+            what = f"node {operation.node}: {operation.action} {operation.object}".rstrip()
+            raise OperationFailed(f"{what}: {complete.error}", complete.outcome)
+        return deepcopy(complete.value)  # the history has the original
+
+    async def close(self, poll_ns: int) -> int:
+        """Begin no more operations, and wait for those in flight.  Return how many queued ones were dropped."""
+        abandoned = sum(client.close() for client in self._clients.values())
+        latest = self._backend.now() + self._timeout_ns
+        while self._backend.now() < latest and self.busy:
+            await sleep(self._backend, poll_ns)
+        return abandoned

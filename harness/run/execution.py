@@ -7,21 +7,29 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cached_property, partial
+from pathlib import Path
 
 import msgspec
 
+from checkers.checker import Checker
 from checkers.compose import check
+from checkers.evidence.evidence import Evidence
 from checkers.history import History, HistoryWriter
 from checkers.verdict import CheckResult, Verdict
+from faults.kinds.custom import Custom
 from harness.backends.backend import Drift
 from harness.backends.registry import BACKENDS
 from harness.errors import BadInput, HostError, RunBroken
+from harness.named import search_in
 from harness.output import say
+from harness.plan.adapter import adapter_named
 from harness.plan.campaign import Expect
+from harness.plan.custom import checkers_named, fault_of
 from harness.plan.plan import Plan
 from harness.run.fit import lacking as lacking
+from harness.run.fit import refusal
 from harness.run.header import header_for
-from harness.run.hlog import histogram_logs
 from harness.run.recorder import HistoryFull, Recorder
 from harness.run.runner import Runner
 from harness.run.store import RETRY_WORDS, Retried, RetryReason, RunDirectory
@@ -29,7 +37,7 @@ from harness.subject import REFERENCE, Subject
 
 
 @dataclass(frozen=True)
-class Outcome:
+class Result:
     """The result of one run.
 
     `wall_s` is real time, and `virtual_s` is the time on the run's own clock.  `unstored` says what could not be
@@ -44,6 +52,16 @@ class Outcome:
     virtual_s: float
     drift: Drift | None = None
     unstored: str | None = None
+    path: Path | None = None
+    """The directory of the run, if it is stored."""
+
+    def __repr__(self) -> str:
+        return f"<{self.plan.campaign} seed {self.plan.seed}: {self.verdict.validity}, stored in {self.path}>"
+
+    @cached_property
+    def evidence(self) -> Evidence:
+        """The history as checkers get it."""
+        return Evidence(self.history)
 
     @property
     def as_expected(self) -> bool:
@@ -65,7 +83,7 @@ TRIES = 3
 """A run on real nodes is tried at most this many times."""
 
 
-def retry_reason(outcome: Outcome) -> RetryReason | None:
+def retry_reason(outcome: Result) -> RetryReason | None:
     """Return why another try on real nodes may decide what this one did not; None if this try stands."""
     validity = outcome.verdict.validity
     if validity == "unknown" and outcome.verdict.load == "outside":
@@ -75,7 +93,7 @@ def retry_reason(outcome: Outcome) -> RetryReason | None:
     return None
 
 
-def until_decided(run: Callable[[], Outcome], retried: Callable[[Retried], None] | None = None) -> Outcome:
+def until_decided(run: Callable[[], Result], retried: Callable[[Retried], None] | None = None) -> Result:
     """Call `run`, which uses real nodes, until there is no `retry_reason`, but at most TRIES times.
 
     `retried` is told of each try that another one follows.
@@ -92,7 +110,7 @@ def until_decided(run: Callable[[], Outcome], retried: Callable[[Retried], None]
     return outcome
 
 
-def store_outcome(outcome: Outcome, directory: RunDirectory) -> None:
+def store_outcome(outcome: Result, directory: RunDirectory) -> None:
     """Store a run from memory.  Running it again would lose the failure of a subject that is not deterministic."""
     directory.write_plan(outcome.plan)
     unwritten = None
@@ -105,7 +123,7 @@ def store_outcome(outcome: Outcome, directory: RunDirectory) -> None:
                     writer.append(event)
         except OSError as error:
             unwritten = error.strerror or str(error)
-    directory.write_histogram_logs(histogram_logs(outcome.history.events))
+    directory.write_histogram_logs(adapter_named(outcome.plan.adapter).logs(outcome.history.events))
     directory.finish(outcome.verdict, outcome.drift, unwritten)
 
 
@@ -116,7 +134,7 @@ def execute(
     subject: Subject = REFERENCE,
     directory: RunDirectory | None = None,
     progress: Callable[[float], None] | None = None,
-) -> Outcome:
+) -> Result:
     """Run `plan` and judge it.  With a `directory`, store the plan, the history, the verdict and the nodes' files
     there.
 
@@ -127,6 +145,7 @@ def execute(
     started = time.perf_counter()
     broken: str | None = None
     kind = BACKENDS[backend]
+    custom = import_code(plan, subject)
     _, skips = lacking(plan, backend, subject)
     skipped = {planned.id for planned, _ in skips}
     runnable = msgspec.structs.replace(plan, faults=tuple(one for one in plan.faults if one.id not in skipped))
@@ -140,7 +159,9 @@ def execute(
         for planned, reason in skips:
             recorder.fault(planned.id, "skipped", 0, {}, reason)
         try:
-            Runner(runnable, cluster, recorder, progress=progress).run()
+            Runner(
+                runnable, cluster, recorder, progress=progress, refusal=partial(refusal, plan, backend, subject)
+            ).run()
         except RunBroken as error:
             broken = str(error)
         recorder.flush()
@@ -152,11 +173,11 @@ def execute(
         if stream is not None:
             with suppress(OSError):  # the recorder has already reported this error
                 stream.close()
-    verdict = check(recorder.history) if broken is None else _nothing_to_judge(broken)
+    verdict = check(recorder.history, custom=custom) if broken is None else nothing_to_judge(broken)
     if directory is not None:
-        directory.write_histogram_logs(histogram_logs(recorder.history.events))
+        directory.write_histogram_logs(adapter_named(plan.adapter).logs(recorder.history.events))
         directory.finish(verdict, cluster.drift(), recorder.unwritten)
-    return Outcome(
+    return Result(
         plan=plan,
         history=recorder.history,
         verdict=verdict,
@@ -165,9 +186,20 @@ def execute(
         virtual_s=cluster.now() / 1e9,
         drift=cluster.drift(),
         unstored=directory.unstored if directory is not None else None,
+        path=directory.path if directory is not None else None,
     )
 
 
-def _nothing_to_judge(broken: str) -> Verdict:
+def import_code(plan: Plan, subject: Subject) -> dict[str, Checker]:
+    """Import the faults and checkers that a plan names, and return the checkers.  Raises BadInput."""
+    if plan.python_path:
+        search_in([*subject.python_path, *plan.python_path])
+    for planned in plan.faults:
+        if isinstance(planned.fault, Custom):
+            fault_of(planned.fault, plan.campaign)
+    return checkers_named((check.name for check in plan.checks), plan.campaign)
+
+
+def nothing_to_judge(broken: str) -> Verdict:
     """Return an unknown verdict for a run in which the harness itself failed."""
     return Verdict("unknown", [CheckResult("run", "unknown", notes=[f"the harness failed, not the mesh: {broken}"])])

@@ -10,9 +10,11 @@ from msgspec.structs import replace
 
 from checkers.history import CheckEntry
 from checkers.values import last_writes
+from faults.kinds.custom import Custom
 from faults.planned import PlannedFault, all_capabilities, capabilities_needed
 from harness.backends.registry import BACKENDS
-from harness.plan.campaign import Campaign, OpenCampaign, Transport, read_campaign
+from harness.named import is_reference, search_in
+from harness.plan.campaign import TAKES, Campaign, OpenCampaign, Transport, read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan, byzantine_seats
 from harness.run.abilities import kind_named, probe, why_lacking
@@ -36,18 +38,24 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str) -> Pla
 
     If the campaign fits itself, the plan's `fitted` lists the changes.  `lacking` says whether the plan can run.
     """
+    subject = where.subject
+    if any(map(is_reference, subject.types)):
+        search_in(subject.python_path)
+    campaign = replace(campaign, python_path=(*subject.python_path, *campaign.python_path))
     if campaign.fit.enabled and replace(where, transport=None) != SIMULATOR:
         plan = _fitted(campaign, seed, where, source)
     else:
-        plan = compile_campaign(campaign, seed, source=source, transport=where.transport)
-    return plan if "visibility" in where.subject.offers else _with_last_writes(plan)
+        plan = compile_campaign(campaign, seed, source=source, transport=where.transport, takes=subject.takes)
+    if refused := [name for name in TAKES if name not in subject.takes]:
+        plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
+    return with_last_writes(plan, subject)
 
 
-def _with_last_writes(plan: Plan) -> Plan:
+def with_last_writes(plan: Plan, subject: Subject) -> Plan:
     """Add the checker for the types that only `visibility` would judge.  It must know every write from the clients."""
     named = any(check.name == last_writes.NAME for check in plan.checks)
     written = any(op.type in last_writes.JUDGED and op.action != "read" for op in plan.operations)
-    if named or not written or byzantine_seats(plan) or plan.expect.anomalies:
+    if "visibility" in subject.offers or named or not written or byzantine_seats(plan) or plan.expect.anomalies:
         return plan
     return replace(plan, checks=(*plan.checks, CheckEntry(last_writes.NAME, {})))
 
@@ -61,9 +69,9 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str) -> Plan:
     plan, notes = written, fitting.notes
     if transport not in drawn.cluster.transports:
         notes.append(f"over {transport} instead of {written.cluster.transport}")
-    if notes or transport != written.cluster.transport:
+    if notes or transport != written.cluster.transport or where.subject.takes != TAKES:
         fitted = replace(fitting.campaign, cluster=replace(fitting.campaign.cluster, transports=transports))
-        plan = compile_campaign(fitted, seed, source=source, transport=transport)
+        plan = compile_campaign(fitted, seed, source=source, transport=transport, takes=where.subject.takes)
     skips = {fault.id: f"no {fault.what}: {why}" for fault, why in _impossible(plan, where.backend, where.subject)[1]}
     faults = tuple(fault for fault in plan.faults if fault.id not in skips)
     return replace(plan, faults=faults, fitted=tuple(dict.fromkeys([*notes, *skips.values()])))
@@ -89,6 +97,11 @@ def lacking(plan: Plan, backend: str, subject: Subject = REFERENCE) -> tuple[lis
     """
     reasons, skips = _impossible(plan, backend, subject)
     return sorted({*BACKENDS[backend].cannot(plan, subject), *reasons}), skips
+
+
+def refusal(plan: Plan, backend: str, subject: Subject, fault: PlannedFault) -> list[str]:
+    """Return the reasons why one more fault is not possible in a run of `plan`."""
+    return _impossible(replace(plan, faults=(replace(fault, required=True),)), backend, subject)[0]
 
 
 def _impossible(plan: Plan, backend: str, subject: Subject) -> tuple[list[str], list[tuple[PlannedFault, str]]]:
@@ -132,7 +145,8 @@ def possible(paths: Iterable[Path], where: Where) -> tuple[list[tuple[Campaign, 
 
 def fault_kinds(plan: Plan) -> dict[str, tuple[str, ...]]:
     """Return the kinds of each fault, by the fault's id: for example ("latency", "loss") or ("power loss",)."""
-    return {fault.id: tuple(dict.fromkeys(map(kind_named, fault.fault.needs()))) for fault in plan.faults}
+    kinds = {fault.id: tuple(dict.fromkeys(map(kind_named, fault.fault.needs()))) for fault in plan.faults}
+    return kinds | {fault.id: (fault.fault.name,) for fault in plan.faults if isinstance(fault.fault, Custom)}
 
 
 def why_not(where: Where) -> dict[str, str | None]:

@@ -17,6 +17,7 @@ from faults.kinds.link import LinkSpec
 from faults.kinds.pause import PauseSpec
 from faults.streams import stream
 from harness.plan.campaign import Campaign, CheckSpec, NodeLimits
+from harness.plan.custom import workload_named
 from harness.plan.workloads import WORKLOADS
 from harness.subject import Subject, why_no_roster
 
@@ -66,8 +67,14 @@ class Fitting:
                 continue
             stream(seed, "fit", index).shuffle(types)
             chosen = min(types, key=[workload.type for workload in workloads].count)
-            removes = (spec.removes or min(REMOVES, (1 - spec.reads) / 2)) if WORKLOADS[chosen].removes else 0.0
-            workloads[index] = replace(spec, type=chosen, removes=removes)
+            removes = (
+                (spec.removes or min(REMOVES, (1 - spec.reads) / 2))
+                if workload_named(chosen, self._subject.name, "types").removes
+                else 0.0
+            )
+            workloads[index] = replace(
+                spec, type=chosen, removes=removes, objects=spec.objects if chosen in WORKLOADS else 1
+            )
             changes.setdefault(chosen, {})[spec.type] = None
         for chosen, replaced in changes.items():
             note = f"{chosen} instead of {', '.join(replaced)}, which {self._subject.name} does not have"

@@ -7,7 +7,6 @@ real machines, which has longer time limits.
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -18,13 +17,12 @@ from faults.kinds import kind_of
 from faults.planned import PlannedFault
 from harness.backends.backend import Backend
 from harness.backends.registry import has_virtual_time
-from harness.plan.bounds import Allowance, deadline_on, quorum_entry
+from harness.plan.adapter import ADAPTERS, adapter_named
+from harness.plan.bounds import Allowance, deadline_on
 from harness.plan.plan import Plan, byzantine_seats
 from harness.project import in_project
 from harness.run.versions import versions
 from harness.subject import REFERENCE, Subject
-
-REGISTRY = Path(__file__).resolve().parents[2] / "knhk_mesh" / "telemetry" / "registry"
 
 
 def header_for(
@@ -36,7 +34,7 @@ def header_for(
     """
     simulated = has_virtual_time(backend.name)
     left_out = {}
-    for checker in (CHECKERS[check.name] for check in plan.checks):
+    for checker in (CHECKERS[check.name] for check in plan.checks if check.name in CHECKERS):
         if checker.not_simulated and simulated:
             left_out[checker.name] = checker.not_simulated
         elif checker.offers not in ("", *subject.offers):
@@ -55,15 +53,14 @@ def header_for(
         objects=list(plan.objects),
         core=list(plan.core),
         deadline=deadline_on(plan, backend.allowance),
-        quorum=quorum_entry(plan, network=backend.network_name, allowance=backend.allowance),
         checks=[check for check in plan.checks if check.name not in left_out],
         left_out=left_out,
         network=network_entry(plan),
         faults=[fault_entry(one) for one in plan.faults],
-        telemetry=telemetry_schema() if "telemetry" in plan.cluster.observe else {},
         capabilities=list(capabilities),
         versions=versions(),
         plan=raw,
+        **adapter_named(plan.adapter).header(plan, network=backend.network_name, allowance=backend.allowance),
     )
 
 
@@ -72,14 +69,6 @@ def subject_entry(subject: Subject) -> SubjectEntry:
     if subject.file is None:
         return SubjectEntry(subject.name)
     return SubjectEntry(subject.name, str(subject.file), in_project(subject.file))
-
-
-def telemetry_schema() -> dict[str, Any]:
-    """Return the schema of the telemetry that nodes export."""
-    import yaml
-
-    files = [yaml.safe_load(path.read_bytes()) for path in sorted(REGISTRY.glob("*.yaml"))]
-    return {"groups": [group for file in files for group in file.get("groups", [])]}
 
 
 def network_entry(plan: Plan) -> NetworkEntry:
@@ -111,6 +100,8 @@ def contradiction(header: Header) -> str | None:
         plan = msgspec.convert(header.plan, Plan)
     except msgspec.ValidationError as error:
         return f"plan: {error}"
+    if plan.adapter not in ADAPTERS:
+        return f"plan: adapter: is one of {', '.join(ADAPTERS)}"
     for field, said, meant in _claims(header, plan):
         if said != meant:
             return f"{field}: is not what the plan in this header says"
@@ -137,7 +128,8 @@ def _claims(header: Header, plan: Plan) -> list[tuple[str, Any, Any]]:
         ("network", header.network, network_entry(plan)),
         ("faults", header.faults, [fault_entry(one) for one in plan.faults]),
     ]
-    meant = quorum_entry(plan, network=header.quorum.network if header.quorum else "")
+    network = header.quorum.network if header.quorum else ""
+    meant = adapter_named(plan.adapter).header(plan, network=network, allowance=Allowance()).get("quorum")
     if meant is not None and header.quorum is not None and not has_virtual_time(header.backend):
         times = {"detection_ns": header.quorum.detection_ns, "recovery_ns": header.quorum.recovery_ns}
         meant = msgspec.structs.replace(meant, **times)

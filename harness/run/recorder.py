@@ -18,10 +18,11 @@ from checkers.history import (
     HistoryWriter,
     Invoke,
     NodeEvent,
+    ObjectEntry,
     Phase,
     SetReadEncoder,
 )
-from harness.backends.backend import Evidence
+from faults.fault import Proof
 from harness.plan.workloads import WORKLOADS
 
 EVENTS_MAX = 20_000_000
@@ -46,7 +47,15 @@ class Recorder:
         self.flush()  # `replay` needs the header, even if the run is killed
         self._sets = SetReadEncoder()
         self._reads: dict[int, Invoke] = {}
-        self._as_changes = {entry.name for entry in header.objects if WORKLOADS[entry.type].read.as_changes}
+        self.objects: dict[str, ObjectEntry] = {}
+        self._as_changes: set[str] = set()
+        for entry in header.objects:
+            self.add_object(entry)
+
+    def add_object(self, entry: ObjectEntry) -> None:
+        self.objects[entry.name] = entry
+        if entry.type in WORKLOADS and WORKLOADS[entry.type].read.as_changes:
+            self._as_changes.add(entry.name)
 
     def record(self, event: Event) -> None:
         """Append `event`.  A set that was read is given as a whole list.
@@ -75,7 +84,7 @@ class Recorder:
         self._append(event)
 
     def fault(
-        self, fault: str, stage: Any, t: int, evidence: Evidence, note: str = "", *, begun: int | None = None
+        self, fault: str, stage: Any, t: int, evidence: Proof, note: str = "", *, begun: int | None = None
     ) -> None:
         """Append an event of a fault.  If it is about the fault's end, `begun` is when the lifting began."""
         self._append(FaultEvent(fault=fault, stage=stage, t=t, evidence=evidence, note=note, begun=begun))

@@ -21,6 +21,7 @@ from checkers.verdict import Verdict
 from harness.backends.kind import in_checkout
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.errors import BadInput, require
+from harness.named import is_reference
 from harness.plan.campaign import Expect
 from harness.plan.check import check_plan
 from harness.plan.limits import SECOND
@@ -29,7 +30,7 @@ from harness.plan.reading import decode, read_bytes
 from harness.plan.stored_plan import read_plan
 from harness.plan.workloads import WORKLOADS
 from harness.project import Project, find_project
-from harness.run.execution import Outcome, execute, meets
+from harness.run.execution import Result, execute, meets
 from harness.run.fit import SIMULATOR, Where, lacking
 from harness.run.store import PLAN, VERDICT, read_verdict, safe_name
 from harness.run.where import read_replay, where_to
@@ -168,13 +169,13 @@ def relapse(entry: Entry, where: Where = SIMULATOR) -> list[str]:
     return [f"a known bug could not be tested, because the mesh fails otherwise: {entry.bug}", *verdict_lines(verdict)]
 
 
-def _came_to_its_end(outcome: Outcome) -> bool:
-    """Whether there were final reads, and the nodes answered all of them."""
+def _came_to_its_end(outcome: Result) -> bool:
+    """Whether the nodes answered all final reads, and each checker of a user has decided."""
+    if any(is_reference(found.checker) and found.validity == "unknown" for found in outcome.verdict.results):
+        return False
     events = outcome.history.events
-    final = {event.op for event in events if isinstance(event, Invoke) and event.final and event.action == "read"}
-    return bool(final) and final <= {
-        event.op for event in events if isinstance(event, Complete) and event.outcome == "ok"
-    }
+    final = {event.op for event in events if isinstance(event, Invoke) and event.final and event.object}
+    return final <= {event.op for event in events if isinstance(event, Complete) and event.outcome == "ok"}
 
 
 def _control(plan: Plan) -> Plan:
@@ -182,10 +183,12 @@ def _control(plan: Plan) -> Plan:
     operations: list[PlannedOperation] = []
     node = plan.core[0]
     for entry in plan.objects:
-        for action, value in (WORKLOADS[entry.type].a_write, ("read", None)):
+        own = [(operation.action, operation.value) for operation in plan.operations if operation.object == entry.name]
+        for action, value in (WORKLOADS[entry.type].a_write, ("read", None)) if entry.type in WORKLOADS else own:
             client = entry.name
             operations.append(
                 PlannedOperation(len(operations), CONTROL_NS // 2, client, node, entry.name, entry.type, action, value)
             )
-    checks = tuple(map(CheckEntry, ("crashes", "convergence", "exposure")))
+    converges = any(entry.compared for entry in plan.objects)
+    checks = tuple(map(CheckEntry, ["crashes", *["convergence"] * converges, *["exposure"] * bool(operations)]))
     return replace(plan, operations=tuple(operations), faults=(), load_ns=CONTROL_NS, checks=checks, expect=Expect())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import reprlib
 from collections.abc import Collection, Iterable
 from typing import Any
 
@@ -55,7 +56,10 @@ _REQUESTS = {
 
 def request(action: str, object: str, value: str, level: str = "local") -> str:
     """Return what a client asks for, such as "add 1 to numbers"."""
-    said = _REQUESTS[action].format(value=value, object=object)
+    template = _REQUESTS.get(action, "")
+    if not template or (value not in ("None", "") and "{value}" not in template):  # an action of a user's workload
+        return " ".join([action, *([value] if value not in ("None", "") else []), *(["on", object] if object else [])])
+    said = template.format(value=value, object=object)
     return said if level == "local" else f"{said} ({level})"
 
 
@@ -74,7 +78,8 @@ class EventWords:
         """Each operation by the line of its request and by the line of its answer."""
         for one in (*self.evidence.operations, *self.evidence.unfinished):
             self.operations[one.invoked_at] = self.operations[one.completed_at] = one
-        self._faults = {one.id: one for one in history.header.faults}
+        self._faults = {one.id: one for one in self.evidence.header.faults}
+        self._crdts = {entry.name for entry in history.header.objects if entry.type in TYPES}
         self._agents = {one.agent: one.index for one in history.header.nodes}
         self._reads = {one.invoke.op: one for one in self.evidence.operations if one.invoke.action == "read"}
         self._begin = next((one.t for _, one in self.evidence.phases if one.phase == "load"), 0)
@@ -114,6 +119,8 @@ class EventWords:
         if not one.ok:
             said = "refused" if answer.outcome == "fail" else "no answer"
             return f"{said} ({answer.error})" if answer.error else said
+        if one.action not in ("digest", "certificate") and one.object not in self._crdts:
+            return "done" if one.result is None and one.writes else reprlib.repr(one.result)
         if one.writes:
             return "done" + (f", as commit {answer.commit[:ID_SHOWN]}" if answer.commit else "")
         if one.invoke.action == "digest":

@@ -5,23 +5,33 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import repeat
 from pathlib import Path
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 import msgspec
 
+from checkers.checker import Checker, Options
 from checkers.compose import check
 from checkers.history import History, HistoryError, read_history
-from checkers.verdict import Validity, Verdict
+from checkers.verdict import CheckResult, Validity, Verdict
 from harness.errors import BadInput, require
+from harness.named import is_reference, search_in
 from harness.plan.campaign import Expect
+from harness.plan.custom import checkers_named
 from harness.plan.reading import NO_MEMORY, decode, read_bytes, require_memory_for
+from harness.project import find_project
 from harness.run.execution import meets
 from harness.run.header import contradiction
-from harness.run.store import HISTORY, VERDICT
+from harness.run.store import HISTORY, VERDICT, read_verdict
 from harness.tools.progress import progress
 from harness.tools.render import failing_anomalies
 from harness.tools.smallest import SMALLEST
 from harness.tools.sweep import worker_pool
+
+Imports = Literal["none", "project", "all"]
+
+
+class _AnyOptions(Options, frozen=True, forbid_unknown_fields=False):
+    pass
 
 
 class Judged(NamedTuple):
@@ -58,16 +68,42 @@ def stored_history(path: Path) -> History:
     raise BadInput(str(path), "", NO_MEMORY)
 
 
-def judge(path: Path, names: Sequence[str] = ()) -> tuple[History, Verdict]:
-    """Read a history and judge it with the checkers in `names`, or else with those of its run.  Raises BadInput."""
+def judge(path: Path, names: Sequence[str] = (), *, imports: Imports = "none") -> tuple[History, Verdict]:
+    """Read a history and judge it with the checkers in `names`, or else with those of its run.  Raises BadInput.
+
+    `imports` says which of the users' checkers that the run names may be imported.  With "none", their stored results
+    stand.  A checker in `names` is always imported.
+    """
     history = stored_history(path)
     problem = contradiction(history.header)
     if problem is not None:
         raise BadInput(str(path), "header", problem)
     try:
-        return history, check(history, names=list(names) or None)
+        return history, check(history, names=list(names) or None, custom=_custom(history, path, names, imports))
     except ValueError as error:
         raise BadInput(str(path), "header", str(error)) from None
+
+
+def _custom(history: History, path: Path, names: Sequence[str], imports: Imports) -> dict[str, Checker]:
+    header = history.header
+    wanted = list(filter(is_reference, names or [entry.name for entry in header.checks]))
+    if not wanted:
+        return {}
+    if imports == "none" and not names:
+        results = read_verdict(path.parent).results if path.with_name(VERDICT).is_file() else []
+        return {found.checker: _stored(found) for found in results if found.checker in wanted}
+    project = find_project()
+    folders = [*project.folders, *([project.subject.parent] if project.subject else [])]
+    search_in(folder.resolve() for folder in folders)
+    if imports == "all":  # only here does the run choose a directory
+        search_in(header.plan.get("python_path", ()))
+    elif not names:
+        wanted = [name for name in wanted if name.partition(":")[0] in project.modules]
+    return checkers_named(wanted, str(path))
+
+
+def _stored(result: CheckResult) -> Checker:
+    return Checker(result.checker, lambda evidence, options: result, options=_AnyOptions)
 
 
 def expected(history: History) -> Expect:
@@ -75,7 +111,7 @@ def expected(history: History) -> Expect:
     return msgspec.convert(history.header.plan.get("expect", {}), Expect)
 
 
-def judge_all(store: Path, names: Sequence[str], *, jobs: int) -> Iterator[Judged]:
+def judge_all(store: Path, names: Sequence[str], *, jobs: int, imports: Imports = "project") -> Iterator[Judged]:
     """Judge every run below `store` in `jobs` processes, but not the runs of smallest schedules.
 
     `names` are the checkers.  Without names, each run has its own.  Raises BadInput if there is no run.
@@ -83,13 +119,13 @@ def judge_all(store: Path, names: Sequence[str], *, jobs: int) -> Iterator[Judge
     paths = [one for one in sorted(store.rglob(HISTORY)) if one.parent.name != SMALLEST]
     require(bool(paths), str(store), "", f"is no run's directory, and has none with {HISTORY} below it")
     with worker_pool(jobs) as pool:
-        results = pool.map(_judge_one, paths, repeat(tuple(names)), chunksize=4)
+        results = pool.map(_judge_one, paths, repeat(tuple(names)), repeat(imports), chunksize=4)
         yield from progress(results, total=len(paths), what="check")
 
 
-def _judge_one(path: Path, names: Sequence[str]) -> Judged:
+def _judge_one(path: Path, names: Sequence[str], imports: Imports) -> Judged:
     try:
-        history, verdict = judge(path, names)
+        history, verdict = judge(path, names, imports=imports)
         stored = path.with_name(VERDICT)
         before = None
         if stored.is_file() and not names:

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from checkers.verdict import CheckResult, Verdict
-from harness.run.execution import Outcome
+from harness.run.execution import Result
 
 ANOMALIES_SHOWN = 5
 """At most this many anomalies of each name are printed."""
@@ -36,7 +36,7 @@ def _anomalies(result: CheckResult) -> Iterator[str]:
         yield from (f"{name}: {one.message} (events {_list(one.events)})" for one in examples)
 
 
-def outcome_line(outcome: Outcome) -> str:
+def outcome_line(outcome: Result) -> str:
     """Return one line about a run: campaign, seed and verdict."""
     plan, verdict = outcome.plan, outcome.verdict
     expected = "as expected" if outcome.as_expected else f"expected {plan.expect.validity}"

@@ -11,7 +11,7 @@ from harness.backends.registry import has_virtual_time
 from harness.errors import BadInput
 from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
-from harness.run.execution import Outcome, execute, store_outcome, until_decided
+from harness.run.execution import Result, execute, store_outcome, until_decided
 from harness.run.fit import fault_kinds, lacking, plan_for
 from harness.run.header import subject_entry
 from harness.run.store import RETRY_WORDS, Counted, Retried, RetryReason, RunDirectory, count_run, remove_run
@@ -80,7 +80,7 @@ def run_seed(
     unstored: str | None = None
     tries: list[Try] = []
 
-    def run() -> Outcome:
+    def run() -> Result:
         nonlocal directory, unstored
         directory, unstored = _make_directory(None if repeats and not keep_all else store, plan)
         try:
@@ -100,7 +100,7 @@ def run_seed(
         directory, unstored = _make_directory(store, plan)
         if directory is not None:
             store_outcome(outcome, directory)
-    result = _result(outcome, str(directory.path) if directory else None, tries)
+    result = seed_result(outcome, str(directory.path) if directory else None, tries)
     if directory is not None:
         unstored = directory.unstored
     elif count and store is not None and outcome.as_expected:
@@ -123,7 +123,7 @@ def count_result(store: Path, campaign: str, where: Where, result: SeedResult, f
     return count_run(store, run)
 
 
-def _result(outcome: Outcome, kept: str | None, tries: list[Try]) -> SeedResult:
+def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResult:
     verdict, hits = outcome.verdict, _hits(outcome.verdict)
     return SeedResult(
         seed=outcome.plan.seed,
@@ -171,6 +171,6 @@ def _make_directory(store: Path | None, plan: Plan) -> tuple[RunDirectory | None
         return None, str(error)
 
 
-def _explain(outcome: Outcome, kept: str | None) -> list[str]:
+def _explain(outcome: Result, kept: str | None) -> list[str]:
     lines = [outcome_line(outcome), *fitted_lines(outcome.plan.fitted), *verdict_lines(outcome.verdict)]
     return [*lines, f"run: {kept}"] if kept else lines

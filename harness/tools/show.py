@@ -40,10 +40,11 @@ def explanation(history: History, verdict: Verdict) -> Iterator[str]:
     for name in targets(list(found)):
         result, anomaly = found[name]
         count = result.figures.get("anomalies", {}).get(anomaly.name, 1)
-        rule = (CHECKERS[result.checker].check.__globals__["__doc__"] or "").partition("\n")[0].partition(": ")[2]
         times = f" ({count} times, this is the first)" if count > 1 else ""
         yield from ("", f"{anomaly.name}{times}: {anomaly.message}")
-        yield f"  {result.checker} checks: {rule}"
+        if result.checker in CHECKERS:
+            rule = (CHECKERS[result.checker].check.__globals__["__doc__"] or "").partition("\n")[0].partition(": ")[2]
+            yield f"  {result.checker} checks: {rule}"
         same = explained.setdefault(tuple(anomaly.events), anomaly.name)
         if same == anomaly.name:
             yield from _what_happened(words, anomaly.events, anomaly.data.get("element"))

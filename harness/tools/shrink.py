@@ -20,11 +20,12 @@ from checkers.verdict import Verdict
 from faults.kinds.kind import LinksFault
 from faults.planned import At, PlannedFault
 from harness.errors import BadInput
+from harness.plan.adapter import adapter_named
 from harness.plan.campaign import Expect
 from harness.plan.check import check_plan
-from harness.plan.deadline import deadline_for, writes_in
 from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan, PlannedOperation, fault_nodes
+from harness.plan.workloads import WORKLOADS
 from harness.run.execution import execute
 from harness.run.where import SIMULATOR, Where
 from harness.tools.render import causes, failing_anomalies
@@ -230,8 +231,7 @@ def _without_last_node(plan: Plan) -> Plan | None:
         fanout=min(cluster.fanout, max(1, last - 1)),
         regions=cluster.regions[:last],
     )
-    writes = writes_in(plan.operations)
-    deadline = deadline_for(fewer, core=core, writes=writes) if core else plan.deadline
+    deadline = adapter_named(plan.adapter).deadline(fewer, core, plan.operations) if core else plan.deadline
     return msgspec.structs.replace(plan, cluster=fewer, core=core, faults=tuple(faults), deadline=deadline)
 
 
@@ -240,7 +240,7 @@ def _small_values(plan: Plan) -> Plan:
     numbers: dict[object, int] = {}
 
     def small(one: PlannedOperation) -> PlannedOperation:
-        if not isinstance(one.value, int | str):
+        if not isinstance(one.value, int | str) or one.type not in WORKLOADS:  # a user's value may have a meaning
             return one
         return msgspec.structs.replace(one, value=numbers.setdefault(one.value, len(numbers) + 1))
 

@@ -22,7 +22,7 @@ from faults.planned import At, PlannedFault, Trigger
 from harness.backends.kind import in_checkout
 from harness.backends.registry import has_virtual_time
 from harness.plan.plan import Plan, PlannedOperation
-from harness.run.execution import Outcome, execute, lacking
+from harness.run.execution import Result, execute, lacking
 from harness.run.store import PLAN, RunDirectory
 from harness.run.where import SIMULATOR, Where
 from harness.tools.event_words import between, request
@@ -45,7 +45,7 @@ class Smallest(NamedTuple):
     """
 
     target: str
-    outcome: Outcome
+    outcome: Result
     runs: int
     path: Path | None
 

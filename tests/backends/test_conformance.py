@@ -19,7 +19,7 @@ from faults.planned import At
 from harness.backends.local.hosts import missing_here
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
-from harness.run.execution import Outcome, execute, lacking
+from harness.run.execution import Result, execute, lacking
 from harness.run.store import RunDirectory
 from harness.subject import REFERENCE, Subject
 
@@ -124,7 +124,7 @@ def plan_for(transport: str, seed: int = 5):
 
 
 @cache
-def outcome_of(backend: str, transport: str, store: str) -> Outcome:
+def outcome_of(backend: str, transport: str, store: str) -> Result:
     directory = RunDirectory.in_store(Path(store), "conformance", 5)
     return execute(plan_for(transport), backend=backend, directory=directory)
 
@@ -137,21 +137,21 @@ def store(tmp_path_factory: pytest.TempPathFactory):
 
 
 @pytest.fixture(params=WHERE, ids=["sim", "local-quic", "local-tcp"])
-def outcome(request: pytest.FixtureRequest, store: str) -> Outcome:
+def outcome(request: pytest.FixtureRequest, store: str) -> Result:
     backend, transport = request.param
     if backend == "local" and missing_here(plan_for(transport)):
         pytest.skip(missing_here(plan_for(transport))[0])
     return outcome_of(backend, transport, store)
 
 
-def test_the_same_checkers_find_it_valid(outcome: Outcome) -> None:
+def test_the_same_checkers_find_it_valid(outcome: Result) -> None:
     assert outcome.verdict.validity == "valid", outcome.verdict
     assert {one.checker for one in outcome.verdict.results} >= {
         "convergence", "visibility", "set_full", "counter", "durability", "exposure", "crashes", "availability",
     }  # fmt: skip
 
 
-def test_every_fault_is_told_confirmed_seen_to_bite_and_lifted(outcome: Outcome) -> None:
+def test_every_fault_is_told_confirmed_seen_to_bite_and_lifted(outcome: Result) -> None:
     plan, told = outcome.plan, {}
     for event in outcome.history.events:
         if isinstance(event, FaultEvent):
@@ -168,7 +168,7 @@ def test_every_fault_is_told_confirmed_seen_to_bite_and_lifted(outcome: Outcome)
         assert bites > 0, (planned, told[planned.id])
 
 
-def test_faults_are_lifted_after_their_time_and_before_the_heal(outcome: Outcome) -> None:
+def test_faults_are_lifted_after_their_time_and_before_the_heal(outcome: Result) -> None:
     events = outcome.history.events
     heal = next(event.t for event in events if isinstance(event, Phase) and event.phase == "heal")
     for planned in outcome.plan.faults:
@@ -182,7 +182,7 @@ def test_faults_are_lifted_after_their_time_and_before_the_heal(outcome: Outcome
             assert mine[0].t + planned.duration_ns <= mine[-1].begun <= mine[-1].t
 
 
-def test_operations_are_those_of_the_plan_at_their_intended_starts(outcome: Outcome) -> None:
+def test_operations_are_those_of_the_plan_at_their_intended_starts(outcome: Result) -> None:
     planned = {one.id: one for one in outcome.plan.operations}
     invoked = [event for event in outcome.history.events if isinstance(event, Invoke) and event.op in planned]
     assert len(invoked) > 0.7 * len(planned)
@@ -194,19 +194,19 @@ def test_operations_are_those_of_the_plan_at_their_intended_starts(outcome: Outc
         assert event.t >= operation.at_ns
 
 
-def test_phases_come_in_their_order_and_the_run_ends(outcome: Outcome) -> None:
+def test_phases_come_in_their_order_and_the_run_ends(outcome: Result) -> None:
     phases = [event.phase for event in outcome.history.events if isinstance(event, Phase)]
     assert phases == ["load", "heal", "quiesce", "final", "done"]
 
 
-def test_nodes_tell_of_their_commits_and_nobody_crashes(outcome: Outcome) -> None:
+def test_nodes_tell_of_their_commits_and_nobody_crashes(outcome: Result) -> None:
     names = [(event.node, event.name) for event in outcome.history.events if isinstance(event, NodeEvent)]
     assert {node for node, name in names if name == "committed"} == {0, 1, 2, 3}
     assert {node for node, name in names if name == "started"} == {0, 1, 2, 3}
     assert "crashed" not in {name for _, name in names}
 
 
-def test_drift_is_measured_where_time_is_real(outcome: Outcome) -> None:
+def test_drift_is_measured_where_time_is_real(outcome: Result) -> None:
     if outcome.history.header.backend == "sim":
         assert outcome.drift is None and outcome.trace_hash
     else:
@@ -214,7 +214,7 @@ def test_drift_is_measured_where_time_is_real(outcome: Outcome) -> None:
         assert outcome.drift is not None and 0 < outcome.drift.p50_ns <= outcome.drift.p99_ns <= outcome.drift.max_ns
 
 
-def test_the_header_says_what_the_deadline_rests_on(outcome: Outcome) -> None:
+def test_the_header_says_what_the_deadline_rests_on(outcome: Result) -> None:
     header = outcome.history.header
     assert header.plan["deadline"]["total_ns"] == outcome.plan.deadline.total_ns
     if header.backend == "sim":

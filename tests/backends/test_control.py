@@ -6,14 +6,14 @@ import socket
 import pytest
 from aiohttp import web
 
-from harness.backends.backend import Answer, Ask
+from harness.backends.backend import Answer, Op
 from harness.backends.real.control import Control, NoAnswer
 
-ADD = Ask("s", "gset", "add", 7)
-READ = Ask("a/b %", "gset", "read")
+ADD = Op("s", "gset", "add", 7)
+READ = Op("a/b %", "gset", "read")
 
 
-def ask_a_node(handler, ask: Ask) -> Answer:
+def ask_a_node(handler, ask: Op) -> Answer:
     """What the client makes of a node that answers every request by `handler`."""
 
     async def run() -> Answer:
@@ -124,20 +124,20 @@ def test_a_read_names_its_object_whatever_it_is_called() -> None:
         (READ, {"value": 7}),
         (READ, {}),
         (READ, []),
-        (Ask("n", "pncounter", "read"), {"value": [7]}),
-        (Ask("", "", "digest"), {"root": "ab"}),
-        (Ask("", "", "certificate", "ab"), {"votes": []}),
-        (Ask("", "", "certificate", "ab"), ["votes", "statement"]),
+        (Op("n", "pncounter", "read"), {"value": [7]}),
+        (Op("", "", "digest"), {"root": "ab"}),
+        (Op("", "", "certificate", "ab"), {"votes": []}),
+        (Op("", "", "certificate", "ab"), ["votes", "statement"]),
         (ADD, "yes"),
     ],
 )
-def test_an_answer_that_breaks_the_contract_is_nobody_knows_what(ask: Ask, body: object) -> None:
+def test_an_answer_that_breaks_the_contract_is_nobody_knows_what(ask: Op, body: object) -> None:
     answer = ask_a_node(with_status(200, body), ask)
     assert answer.outcome == "info" and "contract" in str(answer.error) and answer.breaks_contract
 
 
 def test_what_is_wrong_names_the_route_and_the_line_of_the_contract() -> None:
-    answer = ask_a_node(with_status(200, {"value": None}), Ask("s", "gset", "read"))
+    answer = ask_a_node(with_status(200, {"value": None}), Op("s", "gset", "read"))
     said = 'GET /objects/s: "value" is null, and the contract says: a set is a list of integers of 64 bits and strings'
     assert answer.error == said
 
@@ -171,7 +171,7 @@ def test_no_answer_is_taken_in_beyond_its_bounds(handler, said: str) -> None:
     assert answer.breaks_contract and said in str(answer.error)
 
 
-CERTIFICATE = Ask("", "", "certificate", "5d1e")
+CERTIFICATE = Op("", "", "certificate", "5d1e")
 
 
 def test_a_certificate_is_asked_for_by_its_commit() -> None:

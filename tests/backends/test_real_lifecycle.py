@@ -12,7 +12,7 @@ import pytest
 
 from checkers.cost.windows import histogram_of
 from checkers.history import NodeEvent
-from harness.backends.backend import Answer, Ask
+from harness.backends.backend import Answer, Op
 from harness.backends.kind import BackendKind
 from harness.backends.local.hosts import LocalHosts
 from harness.backends.real import backend as backend_module
@@ -25,7 +25,7 @@ from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
 from harness.run import execution
-from harness.run.execution import Outcome, execute
+from harness.run.execution import Result, execute
 from harness.subject import REFERENCE
 
 NODES = 5
@@ -99,7 +99,7 @@ class Answers:
     async def close(self) -> None:
         Answers.asked.append("closed")
 
-    async def ask(self, node: str, token: str, ask: Ask) -> Answer:
+    async def ask(self, node: str, token: str, ask: Op) -> Answer:
         values: dict[str, Any] = {"read": [], "digest": {"root": "r", "digest": "d"}, "status": {}}
         return Answer("ok", value=values[ask.action]) if ask.action in values else Answer("fail", error="full")
 
@@ -126,7 +126,7 @@ def silent(*_event: Any) -> None:
     """An observer that does not care."""
 
 
-def run(machines: Machines, monkeypatch: pytest.MonkeyPatch, faults: str = "") -> Outcome:
+def run(machines: Machines, monkeypatch: pytest.MonkeyPatch, faults: str = "") -> Result:
     kind = BackendKind(
         lambda plan, subject, artifacts: RealBackend(plan, machines, subject, artifacts),
         lambda plan, subject: ("pause",),
@@ -390,7 +390,7 @@ def test_what_nodes_tell_last_is_in_the_history_and_nothing_is_there_twice(
 ) -> None:
     told: dict[str, list[dict[str, Any]]] = {}
 
-    async def ask(self: Answers, node: str, token: str, ask: Ask) -> Answer:
+    async def ask(self: Answers, node: str, token: str, ask: Op) -> Answer:
         if ask.action == "read":
             events = told.setdefault(node, [])
             events += [

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import aiohttp
 import pytest
 
-from harness.backends.backend import Ask
+from harness.backends.backend import Op
 from harness.backends.docker.hosts import DockerHosts
 from harness.backends.local import hosts as hosts_module
 from harness.backends.local.hosts import LocalHosts
@@ -115,7 +115,7 @@ def test_a_harness_without_file_descriptors_does_not_say_that_a_node_refused(mon
     async def ask() -> None:
         control = Control()
         try:
-            await control.ask("x:1", "token", Ask("", "", "digest"))
+            await control.ask("x:1", "token", Op("", "", "digest"))
         finally:
             await control.close()
 

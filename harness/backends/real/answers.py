@@ -13,7 +13,7 @@ import msgspec
 from aiohttp import ClientResponse
 from msgspec import Meta
 
-from harness.backends.backend import Answer, Ask
+from harness.backends.backend import Answer, Op
 from harness.plan.reading import split_place
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import Integer
@@ -83,10 +83,17 @@ def _is_deep(told: Any) -> bool:
     return any(isinstance(one, dict | list) for one in level)
 
 
-def answer_to(ask: Ask, told: Any) -> Answer:
+def is_custom(op: Op) -> bool:
+    """Whether the operation is one of a user's workload or fault, and so goes to POST /invoke."""
+    return op.type not in WORKLOADS if op.type else op.action not in ("digest", "status", "certificate")
+
+
+def answer_to(ask: Op, told: Any) -> Answer:
     """Return the Answer for a response with status 200 and the JSON `told`.  Raises ContractBroken."""
     if not isinstance(told, dict):
         raise ContractBroken("the answer is no object, and the contract says: it is one")
+    if is_custom(ask):
+        return Answer("ok", value=told.get("value"))
     if ask.action == "digest":
         rule = '"root" and "digest" are any text'
         return Answer("ok", value={name: _field(told, name, str, rule) for name in ("root", "digest")})

@@ -11,9 +11,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from faults.fault import Proof
 from faults.planned import At, PlannedFault, Trigger
 from faults.toxiproxy import ToxiproxyError
-from harness.backends.backend import Answer, Ask, Drift, Evidence, FaultDone, NodeObserver
+from harness.backends.backend import Answer, Drift, FaultDone, NodeObserver, Op
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.control import Control
 from harness.backends.real.faults import RealFaults
@@ -176,13 +177,13 @@ class RealBackend:
         if not self._stopped:  # a stopped backend needs the loop to clean up
             self._loop.stop()
 
-    def invoke(self, node: int, ask: Ask, done: Callable[[Answer], None]) -> None:
+    def invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         if len(self._tasks) > ASKED_AT_ONCE_MAX:
             self._loop.call_soon(done, Answer("fail", error="too many requests wait for answers"))
             return
         self._spawn(self._invoke(node, ask, done))
 
-    async def _invoke(self, node: int, ask: Ask, done: Callable[[Answer], None]) -> None:
+    async def _invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         assert self._control is not None
         address, token = self._hosts.control(node)
         answer = await self._control.ask(address, token, ask)
@@ -195,7 +196,7 @@ class RealBackend:
         self._turn(planned, in_force=True)
         due = planned.start.at_ns if isinstance(planned.start, At) else self.now()
 
-        def injected(evidence: Evidence, problem: str | None) -> None:
+        def injected(evidence: Proof, problem: str | None) -> None:
             if problem is not None:
                 self._turn(planned, in_force=False)
             done(evidence, problem)
@@ -204,7 +205,7 @@ class RealBackend:
 
     def lift(self, planned: PlannedFault, done: FaultDone) -> None:
 
-        def lifted(evidence: Evidence, problem: str | None) -> None:
+        def lifted(evidence: Proof, problem: str | None) -> None:
             self._turn(planned, in_force=False)
             done(evidence, problem)
 

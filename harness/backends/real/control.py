@@ -13,8 +13,8 @@ from urllib.parse import quote
 import aiohttp
 import msgspec
 
-from harness.backends.backend import Answer, Ask
-from harness.backends.real.answers import ContractBroken, NoAnswer, answer_to, read_answer, said_on
+from harness.backends.backend import Answer, Op
+from harness.backends.real.answers import ContractBroken, NoAnswer, answer_to, is_custom, read_answer, said_on
 from harness.backends.real.shortage import lack_behind
 from harness.errors import RunBroken
 
@@ -42,7 +42,7 @@ class Control:
         """Close every connection."""
         await self._session.close()
 
-    async def ask(self, node: str, token: str, ask: Ask) -> Answer:
+    async def ask(self, node: str, token: str, ask: Op) -> Answer:
         """Send a request to the node whose control API is at `node` ("host:port"), and return the answer.
 
         Raises RunBroken if this machine has run out of something that a request needs.
@@ -134,7 +134,10 @@ class Control:
                 return response.status, None
 
 
-def _request(ask: Ask) -> tuple[str, str, dict[str, str], bytes | None]:
+def _request(ask: Op) -> tuple[str, str, dict[str, str], bytes | None]:
+    if is_custom(ask):
+        fields = {name: getattr(ask, name) for name in ("client", "object", "type", "action", "value")}
+        return "POST", "/invoke", {}, msgspec.json.encode(fields)
     if ask.action in ("digest", "status"):
         return "GET", f"/{ask.action}", {}, None
     if ask.action == "certificate":

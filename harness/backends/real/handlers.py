@@ -15,6 +15,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
+from faults.fault import Proof
 from faults.grudges import Links
 from faults.kinds.byzantine import Byzantine
 from faults.kinds.cut import Cut
@@ -24,7 +25,6 @@ from faults.kinds.kind import BaseFault
 from faults.kinds.link import Link
 from faults.kinds.pause import Pause
 from faults.kinds.skew import Skew
-from harness.backends.backend import Evidence
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.hosts import Hosts
 from harness.backends.real.interference import Interference
@@ -65,11 +65,11 @@ class Handler:
         """Return which faults of this kind are possible with this transport and with what the subject offers."""
         raise NotImplementedError
 
-    async def inject(self, name: str, fault: Any) -> Evidence:
+    async def inject(self, name: str, fault: Any) -> Proof:
         """Start the fault, and confirm that it is in force."""
         raise NotImplementedError
 
-    async def lift(self, name: str, fault: Any) -> Evidence:
+    async def lift(self, name: str, fault: Any) -> Proof:
         """Observe the fault's effect, end the fault, and confirm its end.  Return the evidence."""
         raise NotImplementedError
 
@@ -108,7 +108,7 @@ class OnLinks(Handler):
         """
         return LINK_CAPABILITIES[transport] if transport == "quic" or "peers" in offers else ()
 
-    async def inject(self, name: str, fault: Cut | Link) -> Evidence:
+    async def inject(self, name: str, fault: Cut | Link) -> Proof:
         relay = self.means.hosts.relay()
         if self.means.transport == "quic":
             proof: LinkProof = CountedProof(relay, name, fault)
@@ -121,7 +121,7 @@ class OnLinks(Handler):
         self._tasks[name] = asyncio.ensure_future(proof.watch())
         return {"toxics": confirmed, "links": len(fault.links)}
 
-    async def lift(self, name: str, fault: Cut | Link) -> Evidence:
+    async def lift(self, name: str, fault: Cut | Link) -> Proof:
         await self._cancel(name)
         evidence = await self._proofs.pop(name).evidence()
         await self.take_back(name, fault)
@@ -138,14 +138,14 @@ class OnLinks(Handler):
 class OnCuts(OnLinks):
     """Cuts links by toxics on the relay, or by rules in the nodes' packet filters."""
 
-    async def inject(self, name: str, fault: Cut | Link) -> Evidence:
+    async def inject(self, name: str, fault: Cut | Link) -> Proof:
         if not _is_by_filter(fault):
             return await super().inject(name, fault)
         peers = _peers(fault.links)
         await self.states.each(tuple(peers), lambda node: self.means.hosts.drop(node, peers[node], name))
         return {"links": len(fault.links)}
 
-    async def lift(self, name: str, fault: Cut | Link) -> Evidence:
+    async def lift(self, name: str, fault: Cut | Link) -> Proof:
         if not _is_by_filter(fault):
             return await super().lift(name, fault)
         dropped = await self._allow(name, fault.links)
@@ -176,12 +176,12 @@ class OnDisconnects(Handler):
         """Return nothing, because only the hosts know whether a node can be disconnected."""
         return ()
 
-    async def inject(self, name: str, fault: Disconnect) -> Evidence:
+    async def inject(self, name: str, fault: Disconnect) -> Proof:
         self.means.interference.in_force[name] = fault
         await self.states.each(fault.nodes, self.means.hosts.disconnect)
         return {"disconnected": len(fault.nodes)}
 
-    async def lift(self, name: str, fault: Disconnect) -> Evidence:
+    async def lift(self, name: str, fault: Disconnect) -> Proof:
         without = [not await self.means.hosts.is_connected(node) for node in fault.nodes]
         await self.states.undo_each(fault.nodes, self.means.hosts.reconnect)
         del self.means.interference.in_force[name]
@@ -207,12 +207,12 @@ class OnPauses(Handler):
     def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
         return ("pause",)
 
-    async def inject(self, name: str, fault: Pause) -> Evidence:
+    async def inject(self, name: str, fault: Pause) -> Proof:
         await self.states.each(fault.nodes, partial(self.states.pause, name))
         self._found_dead[name] = list(filter(self.states.dead, fault.nodes))
         return {"paused": len(fault.nodes)}
 
-    async def lift(self, name: str, fault: Pause) -> Evidence:
+    async def lift(self, name: str, fault: Pause) -> Proof:
         still = sum(await asyncio.gather(*map(self.states.stands_still, fault.nodes)))
         await self.take_back(name, fault)
         always_dead = sum(map(self.states.held, self._found_dead.pop(name)))
@@ -232,11 +232,11 @@ class OnKills(Handler):
     def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
         return ("kill-keep", "kill-wipe")
 
-    async def inject(self, name: str, fault: Kill) -> Evidence:
+    async def inject(self, name: str, fault: Kill) -> Proof:
         await self.states.each(fault.nodes, partial(self.states.kill, name, wipe=fault.disk == "wipe"))
         return {"killed": len(fault.nodes)}
 
-    async def lift(self, name: str, fault: Kill) -> Evidence:
+    async def lift(self, name: str, fault: Kill) -> Proof:
         await self._let_go(name, fault)
         bit = sum(map(self.states.was_dead, fault.nodes))
         return {"bites": bit, "bit": bit, "of": len(fault.nodes), "disk": fault.disk, "nodes": _names(fault.nodes)}
@@ -261,7 +261,7 @@ class OnSkews(Handler):
     def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
         return Skew.capabilities() if "clock" in offers else ()
 
-    async def inject(self, name: str, fault: Skew) -> Evidence:
+    async def inject(self, name: str, fault: Skew) -> Proof:
         offset = int(fault.offset_ms * 1e6)
         await self.states.each(fault.nodes, partial(self.states.turn, name, offset))
         if fault.mode == "strobe":
@@ -291,7 +291,7 @@ class OnSkews(Handler):
             for node in fault.nodes:
                 group.create_task(keep_flipping(node))
 
-    async def lift(self, name: str, fault: Skew) -> Evidence:
+    async def lift(self, name: str, fault: Skew) -> Proof:
         await self._cancel(name)
         counts = self._flips.pop(name, {})
         seen: list[bool] = []
@@ -328,7 +328,7 @@ class OnLies(Handler):
     def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
         return Byzantine.capabilities() if "byzantine" in offers else ()
 
-    async def inject(self, name: str, fault: Byzantine) -> Evidence:
+    async def inject(self, name: str, fault: Byzantine) -> Proof:
         liars = self._liars[name] = []
 
         async def start(node: int) -> None:
@@ -338,7 +338,7 @@ class OnLies(Handler):
         await self.states.each(fault.nodes, start, running=True)
         return {"liars": len(liars)}
 
-    async def lift(self, name: str, fault: Byzantine) -> Evidence:
+    async def lift(self, name: str, fault: Byzantine) -> Proof:
         lies = dict.fromkeys(fault.nodes, 0)
 
         async def stop(node: int) -> None:
@@ -374,7 +374,7 @@ def _peers(links: Links) -> dict[int, list[int]]:
     return found
 
 
-def _seen_on(nodes: tuple[int, ...], bit: int) -> Evidence:
+def _seen_on(nodes: tuple[int, ...], bit: int) -> Proof:
     return {"bites": bit, "bit": bit, "of": len(nodes), "nodes": _names(nodes)}
 
 

@@ -19,11 +19,11 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from typing import Any, Protocol
 
+from faults.fault import Proof
 from faults.kinds.cut import Cut
 from faults.kinds.kind import LinksFault
 from faults.kinds.link import Link
 from faults.toxiproxy import ToxiproxyServer
-from harness.backends.backend import Evidence
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.interference import Edge, Interference
 from harness.backends.real.links import placed
@@ -44,7 +44,7 @@ class LinkProof(Protocol):
     async def watch(self) -> None:
         """Observe the links under the fault, until cancelled."""
 
-    async def evidence(self) -> Evidence:
+    async def evidence(self) -> Proof:
         """Return the observed effects of the fault."""
         ...
 
@@ -62,7 +62,7 @@ class CountedProof:
     async def watch(self) -> None:
         """Do nothing, because the relay keeps its counts."""
 
-    async def evidence(self) -> Evidence:
+    async def evidence(self) -> Proof:
         """Return `bites` and the count of each effect, such as dropped or delayed."""
         counts: Counter[str] = Counter()
         for (name, labels), times in (await asyncio.to_thread(self._relay.metrics)).items():
@@ -119,7 +119,7 @@ class ObservedProof:
             await asyncio.sleep(LOOK_EVERY_S)
             await self._look()
 
-    async def evidence(self) -> Evidence:
+    async def evidence(self) -> Proof:
         """Return `bites`, the number of links with an effect.  `of` is the number of links that should have one."""
         await self._look()
         shown = [found for found in map(self._result, self._fault.links) if found is not None]

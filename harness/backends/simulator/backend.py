@@ -9,7 +9,7 @@ from typing import Any
 
 from faults.grudges import Links
 from faults.planned import PlannedFault, Trigger
-from harness.backends.backend import Answer, Ask, FaultDone, NodeObserver
+from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
 from harness.backends.simulator.faults import SimulatedFaults
 from harness.backends.simulator.host import Host, Mesh
 from harness.backends.simulator.loop import Loop
@@ -43,6 +43,7 @@ class SimulatorBackend:
         self.frames_delivered = 0
         self._traffic = [0] * plan.cluster.nodes
         self._plan = plan
+        self._hung = False
         self._mesh = mesh or ReferenceMesh(plan)
         self._ids = self._mesh.agents
         self._number_of = {agent: number for number, agent in enumerate(self._ids)}
@@ -80,7 +81,7 @@ class SimulatorBackend:
         try:
             guarded(work)
         except Hung as error:
-            self.stop()
+            self._hung = True
             self.hosts[self.agents().index(error.node)].tell("crashed", {"error": str(error)})
 
     def now(self) -> int:
@@ -98,6 +99,7 @@ class SimulatorBackend:
         self._triggers.setdefault((trigger.node, trigger.after), []).append((trigger.count, call))
 
     def run(self) -> None:
+        self.loop.stopped = self._hung  # a script stops the run after each step
         self._guard(self.loop.run)
 
     def stop(self) -> None:
@@ -107,10 +109,10 @@ class SimulatorBackend:
         """Return the hash over every delivered frame, journal write and fault of the run."""
         return self.loop.trace_hash()
 
-    def invoke(self, node: int, ask: Ask, done: Callable[[Answer], None]) -> None:
+    def invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         self.loop.at(self.loop.now + CLIENT_LATENCY_NS, self._arrive, node, ask, done)
 
-    def _arrive(self, node: int, ask: Ask, done: Callable[[Answer], None]) -> None:
+    def _arrive(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         def answer(result: Any) -> None:
             reply = Answer("info", error="connection reset") if result is None else self._mesh.to_answer(result)
             self.loop.at(self.loop.now + CLIENT_LATENCY_NS, done, reply)

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from faults.byzantine import STRATEGIES, Liar
+from faults.fault import Proof
 from faults.grudges import Links
 from faults.kinds.byzantine import Byzantine
 from faults.kinds.cut import Cut
@@ -20,7 +21,6 @@ from faults.kinds.link import Link
 from faults.kinds.pause import Pause
 from faults.kinds.skew import Skew
 from faults.planned import PlannedFault
-from harness.backends.backend import Evidence
 from harness.backends.simulator.host import Host
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.network import SimulatedNetwork
@@ -63,7 +63,7 @@ class SimulatedFaults:
         self._injected_at = self._loop.now
         HANDLERS[type(planned.fault)].inject(self, planned.id, planned.fault)
 
-    def lift(self, planned: PlannedFault) -> Evidence:
+    def lift(self, planned: PlannedFault) -> Proof:
         """End a fault, and return its observed effects."""
         self._loop.note(b"lift " + planned.id.encode())
         self._observe_clocks()
@@ -72,11 +72,11 @@ class SimulatedFaults:
     def inject_links(self, fault: str, links: Cut | Link) -> None:
         self._network.apply(fault, links)
 
-    def lift_links(self, fault: str, links: Cut | Link) -> Evidence:
+    def lift_links(self, fault: str, links: Cut | Link) -> Proof:
         counts = self._network.lift(fault, links)
         return {"bites": sum(counts.values()), **counts}
 
-    def lift_slow_links(self, fault: str, link: Link) -> Evidence:
+    def lift_slow_links(self, fault: str, link: Link) -> Proof:
         evidence = self.lift_links(fault, link)
         self._settle(link.links)
         return evidence
@@ -84,7 +84,7 @@ class SimulatedFaults:
     def disconnect(self, fault: str, disconnect: Disconnect) -> None:
         self._network.apply(fault, self._all_links_of(disconnect.nodes))
 
-    def reconnect(self, fault: str, disconnect: Disconnect) -> Evidence:
+    def reconnect(self, fault: str, disconnect: Disconnect) -> Proof:
         return self.lift_links(fault, self._all_links_of(disconnect.nodes))
 
     def _all_links_of(self, nodes: tuple[int, ...]) -> Cut:
@@ -99,7 +99,7 @@ class SimulatedFaults:
             self._holders.setdefault(node, set()).add(fault)
             self._hosts[node].paused = True
 
-    def resume(self, fault: str, pause: Pause) -> Evidence:
+    def resume(self, fault: str, pause: Pause) -> Proof:
         before = self._counted.pop(fault)
         deferred = sum(self._hosts[node].deferred - count for node, count in before.items())
         late_restarts = sum(self._hosts[node].killed and self._holders[node] == {fault} for node in pause.nodes)
@@ -113,7 +113,7 @@ class SimulatedFaults:
         for node in kill.nodes:
             self._holders.setdefault(node, set()).add(fault)
 
-    def restart(self, fault: str, kill: Kill) -> Evidence:
+    def restart(self, fault: str, kill: Kill) -> Proof:
         killed = self._counted.pop(fault)
         self._release(fault, kill.nodes)
         names = ",".join(map(str, kill.nodes))
@@ -124,7 +124,7 @@ class SimulatedFaults:
         for liar in filter(None, map(self._liar, lies.nodes)):
             liar.lie(fault, lies.strategy)
 
-    def stop_lying(self, fault: str, lies: Byzantine) -> Evidence:
+    def stop_lying(self, fault: str, lies: Byzantine) -> Proof:
         liars = {node: self._liar(node) for node in lies.nodes}
         counts = {node: liar.stop(fault) if liar is not None else 0 for node, liar in liars.items()}
         return {"bites": sum(counts.values()), **{f"node{node}": count for node, count in counts.items()}}
@@ -174,7 +174,7 @@ class SimulatedFaults:
             self._flips[fault] = flips + 1
             self._loop.at(self._loop.now + int(skew.period_ms * 1e6), self._turn, fault, skew)
 
-    def unskew(self, fault: str, skew: Skew) -> Evidence:
+    def unskew(self, fault: str, skew: Skew) -> Proof:
         flips = self._flips.pop(fault)
         seen = len(skew.nodes) - len(self._unskewed.pop(fault)[1])
         if skew.mode != "step":
@@ -190,7 +190,7 @@ class Handler(NamedTuple):
     """
 
     inject: Callable[[SimulatedFaults, str, Any], None]
-    lift: Callable[[SimulatedFaults, str, Any], Evidence]
+    lift: Callable[[SimulatedFaults, str, Any], Proof]
 
 
 HANDLERS: dict[type[BaseFault], Handler] = {

@@ -15,7 +15,7 @@ from random import Random
 from typing import Any, Protocol
 
 from faults.streams import stream
-from harness.backends.backend import Answer, Ask, NodeObserver
+from harness.backends.backend import Answer, NodeObserver, Op
 from harness.backends.simulator.disk import Disk
 from harness.backends.simulator.loop import Loop
 from harness.node_class import NodeFailed
@@ -51,7 +51,7 @@ class Mesh(Protocol):
     agents: list[bytes]
 
     def make_node(self, number: int, random: Random, records: list[Record]) -> SansIO: ...
-    def to_request(self, ask: Ask) -> Any: ...
+    def to_request(self, ask: Op) -> Any: ...
     def to_answer(self, result: Any) -> Answer: ...
 
 

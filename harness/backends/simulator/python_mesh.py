@@ -5,12 +5,13 @@ A simulated host carries out the effects of the reference mesh, so the effects o
 
 from __future__ import annotations
 
+from copy import deepcopy
 from hashlib import blake2b
 from random import Random
 from typing import Any
 
 from harness import node as own
-from harness.backends.backend import Answer, Ask
+from harness.backends.backend import Answer, Op
 from harness.node_class import CheckedNode
 from harness.plan.plan import Plan, PlannedCluster
 from harness.subject import frame_limit
@@ -38,7 +39,7 @@ class PythonMesh:
         fanout = min(cluster.fanout, len(peers))
         return own.Config(names[number], peers, cluster.gossip_interval_ns, fanout, random, frame_limit(cluster))
 
-    def to_request(self, ask: Ask) -> Ask:
+    def to_request(self, ask: Op) -> Op:
         """Return `ask` unchanged, because `PythonNode.submit` translates it."""
         return ask
 
@@ -68,10 +69,13 @@ class PythonNode:
     def persisted(self, now: Instant, token: Any) -> list[Effect]:
         return self._ask(now, "persisted", token)
 
-    def submit(self, now: Instant, request: int, what: Ask) -> list[Effect]:
-        if what.action == "status":
+    def submit(self, now: Instant, request: int, what: Op) -> list[Effect]:
+        if what.action == "status" and not what.object:
             return [Reply(request, Answer("ok", value={}))]
-        asked = [own.Request(request, one.action, one.object, one.type, one.value) for one in (what, *what.also)]
+        asked = [
+            own.Request(request, one.action, one.object, one.type, _copy(one.value), one.client)
+            for one in (what, *what.also)
+        ]
         self._left[request] = asked[1:]
         return self._ask(now, "submit", asked[0])
 
@@ -97,6 +101,11 @@ class PythonNode:
         if partly and isinstance(one, own.Refuse):
             return [Reply(number, Answer("info", error=f"only some writes were carried out: {one.reason}"))]
         return [_translated(now, one)]
+
+
+def _copy(value: Any) -> Any:
+    """A node may keep and change an argument.  The plan and the history must not change with it."""
+    return deepcopy(value) if isinstance(value, list | dict) else value
 
 
 def _translated(now: Instant, effect: own.Effect) -> Effect:

@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 from faults.byzantine import Liar
-from harness.backends.backend import Answer, Ask
+from harness.backends.backend import Answer, Op
 from harness.backends.simulator.signatures import Signatures, SimulatedSigner
 from harness.plan.bounds import EPOCH
 from harness.plan.plan import Plan, PlannedCluster, byzantine_seats
@@ -71,7 +71,7 @@ class ReferenceMesh:
         return Liar(node, signer, random=random) if number in self._liars else node
 
     @staticmethod
-    def to_request(ask: Ask) -> Request:
+    def to_request(ask: Op) -> Request:
         """Turn a request of the harness into a request of the mesh."""
         if ask.action == "digest":
             return Digest()

@@ -14,7 +14,7 @@ from random import Random
 from checkers.history import Element
 
 
-def element(number: int) -> Element:
+def element(number: int, *, long: bool = True) -> Element:
     """Return element `number`.  Different numbers give different elements."""
     pair, kind = divmod(number, 8)
     forms: tuple[Element, ...] = (
@@ -25,7 +25,7 @@ def element(number: int) -> Element:
         -pair - 1,
         2**53 + pair,
         f"\u00e9\U0001f980{pair}",
-        "" if pair == 0 else "x" * (1000 if pair % 8 == 0 else 20) + f" {pair}",
+        "" if pair == 0 else "x" * (1000 if long and pair % 8 == 0 else 20) + f" {pair}",
     )
     return forms[(kind + pair) % 8]
 
@@ -35,12 +35,12 @@ HOT = tuple(map(element, range(4)))
 HOT_SHARE = 0.15
 
 
-def elements(client: int, clients: int, random: Random) -> Iterator[Element]:
+def elements(client: int, clients: int, random: Random, *, long: bool = True) -> Iterator[Element]:
     """Yield the elements for the writes of client number `client`, out of `clients`.
 
     Hot elements repeat, and other clients use them, too.  All other elements are new, and only this client gets them.
     """
-    own = map(element, range(len(HOT) + client, 1 << 62, clients))
+    own = (element(number, long=long) for number in range(len(HOT) + client, 1 << 62, clients))
     while True:
         draw = random.random()
         yield HOT[int(draw / HOT_SHARE * len(HOT))] if draw < HOT_SHARE else next(own)

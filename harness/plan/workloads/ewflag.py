@@ -21,6 +21,7 @@ def _operations(shares: Shares, random: Random, _elements: Iterator[Element]) ->
 
 
 WORKLOAD = Workload(
+    final_reads=("read",),
     operations=_operations,
     writes={"enable": NOTHING, "disable": NOTHING},
     read=Read(bool, "a flag is true or false"),

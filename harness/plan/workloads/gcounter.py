@@ -6,6 +6,7 @@ from harness.plan.workloads import pncounter
 from harness.plan.workloads.workload import AMOUNT, Workload
 
 WORKLOAD = Workload(
+    final_reads=("read",),
     operations=pncounter.operations,
     writes={"increment": AMOUNT},
     read=pncounter.WORKLOAD.read,

@@ -18,6 +18,7 @@ def _operations(shares: Shares, random: Random, elements: Iterator[Element]) -> 
 
 
 WORKLOAD = Workload(
+    final_reads=("read",),
     operations=_operations,
     writes={"add": ELEMENT},
     read=ELEMENTS,

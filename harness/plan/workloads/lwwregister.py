@@ -18,6 +18,7 @@ def _operations(shares: Shares, random: Random, elements: Iterator[Element]) -> 
 
 
 WORKLOAD = Workload(
+    final_reads=("read",),
     operations=_operations,
     writes={"write": ELEMENT},
     read=Read(Integer | str | None, "a register is an integer of 64 bits or a string, and null before the first write"),

@@ -46,6 +46,7 @@ def _is_update(value: Any) -> bool:
 
 
 WORKLOAD = Workload(
+    final_reads=("read",),
     operations=_operations,
     writes={
         "update": Argument(_is_update, "an update of a map is [key, type, action, value]"),

@@ -40,6 +40,7 @@ def _operations(shares: Shares, random: Random, elements: Iterator[Element]) -> 
 
 
 WORKLOAD = Workload(
+    final_reads=("read",),
     operations=_operations,
     writes={"add": ELEMENT, "remove": ELEMENT_READ},
     read=ELEMENTS,

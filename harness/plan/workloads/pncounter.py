@@ -24,6 +24,7 @@ def operations(shares: Shares, random: Random, _elements: Iterator[Element]) -> 
 
 
 WORKLOAD = Workload(
+    final_reads=("read",),
     operations=operations,
     writes={"increment": AMOUNT, "decrement": AMOUNT},
     read=Read(int, "a counter is an integer"),

@@ -5,14 +5,18 @@ Each module of this folder describes one type.  The registry in `__init__` has o
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+import json
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from random import Random
 from typing import Annotated, Any
 
 import msgspec
 from msgspec import Meta
 
+from checkers.checker import Checker
+from checkers.functions import CheckFunction
 from checkers.history import Element
+from harness.errors import BadInput
 
 ELEMENT_BYTES_MAX = 1024
 AMOUNT_MAX = 1 << 53
@@ -60,26 +64,52 @@ class Read(msgspec.Struct, frozen=True):
 
 
 class Workload(msgspec.Struct, frozen=True, kw_only=True):
-    """A type of object under load.
+    """The operations on one type of object, and how they are judged."""
 
-    `operations` yields the operations of one client without end.  Its last argument has the elements for the writes.
-    `writes` has the argument of every action except "read".  `removes` says whether a campaign may set the share
-    `removes`.
-    `example` has operations that use each action, and the value that they lead to.  `empty` is the value before the
-    first write.
-    """
-
-    operations: Callable[[Shares, Random, Iterator[Element]], Iterator[Draft]]
-    writes: Mapping[str, Argument]
-    read: Read
-    empty: Any
-    example: tuple[list[tuple[str, Any]], Any]
+    type: str = ""
+    """The name by which the subject knows the type.  That of a bundled workload is its name in the registry."""
+    operations: Callable[[Shares, Random, Iterator[Element]], Iterable[Draft | tuple[str, Any]]] = lambda *_: ()
+    """Yields the (action, value) of each operation of one client.  Its last argument yields values for writes."""
+    reads: Sequence[str] = ("read",)
+    """The actions that change nothing.  Without an answer they have failed, and other actions are unknown."""
+    final_reads: Sequence[str] = ()
+    """The actions that each core node gets after the heal."""
+    converges: bool = True
+    """Whether all core nodes must give equal answers to those final reads that change nothing."""
+    checker: CheckFunction | Checker | None = None
+    """A CRDT type is also judged by the checkers that `checkers.types` names for it."""
+    writes: Mapping[str, Argument] = {}
+    """For a CRDT type, the argument of every action except "read"."""
+    read: Read = Read(Any, "a value is JSON")
+    empty: Any = None
+    """The value before the first write."""
+    example: tuple[list[tuple[str, Any]], Any] = ([], None)
+    """Operations that use each action, and the value that they lead to."""
     removes: bool = False
+    """Whether a campaign may set the share `removes`."""
+
+    def __post_init__(self) -> None:
+        if isinstance(self.reads, str) or isinstance(self.final_reads, str):
+            raise TypeError('reads and final_reads are lists of actions, such as ["read"]')
 
     @property
     def a_write(self) -> tuple[str, Any]:
         """The (action, value) of a write that is possible at any time."""
         return self.example[0][0]
+
+
+def as_json(value: Any, source: str) -> Any:
+    """Return a copy of `value` as a stored plan gives it back: a tuple is then a list.  Raises BadInput."""
+    try:
+        return msgspec.json.decode(json.dumps(value, allow_nan=False, default=_listed))
+    except (TypeError, ValueError, RecursionError, msgspec.DecodeError) as error:
+        raise BadInput(source, "", f"a value is not JSON: {error}") from None
+
+
+def _listed(value: Any) -> list[Any]:
+    if not isinstance(value, range | set | frozenset):
+        raise TypeError(f"{value!r:.60}")
+    return list(value) if isinstance(value, range) else sorted(value, key=repr)
 
 
 def _is_element(value: Any) -> bool:

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from faults.toxiproxy import ToxiproxyError
-from harness.backends.backend import Ask
+from harness.backends.backend import Op
 from harness.backends.local.hosts import LocalHosts, missing_here
 from harness.backends.real.answers import ContractBroken, NoAnswer
 from harness.backends.real.control import Control
@@ -172,7 +172,7 @@ async def _start_ended(mesh: Mesh) -> None:
 async def _not_ready(mesh: Mesh, error: NotReady) -> str:
     """Return the violation that a node does not become ready, as one line.  It includes errors of GET /status."""
     up = [node for node in BOTH if mesh.hosts.ended(node) is None]
-    answers = [await mesh.control.ask(*mesh.hosts.control(node), Ask("", "", "status")) for node in up]
+    answers = [await mesh.control.ask(*mesh.hosts.control(node), Op("", "", "status")) for node in up]
     said = [f"node {node}: {one.error}" for node, one in zip(up, answers, strict=True) if one.error]
     return str(broken("GET /status", "; ".join([str(error), *said]), Rule.READY))
 

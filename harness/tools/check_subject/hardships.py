@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 
-from harness.backends.backend import Ask
+from harness.backends.backend import Op
 from harness.backends.real.proof import ObservedProof
 from harness.plan.workloads import WORKLOADS
 from harness.tools.check_subject.mesh import BOTH, CUT, WAIT_S, Mesh, came_true
@@ -27,7 +27,7 @@ async def crossing(mesh: Mesh) -> str:
         return ""
 
     async def equal() -> bool:
-        first, second = [(await mesh.ask(node, Ask("", "", "digest"), Rule.ROOT)).value for node in BOTH]
+        first, second = [(await mesh.ask(node, Op("", "", "digest"), Rule.ROOT)).value for node in BOTH]
         return bool(first == second)
 
     came = f"nodes with equal values differ after {WAIT_S:g} s"
@@ -70,7 +70,7 @@ async def pause(mesh: Mesh) -> None:
     await mesh.hosts.pause(0)
     await asyncio.sleep(PAUSE_S)
     await mesh.hosts.resume(0)
-    await mesh.ask(0, Ask("pause", kind, *WORKLOADS[kind].a_write), Rule.SIGSTOP)
+    await mesh.ask(0, Op("pause", kind, *WORKLOADS[kind].a_write), Rule.SIGSTOP)
 
 
 async def _crosses(mesh: Mesh, source: int, name: str, within_s: float) -> float | None:

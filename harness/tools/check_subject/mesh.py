@@ -16,7 +16,7 @@ import aiohttp
 import msgspec
 
 from faults.kinds.cut import Cut
-from harness.backends.backend import Answer, Ask
+from harness.backends.backend import Answer, Op
 from harness.backends.real.answers import ContractBroken
 from harness.backends.real.backend import RealBackend
 from harness.backends.real.control import Control
@@ -56,7 +56,7 @@ class Mesh:
             said = came if isinstance(came, str) else reprlib.repr(came)
             self.violations.append(str(broken(route, said, rule)))
 
-    async def ask(self, node: int, ask: Ask, rule: Rule = Rule.DURABLE) -> Answer:
+    async def ask(self, node: int, ask: Op, rule: Rule = Rule.DURABLE) -> Answer:
         """Send a request as a campaign's client does.  Return the answer, or raise ContractBroken if it is not "ok"."""
         answer = await self.control.ask(*self.hosts.control(node), ask)
         if answer.breaks_contract:
@@ -67,11 +67,11 @@ class Mesh:
 
     async def write(self, node: int, name: str, type: str, action: str, value: Any) -> Answer:
         """Write to the object `name` on `node`.  Raises ContractBroken unless the node acknowledges the write."""
-        return await self.ask(node, Ask(name, type, action, value))
+        return await self.ask(node, Op(name, type, action, value))
 
     async def read(self, node: int, name: str, type: str) -> Any:
         """Return the value that `node` has for the object `name`.  `type` is its type, such as "gset"."""
-        return (await self.ask(node, Ask(name, type, "read"), Rule.READ)).value
+        return (await self.ask(node, Op(name, type, "read"), Rule.READ)).value
 
     async def get(self, node: int, path: str, **query: str) -> Any:
         """Return the JSON of a route.  Raises NoAnswer."""
@@ -104,7 +104,7 @@ class Mesh:
             await asyncio.to_thread(links.lift, "cut", CUT)
 
 
-def _route(ask: Ask) -> str:
+def _route(ask: Op) -> str:
     if ask.action in ("status", "digest"):
         return f"GET /{ask.action}"
     if ask.action == "certificate":

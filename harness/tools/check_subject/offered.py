@@ -6,7 +6,7 @@ import time
 
 import msgspec
 
-from harness.backends.backend import Answer, Ask
+from harness.backends.backend import Answer, Op
 from harness.backends.real.answers import ContractBroken
 from harness.backends.real.hearing import EVENTS_RULE, ToldEvents
 from harness.backends.real.looks import RULE as TICKS_RULE
@@ -24,7 +24,7 @@ async def visibility(mesh: Mesh) -> None:
     """Check that a read after a write names at least one commit."""
     kind = mesh.subject.types[0]
     await mesh.write(0, "visible", kind, *WORKLOADS[kind].a_write)
-    visible = (await mesh.ask(0, Ask("visible", kind, "read"), Rule.READ)).visible
+    visible = (await mesh.ask(0, Op("visible", kind, "read"), Rule.READ)).visible
     mesh.expect(bool(visible), f"GET /objects/visible?type={kind}", f'"visible" is {visible!r}', Rule.VISIBLE)
 
 
@@ -76,17 +76,17 @@ async def stable(mesh: Mesh) -> None:
     """Check that a node keeps the certificate of a stable write, and that a quorum read shows the write."""
     kind = mesh.subject.types[0]
     route = "POST /operations (stable)"
-    answer = await _at_last(mesh, 0, Ask("stable", kind, *WORKLOADS[kind].a_write, "stable"), Rule.CERTIFICATE)
+    answer = await _at_last(mesh, 0, Op("stable", kind, *WORKLOADS[kind].a_write, "stable"), Rule.CERTIFICATE)
     mesh.expect(bool(answer.certificate and answer.commit), route, "no certificate or no commit", Rule.CERTIFICATE)
-    kept = await mesh.ask(0, Ask("", "", "certificate", answer.commit), Rule.KEPT)
+    kept = await mesh.ask(0, Op("", "", "certificate", answer.commit), Rule.KEPT)
     mesh.expect(kept.certificate is not None, "GET /certificates/{commit}", "none of a stable write", Rule.KEPT)
-    none = await mesh.ask(0, Ask("", "", "certificate", UNKNOWN_COMMIT), Rule.KEPT)
+    none = await mesh.ask(0, Op("", "", "certificate", UNKNOWN_COMMIT), Rule.KEPT)
     mesh.expect(none.certificate is None, f"GET /certificates/{UNKNOWN_COMMIT}", "a certificate", Rule.KEPT)
-    read = await _at_last(mesh, 1, Ask("stable", kind, "read", level="quorum"), Rule.READ)
+    read = await _at_last(mesh, 1, Op("stable", kind, "read", level="quorum"), Rule.READ)
     mesh.expect(bool(read.value), "GET /objects/stable?level=quorum", "lacks a stable write", Rule.READ)
 
 
-async def _at_last(mesh: Mesh, node: int, ask: Ask, rule: Rule) -> Answer:
+async def _at_last(mesh: Mesh, node: int, ask: Op, rule: Rule) -> Answer:
     """Return the answer to a request that a node refuses until it has reconciled with a quorum.
 
     Raises ContractBroken if the node still refuses it after WAIT_S.

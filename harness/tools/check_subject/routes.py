@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from harness.backends.backend import Ask
+from harness.backends.backend import Op
 from harness.backends.real.answers import ANSWER_DEPTH_MAX
 from harness.backends.real.control import DEFINITE
 from harness.plan.workloads import WORKLOADS
@@ -73,7 +73,7 @@ async def limits(mesh: Mesh) -> None:
             continue
         is_set = WORKLOADS[kind].read.as_changes
         for element in EXTREMES:
-            await mesh.ask(0, Ask(name, kind, first, element), Rule.ELEMENTS)
+            await mesh.ask(0, Op(name, kind, first, element), Rule.ELEMENTS)
             if not is_set:
                 shown = [element] if WORKLOADS[kind].empty == [] else element
                 await _holds(mesh, name, kind, shown, Rule.ELEMENTS)
@@ -124,9 +124,9 @@ async def refusals(mesh: Mesh) -> None:
 async def digest(mesh: Mesh) -> None:
     """Check that a write changes the root and the digest of a node.  Otherwise equal ones would prove nothing."""
     kind = mesh.subject.types[0]
-    before = (await mesh.ask(0, Ask("", "", "digest"), Rule.ROOT)).value
+    before = (await mesh.ask(0, Op("", "", "digest"), Rule.ROOT)).value
     await mesh.write(0, "digest", kind, *WORKLOADS[kind].a_write)
-    after = (await mesh.ask(0, Ask("", "", "digest"), Rule.ROOT)).value
+    after = (await mesh.ask(0, Op("", "", "digest"), Rule.ROOT)).value
     for name, rule in (("root", Rule.ROOT), ("digest", Rule.EQUAL_ROOTS)):
         mesh.expect(before[name] != after[name], "GET /digest", f'"{name}" is the same after a write', rule)
 

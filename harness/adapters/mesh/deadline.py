@@ -16,11 +16,14 @@ The model is imported when it is used, because numpy takes long to import and mo
 from __future__ import annotations
 
 from collections.abc import Iterable
+from math import isclose
 
 from checkers.history import Deadline
+from harness.errors import BadInput
+from harness.plan import limits
 from harness.plan.campaign import Between, Network
 from harness.plan.limits import MILLISECOND
-from harness.plan.plan import PlannedCluster, PlannedOperation
+from harness.plan.plan import Plan, PlannedCluster, PlannedOperation
 
 QUANTILE = 0.9999
 TAIL_ROUNDS = 2
@@ -37,13 +40,15 @@ It finds the peer in its next round, and the peer answers in its own.
 """
 SYNCS = 5
 """The most disk writes, one after the other, for which the frames of one exchange may have to wait."""
+SAMPLED = 2
+"""Two versions of a library may sample the same model with results that differ by this many rounds."""
 COMMIT_BYTES = 600
 FRAMES_AN_EXCHANGE = 8
 
 
 def deadline_for(cluster: PlannedCluster, *, core: tuple[int, ...], writes: int) -> Deadline:
     """Return the deadline for a cluster in which the nodes `core` must converge after this number of `writes`."""
-    from harness.plan.rounds import specification_rounds
+    from harness.adapters.mesh.rounds import specification_rounds
 
     links: list[Network | Between] = [cluster.network, *cluster.network.between]
     one_way_ms = max(link.latency_ms + link.jitter_ms for link in links)
@@ -82,7 +87,7 @@ def writes_in(operations: Iterable[PlannedOperation]) -> int:
 def _rounds(cluster: PlannedCluster, *, loss: float, silent: float) -> int:
     if cluster.nodes == 1:
         return 0
-    from harness.plan.rounds import default_trials, rounds_quantile
+    from harness.adapters.mesh.rounds import default_trials, rounds_quantile
 
     rounds = rounds_quantile(
         nodes=cluster.nodes,
@@ -95,3 +100,29 @@ def _rounds(cluster: PlannedCluster, *, loss: float, silent: float) -> int:
     )
     undersampled = default_trials(cluster.nodes) * (1 - QUANTILE) < 1
     return rounds + TAIL_ROUNDS if undersampled else rounds
+
+
+def check_deadline(plan: Plan, source: str) -> None:
+    """Refuse a deadline other than the one computed for this plan, because verdicts depend on it.
+
+    `transfer_ns` may be longer: a shrunk plan has fewer writes, but keeps its first deadline.  `rounds` may differ by
+    SAMPLED.
+    """
+    told = plan.deadline
+    needed = deadline_for(plan.cluster, core=plan.core, writes=writes_in(plan.operations))
+    for field in ("interval_ns", "exchange_ns", "reconnect_ns"):
+        if getattr(told, field) != getattr(needed, field):
+            raise BadInput(source, f"deadline.{field}", f"is {getattr(needed, field)} for this cluster")
+    # Libraries may compute the logarithm differently.
+    if not isclose(told.specification_rounds, needed.specification_rounds):
+        raise BadInput(source, "deadline.specification_rounds", f"is {needed.specification_rounds} for this cluster")
+    if abs(told.rounds - needed.rounds) > SAMPLED:
+        raise BadInput(source, "deadline.rounds", f"is {needed.rounds} for this cluster")
+    # A workload plans at most OPERATIONS_MAX operations on average.  Shrinking may have removed objects from the plan.
+    drawn = 2 * limits.OPERATIONS_MAX * max(1, len(plan.objects))
+    most = deadline_for(plan.cluster, core=plan.core, writes=drawn).transfer_ns
+    if not needed.transfer_ns <= told.transfer_ns <= most:
+        raise BadInput(source, "deadline.transfer_ns", f"is {needed.transfer_ns} for this plan, {most} at most")
+    total_ns = told.reconnect_ns + told.transfer_ns + (told.rounds + 1) * (told.interval_ns + told.exchange_ns)
+    if told.total_ns != total_ns:
+        raise BadInput(source, "deadline.total_ns", f"is {total_ns} by its parts")

@@ -1,0 +1,79 @@
+"""Convergence without digests: after the heal, all core nodes read equal values.  `convergence` calls this module."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from checkers.evidence.evidence import Evidence
+from checkers.evidence.operations import Operation
+from checkers.history import ObjectEntry
+from checkers.types import TYPES
+from checkers.verdict import Anomaly
+
+CHARACTERS_SHOWN = 80
+
+
+def canonical(value: Any, type: str) -> str:
+    """Return a string that is equal for equal values.  In the value of a CRDT type, a list has no order."""
+    return json.dumps(_unordered(value) if type in TYPES else value, sort_keys=True, ensure_ascii=False)
+
+
+def _unordered(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _unordered(inner) for key, inner in value.items()}
+    return sorted(value, key=repr) if isinstance(value, list) else value
+
+
+class EqualReads:
+    """Compares the reads of some objects after the heal.
+
+    `since` is the time since which all nodes have read equal values, or None.  `missing` names absent final reads.
+    """
+
+    def __init__(self, evidence: Evidence, objects: list[ObjectEntry]) -> None:
+        self.diverged: list[Anomaly] = []
+        self.missing: list[str] = []
+        self._evidence = evidence
+        times = [self._compare(entry, action) for entry in objects for action in entry.compared]
+        self.since = None if None in times else max(filter(None, times), default=None)
+
+    def _compare(self, entry: ObjectEntry, action: str) -> int | None:
+        core, heal = self._evidence.header.core, self._evidence.begun("heal") or 0
+        values: dict[int, str] = {}
+        final: dict[int, Operation] = {}
+        since = None
+        for read in self._evidence.ops(action, outcome="ok", object=entry.name):
+            if read.invoked_at < heal or read.node not in core:
+                continue
+            values[read.node] = canonical(read.result, entry.type)
+            if read.invoke.final:
+                final[read.node] = read
+            equal = len(values) == len(core) and len(set(values.values())) == 1
+            since = (since or read.complete.t) if equal else None
+        if absent := [node for node in core if node not in final]:
+            self.missing.append(f"{entry.name}: no final {action} of core nodes {absent}")
+        groups: dict[str, list[int]] = {}
+        for node in sorted(final):
+            groups.setdefault(values[node], []).append(node)
+        if len(groups) > 1:
+            message = f"{entry.name}: core nodes end apart: {differences(groups)}"
+            lines = [read.number for read in final.values()]
+            self.diverged.append(Anomaly("diverged", message, lines, {"groups": list(groups.values())}))
+        return since
+
+
+def differences(groups: dict[str, list[int]]) -> str:
+    """Say which nodes have which canonical value.  Of lists, say only the elements that some nodes lack."""
+    values = [json.loads(value) for value in groups]
+    if all(isinstance(value, list) for value in values):
+        sets = [{canonical(element, "") for element in value} for value in values]
+        lacking = [sorted(set().union(*sets) - elements, key=lambda text: (len(text), text)) for elements in sets]
+        if any(lacking):
+            pairs = zip(groups.values(), lacking, strict=True)
+            return "; ".join(f"nodes {nodes} lack {_short(', '.join(absent))}" for nodes, absent in pairs if absent)
+    return "; ".join(f"nodes {nodes} have {_short(value)}" for value, nodes in groups.items())
+
+
+def _short(text: str) -> str:
+    return text if len(text) <= CHARACTERS_SHOWN else f"{text[:CHARACTERS_SHOWN]}..."

@@ -1,0 +1,1 @@
+"""The adapter for gossip meshes: digests, certificates, rosters, ticks and gossip deadlines."""

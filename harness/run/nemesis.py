@@ -1,0 +1,210 @@
+"""The nemesis starts and ends the faults of a run, and records each step with its proof."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from functools import cached_property, partial
+from inspect import isawaitable
+from random import Random
+from typing import Any
+
+from checkers.history import FaultEvent
+from faults.fault import Fault, Proof
+from faults.kinds.byzantine import Byzantine
+from faults.kinds.custom import Custom
+from faults.planned import At, PlannedFault, Trigger
+from faults.streams import stream
+from harness.backends.backend import FaultDone, Injector
+from harness.named import describe
+from harness.plan.custom import fault_of
+from harness.plan.limits import SECOND
+from harness.plan.plan import Plan
+from harness.plan.steps import planned_fault, planned_operation
+from harness.run.clients import Clients
+from harness.run.header import fault_entry
+from harness.run.recorder import Recorder
+from harness.run.tasks import Future, sleep, spawn
+
+CALLS_MAX = 10_000
+OVERTIME_NS = 60 * SECOND
+"""A user's fault may make so many calls, and go on for so long after the load."""
+
+Refusal = Callable[[PlannedFault], list[str]]
+"""Returns the reasons why the subject or the backend rules out a fault."""
+
+
+class NotDone(Exception):
+    """A fault could not be started or ended.  The message is one line."""
+
+    def __init__(self, problem: str, proof: Proof | None = None) -> None:
+        super().__init__(problem)
+        self.proof = proof or {}
+
+
+class Faults:
+    """The faults of one run.  Make it before the backend starts, because triggers must be known by then."""
+
+    def __init__(self, plan: Plan, backend: Injector, recorder: Recorder, clients: Clients, refusal: Refusal) -> None:
+        self.plan, self.backend, self.recorder, self.clients, self.refusal = plan, backend, recorder, clients, refusal
+        self.healed_at: int | None = None
+        self._injected: list[Injection] = []
+        for planned in plan.faults:
+            if isinstance(planned.start, Trigger):
+                backend.when(planned.start, partial(self._due, planned))
+
+    def schedule(self) -> None:
+        """Let each fault of the plan begin at its time."""
+        for planned in self.plan.faults:
+            if isinstance(planned.start, At):
+                self.backend.call_at(planned.start.at_ns, partial(self._due, planned))
+
+    def _due(self, planned: PlannedFault) -> None:
+        if self.healed_at is None:
+            self.inject(planned)
+
+    def inject(self, planned: PlannedFault) -> Injection:
+        injection = Injection(planned, self)
+        self._injected.append(injection)
+        return injection.begin()
+
+    async def heal(self) -> None:
+        """End all faults, and wait until that is confirmed."""
+        self.healed_at = self.backend.now()
+        for ended in [injection.end() for injection in self._injected]:
+            await ended
+
+
+class Injection:
+    """One fault from its start to its end.  To the fault itself, this object is the `faults.fault.Nemesis`.
+
+    `started` gives the problem if the fault could not be put in force, else None.
+    """
+
+    def __init__(self, planned: PlannedFault, faults: Faults, *, in_plan: bool = True) -> None:
+        self.planned = planned
+        self.nodes = range(faults.plan.cluster.nodes)
+        self.state: dict[str, Any] = {}
+        self.started: Future[str | None] = Future()
+        self._faults = faults
+        self._backend = faults.backend
+        self._in_plan = in_plan
+        self._due: Future[None] = Future()
+        self._hits: Future[int] = Future()
+        self._children: dict[str, Injection] = {}
+        self._calls = 0
+
+    def begin(self) -> Injection:
+        fault = self.planned.fault
+        spawn(self._live(fault_of(fault) if isinstance(fault, Custom) else fault))
+        return self
+
+    def end(self) -> Future[int]:
+        """End the fault, if it has not ended.  Return the number of its effects."""
+        self._due.set()
+        return self._hits
+
+    async def _live(self, fault: Fault) -> None:
+        planned, backend = self.planned, self._backend
+        # Recorded before the fault begins, so that every effect of the fault comes after this event.
+        self._record("injected", {}, planned.what, entry=None if self._in_plan else fault_entry(planned))
+        try:
+            first = await self._step(fault.start)
+        except NotDone as error:
+            await self._end_children()
+            self._record("skipped", error.proof, f"could not be put in force: {error}")
+            self.started.set(str(error))
+            self._hits.set(0)
+            return
+        if first:
+            self._record("observed", first)
+        if planned.duration_ns is not None:
+            backend.call_at(backend.now() + planned.duration_ns, self._due.set)
+        self.started.set()
+        await self._due
+        begun, problem = backend.now(), ""
+        try:
+            last = await self._step(fault.stop)
+        except NotDone as error:
+            last, problem = error.proof, str(error)
+        hits = await self._end_children()
+        if self._children and "bites" not in first:
+            last = {"bites": hits, **last}
+        # Without the stage "lifted", the verdict is unknown.
+        self._record("observed" if problem else "lifted", last, problem, begun=begun)
+        self._hits.set(int(first.get("bites", 0)) + int(last.get("bites", 0)))
+
+    async def _step(self, method: Callable[[Any], Awaitable[int | Proof | None]]) -> Proof:
+        """Call `start` or `stop`, and return the proof.  An error in a user's fault becomes NotDone."""
+        try:
+            called = method(self)
+            if not isawaitable(called):
+                raise NotDone(f"{method.__qualname__} is to be defined by async def")
+            proof = await called
+            return proof if isinstance(proof, dict) else {} if proof is None else {"bites": int(proof)}
+        except Exception as error:
+            if isinstance(error, NotDone) or not isinstance(self.planned.fault, Custom):
+                raise
+            raise NotDone(describe(error)) from None
+
+    async def _end_children(self) -> int:
+        return sum([await ended for ended in [child.end() for child in self._children.values()]])
+
+    def _record(self, stage: Any, proof: Proof, note: str = "", **more: Any) -> None:
+        event = FaultEvent(fault=self.planned.id, stage=stage, t=self._backend.now(), evidence=proof, note=note, **more)
+        self._faults.recorder.record(event)
+
+    def apply(self) -> Awaitable[Proof]:
+        return self._by_backend(self._backend.inject)
+
+    def undo(self) -> Awaitable[Proof]:
+        return self._by_backend(self._backend.lift)
+
+    async def _by_backend(self, action: Callable[[PlannedFault, FaultDone], None]) -> Proof:
+        done: Future[tuple[Proof, str | None]] = Future()
+        action(self.planned, lambda proof, problem: done.set((proof, problem)))
+        proof, problem = await done
+        if problem is not None:
+            raise NotDone(problem, proof)
+        return proof
+
+    @cached_property
+    def random(self) -> Random:
+        return stream(self._faults.plan.seed, "nemesis", self.planned.id)
+
+    async def inject(self, kind: str, **fields: Any) -> str:
+        self._count()
+        table = {"required": self.planned.required, **fields, "fault": kind}
+        name = f"{self.planned.id}/{len(self._children)}"
+        planned = planned_fault(table, self._faults.plan, id=name, at_ns=self._backend.now())
+        if isinstance(planned.fault, Byzantine | Custom):
+            raise NotDone(f"a fault cannot inject {kind}: give that one its own [[faults]] table")
+        if reasons := self._faults.refusal(planned):
+            raise NotDone("; ".join(reasons))
+        child = self._children[name] = Injection(planned, self._faults, in_plan=False)
+        if (problem := await child.begin().started) is not None:
+            raise NotDone(f"{planned.what}: {problem}")
+        return name
+
+    def lift(self, fault: str) -> Future[int]:
+        return self._children[fault].end()
+
+    async def invoke(self, node: int, action: str, value: Any = None, *, object: str = "") -> Any:
+        self._count()
+        clients = self._faults.clients
+        fields = {"node": node, "object": object, "action": action, "value": value, "at_ns": self._backend.now()}
+        operation = planned_operation(
+            self._faults.plan, id=clients.number(), client=f"nemesis/{self.planned.id}", **fields
+        )
+        return await clients.invoke(operation)
+
+    def sleep(self, seconds: float) -> Future[None]:
+        self._count()
+        if not 0 <= seconds * SECOND <= self._faults.plan.load_ns + OVERTIME_NS:
+            raise ValueError(f"a sleep of {seconds} s is negative, or much longer than the load")
+        return sleep(self._backend, int(seconds * SECOND))
+
+    def _count(self) -> None:
+        self._calls += 1
+        healed_at = self._faults.healed_at
+        if self._calls > CALLS_MAX or (healed_at is not None and self._backend.now() > healed_at + OVERTIME_NS):
+            raise NotDone("start or stop does not return; `every_s` and `times` repeat a fault")

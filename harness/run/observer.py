@@ -1,0 +1,175 @@
+"""The harness's own client.  After the heal it waits until the core nodes are equal, and does the final reads."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Sequence
+
+from msgspec.structs import replace
+
+from checkers.history import Complete, Invoke
+from checkers.values.equal_reads import canonical
+from harness.backends.backend import Answer, Backend, Op
+from harness.plan.bounds import deadline_on
+from harness.plan.limits import MILLISECOND
+from harness.plan.plan import Plan
+from harness.run.clients import Number
+from harness.run.recorder import Recorder
+from harness.run.tasks import Future, sleep
+
+OBSERVER = "observer"
+POLL_NS = 100 * MILLISECOND
+DEADLINE_GRACE = 2
+"""The observer waits for this many deadlines, so that the verdict can tell late convergence from none."""
+
+
+class Observer:
+    """Compares the reads of the nodes.  An adapter may extend this class to compare something else."""
+
+    def __init__(self, plan: Plan, backend: Backend, recorder: Recorder, number: Number) -> None:
+        self.plan = plan
+        self.recorder = recorder
+        self.deadline_ns = deadline_on(plan, backend.allowance).total_ns
+        self._backend = backend
+        self._number = number
+        self._until = 0
+        self._agreed: Hashable = None
+
+    @property
+    def poll_ns(self) -> int:
+        return POLL_NS
+
+    def probes(self) -> list[Op]:
+        """Return the operations to which converged nodes give equal answers."""
+        return [Op(entry.name, entry.type, action) for entry in self.plan.objects for action in entry.compared]
+
+    def state(self, probe: Op, answer: Answer) -> Hashable:
+        """Return the part of an ok answer that must be equal."""
+        return canonical(answer.value, probe.type)
+
+    async def explain(self) -> str:
+        """Return a note for the history about nodes that did not converge."""
+        return "not converged"
+
+    async def converge(self, within_ns: int | None = None) -> bool:
+        """Wait until the core nodes are equal.  Return False if the time is over first."""
+        backend = self._backend
+        self._until = backend.now() + (DEADLINE_GRACE * self.deadline_ns if within_ns is None else within_ns)
+        if not self.probes() and any(entry.final for entry in self.plan.objects):
+            await sleep(backend, self.deadline_ns)  # no answer can show that the nodes have recovered
+        while True:
+            self._agreed = await self._common_state(final=False)
+            if self._agreed is not None or backend.now() >= self._until:
+                return self._agreed is not None
+            await sleep(backend, self.poll_ns)
+
+    async def final_reads(self) -> None:
+        """Read each object on each core node, and again if the nodes have changed meanwhile.
+
+        A write that timed out can still take effect.  Final actions that change an object come last, and only once.
+        """
+        last = [(entry, action) for entry in self.plan.objects for action in entry.final]
+        reads = [Op(entry.name, entry.type, action) for entry, action in last if action in entry.reads]
+        probes = self.probes()
+        while True:
+            for read in reads:
+                if read not in probes:
+                    await self.survey(self.plan.core, read, final=True)
+            if await self._unchanged():
+                break
+            await sleep(self._backend, self.poll_ns)
+        for entry, action in last:
+            if action not in entry.reads:
+                await self.survey(self.plan.core, Op(entry.name, entry.type, action), final=True, writes=True)
+
+    async def _unchanged(self) -> bool:
+        """Wait until the nodes are equal.  Return whether they have the same state as before, or the time is over."""
+        while True:
+            state = await self._common_state(final=True)
+            if self._backend.now() >= self._until:
+                return True
+            if state is not None:
+                before, self._agreed = self._agreed, state
+                return state == before
+            await sleep(self._backend, self.poll_ns)
+
+    async def _common_state(self, *, final: bool) -> Hashable:
+        """Return the state that all core nodes have.  None if a node has another one, or did not answer."""
+        common = []
+        for probe in self.probes():
+            answers = await self.survey(self.plan.core, probe, final=final)
+            states = {self.state(probe, answer) if answer.outcome == "ok" else None for answer in answers.values()}
+            common.append(states.pop() if len(states) == 1 else None)
+        return None if None in common else tuple(common)
+
+    def survey(
+        self, nodes: Sequence[int], op: Op, *, final: bool = False, writes: bool = False, recorded: bool = True
+    ) -> Future[dict[int, Answer]]:
+        """Send one operation to several nodes at once, and return their answers."""
+        numbers: dict[int, int] = {}
+
+        def started(node: int) -> None:
+            if recorded:
+                number, now = numbers.setdefault(node, self._number()), self._backend.now()
+                process = f"{OBSERVER}{node}.{'final' if final else 'quiesce'}"
+                asked = {"object": op.object, "action": op.action, "value": op.value, "final": final}
+                self.recorder.record(Invoke(op=number, process=process, node=node, t=now, intended=now, **asked))
+
+        def answered(node: int, answer: Answer) -> None:
+            if recorded:
+                self.recorder.record(
+                    Complete(
+                        op=numbers[node],
+                        t=self._backend.now(),
+                        outcome="fail" if answer.outcome == "info" and not writes else answer.outcome,  # type: ignore[arg-type]
+                        value=answer.value,
+                        error=answer.error,
+                        commit=op.value if answer.certificate is not None else None,
+                        visible=answer.visible,
+                        certificate=answer.certificate,
+                    )
+                )
+
+        answers: Future[dict[int, Answer]] = Future()
+        timeout_ns, sent = self.plan.operation_timeout_ns, replace(op, client=OBSERVER)
+        Survey(self._backend, nodes, sent, timeout_ns=timeout_ns, started=started, answered=answered, done=answers.set)
+        return answers
+
+
+class Survey:
+    """Asks several nodes the same question at once.
+
+    `done` gets an answer for each node: "info" if the node was too late.
+    """
+
+    def __init__(
+        self,
+        backend: Backend,
+        nodes: Sequence[int],
+        ask: Op,
+        *,
+        timeout_ns: int,
+        started: Callable[[int], None],
+        answered: Callable[[int, Answer], None],
+        done: Callable[[dict[int, Answer]], None],
+    ) -> None:
+        self._answers: dict[int, Answer] = {}
+        self._missing = len(nodes)
+        self._answered = answered
+        self._done = done
+        for node in nodes:
+            started(node)
+            backend.invoke(node, ask, lambda answer, node=node: self._take(node, answer))  # type: ignore[misc]
+        backend.call_at(backend.now() + timeout_ns, lambda: self._give_up(nodes))
+
+    def _take(self, node: int, answer: Answer) -> None:
+        if node in self._answers or not self._missing:
+            return
+        self._answers[node] = answer
+        self._answered(node, answer)
+        self._missing -= 1
+        if not self._missing:
+            self._done(self._answers)
+
+    def _give_up(self, nodes: Sequence[int]) -> None:
+        for node in nodes:
+            self._take(node, Answer("info", error="time-out"))
