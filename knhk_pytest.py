@@ -19,15 +19,20 @@ pytest loads this module in every project of the environment.  Such a project ma
 from __future__ import annotations
 
 import re
-from collections.abc import Generator, Iterator
-from importlib.util import find_spec
+from collections.abc import Callable, Generator, Iterator
+from contextlib import nullcontext
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
+import knhk_hidden
+
+if TYPE_CHECKING:
+    from harness.api.cluster import Cluster
+
 CAMPAIGN_DIRECTORY = "campaigns"
-PACKAGES = ("checkers", "faults", "harness", "knhk_mesh")
+PACKAGES = tuple(knhk_hidden.PACKAGES)
 HOME = Path(__file__).resolve().parent
 CORPUS = HOME / "harness" / "corpus"
 MARKERS = {
@@ -102,6 +107,25 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Col
     return _Hidden.from_parent(parent, path=file_path, problem=hidden)
 
 
+@pytest.fixture
+def knhk_cluster(request: pytest.FixtureRequest) -> Iterator[Callable[..., Cluster]]:
+    """Makes a `knhk.Cluster` with the subject, backend, seed and store of the options or the project."""
+    if (hidden := hidden_package(request.config.rootpath)) is not None:
+        pytest.fail(hidden, pytrace=False)
+    from harness.pytest_cluster import Clusters
+
+    clusters = request.node.knhk_clusters = Clusters(request.node)
+    yield clusters.make
+    clusters.close()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    """End the clusters of a test within the test, so that their verdicts are part of its result."""
+    with getattr(item, "knhk_clusters", nullcontext()):
+        return (yield)
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Run the known bugs first."""
     items.sort(key=lambda item: not getattr(item, "known_bug", False))
@@ -158,15 +182,7 @@ def _head(path: Path) -> bytes:
 
 def hidden_package(root: Path) -> str | None:
     """Return one line if the project has a package with the same name as one of ours, else None."""
-    for name in PACKAGES:
-        spec = find_spec(name)
-        found = [Path(spec.origin)] if spec is not None and spec.origin else []
-        for place in (root, root / "src"):
-            found += [path for path in (place / name / "__init__.py", place / f"{name}.py") if path.is_file()]
-        for path in found:
-            if HOME not in path.resolve().parents:
-                return f"knhk-harness has a package {name}, too, and {path} hides it: run campaigns by `knhk sweep`"
-    return None
+    return knhk_hidden.hidden_package(root, root / "src")
 
 
 class _Hidden(pytest.File):

@@ -1,0 +1,79 @@
+"""A Jepsen-style test harness: run a system under faults, and judge its history.  docs/api.md is the reference.
+
+Each name is imported when it is first used, because every process of a node may import this package.
+"""
+
+from typing import TYPE_CHECKING
+
+from knhk_hidden import hidden_package
+
+if TYPE_CHECKING:
+    from checkers.evidence.evidence import Evidence
+    from checkers.evidence.operations import Operation
+    from checkers.functions import Unknown
+    from checkers.history import History
+    from checkers.laws import OneOf, Replica, laws
+    from checkers.verdict import Anomaly, Verdict
+    from faults.fault import Fault, Nemesis
+    from harness import node
+    from harness.api.campaigns import campaign, replay, run, shrink
+    from harness.api.cluster import CheckFailed, Cluster
+    from harness.errors import BadInput, OperationFailed, Unsupported
+    from harness.plan.workloads.workload import Workload
+    from harness.run.execution import Result
+
+__all__ = [
+    "Anomaly",
+    "BadInput",
+    "CheckFailed",
+    "Cluster",
+    "Evidence",
+    "Fault",
+    "History",
+    "Nemesis",
+    "OneOf",
+    "Operation",
+    "OperationFailed",
+    "Replica",
+    "Result",
+    "Unknown",
+    "Unsupported",
+    "Verdict",
+    "Workload",
+    "campaign",
+    "laws",
+    "node",
+    "replay",
+    "run",
+    "shrink",
+]
+_MODULES = {
+    "checkers.evidence.evidence": ("Evidence",),
+    "checkers.evidence.operations": ("Operation",),
+    "checkers.functions": ("Unknown",),
+    "checkers.history": ("History",),
+    "checkers.laws": ("OneOf", "Replica", "laws"),
+    "checkers.verdict": ("Anomaly", "Verdict"),
+    "faults.fault": ("Fault", "Nemesis"),
+    "harness": ("node",),
+    "harness.api.campaigns": ("campaign", "replay", "run", "shrink"),
+    "harness.api.cluster": ("CheckFailed", "Cluster"),
+    "harness.errors": ("BadInput", "OperationFailed", "Unsupported"),
+    "harness.plan.workloads.workload": ("Workload",),
+    "harness.run.execution": ("Result",),
+}
+
+if _problem := hidden_package():
+    raise ImportError(_problem)
+
+if not TYPE_CHECKING:  # a type checker must not accept every name
+
+    def __getattr__(name: str) -> object:
+        for module, names in _MODULES.items():
+            if name in names:
+                globals()[name] = getattr(__import__(module, fromlist=[name]), name)
+                return globals()[name]
+        raise AttributeError(f"module 'knhk' has no attribute '{name}'; it has {', '.join(__all__)}")
+
+    def __dir__() -> list[str]:
+        return __all__

@@ -1,0 +1,1 @@
+"""The Python API.  The package `knhk` re-exports it."""

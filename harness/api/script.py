@@ -1,0 +1,230 @@
+"""The steps of a scripted run.  Each step acts on the run, and adds itself to a plan that repeats it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from checkers.history import CheckEntry, Complete, Invoke
+from faults.kinds.byzantine import Byzantine
+from faults.kinds.custom import Custom
+from faults.kinds.kill import Kill
+from faults.planned import At, PlannedFault
+from harness.api.campaigns import require_possible
+from harness.errors import BadInput, require
+from harness.named import is_reference, portable, search_in
+from harness.plan import limits
+from harness.plan.adapter import adapter_named
+from harness.plan.campaign import Campaign, Load, WorkloadSpec, workload_table
+from harness.plan.check import check_nodes, check_object
+from harness.plan.compiler import checks_of, load_of, objects_of
+from harness.plan.custom import fault_of, object_of, workload_named
+from harness.plan.limits import MILLISECOND, SECOND
+from harness.plan.plan import Plan, PlannedOperation, seats_of
+from harness.plan.reading import decode
+from harness.plan.size import check_size
+from harness.plan.steps import planned_fault, planned_operation
+from harness.plan.workloads import WORKLOADS
+from harness.plan.workloads.workload import as_json
+from harness.run.fit import Where, with_last_writes
+from harness.run.nemesis import Injection
+from harness.run.runner import Runner
+from harness.run.tasks import sleep, until
+
+LOAD_NS_MAX = int(limits.in_ns(limits.LOAD_S, SECOND).le or 0)
+INTERVALS_MIN = 3
+"""A fault other than a kill lasts at least so many gossip intervals.  A shorter one may meet no message."""
+
+
+class Script:
+    """`runner` has a plan without objects and operations.  Its faults only say which nodes are Byzantine."""
+
+    def __init__(self, campaign: Campaign, runner: Runner, where: Where) -> None:
+        self.directories = [*where.subject.python_path, *campaign.python_path]
+        self._campaign = campaign
+        self._runner = runner
+        self._backend = runner.backend
+        self._where = where
+        self._seats = runner.plan.faults
+        self._operations: list[PlannedOperation] = []
+        self._faults: dict[str, PlannedFault] = {}
+        self._in_force: dict[str, tuple[Injection, int]] = {}
+        self._workloads: list[WorkloadSpec] = []
+        self._stopped: set[int] = set()
+        self._load_ns: int | None = None
+
+    async def invoke(self, node: int, action: str, value: Any, object: str | None, type: str | None, level: str) -> Any:
+        self._now()
+        check_nodes([node], self._runner.plan.core, f"invoke {action}", "node")
+        name = self._object(object, type, f"invoke {action}")
+        fields = {"node": node, "object": name, "action": action, "value": value, "level": level, "at_ns": self._now()}
+        operation = planned_operation(self._runner.plan, id=self._runner.clients.number(), client="script", **fields)
+        self._operations.append(operation)
+        result = await self._runner.clients.invoke(operation)
+        return None if operation.type in WORKLOADS and action != "read" else result
+
+    async def sleep(self, seconds: float) -> None:
+        fits = 0 <= seconds * SECOND < LOAD_NS_MAX - self._now()
+        require(fits, "sleep", "", f"{seconds} s is negative, or ends after the limit of {LOAD_NS_MAX // SECOND} s")
+        await sleep(self._backend, int(seconds * SECOND))
+
+    async def converge(self, seconds: float | None) -> str | None:
+        """Wait until the nodes are equal.  Return a message if they are not in time."""
+        self._update_plan()
+        observer = self._runner.observer()
+        within_ns = observer.deadline_ns if seconds is None else int(min(seconds * SECOND, LOAD_NS_MAX - self._now()))
+        if await observer.converge(within_ns):
+            return None
+        causes = [f"in force: {self._faults[name].what}" for name in self._in_force]
+        causes += ["a workload was not stopped"] * (len(self._stopped) < len(self._workloads))
+        return "; ".join([f"the nodes did not converge within {within_ns / SECOND:.2f} s", *causes])
+
+    async def inject(self, table: dict[str, Any]) -> tuple[str, str | None]:
+        """Start a fault.  Return its id, and the problem if it is not in force."""
+        kind = table["fault"]
+        name = f"{kind.rpartition(':')[2]}-{len(self._faults)}"
+        planned = planned_fault(table, self._runner.plan, id=name, at_ns=self._now())
+        if isinstance(planned.fault, Custom):
+            search_in(self.directories)
+            fault_of(planned.fault, kind, "")
+        if isinstance(planned.fault, Byzantine):
+            message = f"are correct nodes; make the cluster with byzantine={list(planned.fault.nodes)}"
+            require(set(planned.fault.nodes) <= set(seats_of(self._seats)), kind, "nodes", message)
+        others = [self._faults[name] for name in self._in_force]
+        require_possible(replace(self._runner.plan, faults=(*others, replace(planned, required=True))), self._where)
+        self._faults[name] = planned
+        injection = self._runner.faults.inject(planned)
+        problem = await injection.started
+        self._in_force[name] = injection, self._backend.now()
+        return name, problem
+
+    async def lift(self, names: Sequence[str] | None) -> None:
+        """End these faults, or all."""
+        least_ns = INTERVALS_MIN * (self._runner.plan.cluster.gossip_interval_ns + self._backend.allowance.timer_ns)
+        for name in [name for name in self._in_force if names is None or name in names]:
+            (injection, begun), planned = self._in_force.pop(name), self._faults[name]
+            held = planned.required and planned.duration_ns is None and not isinstance(planned.fault, Kill)
+            await until(self._backend, max(begun + held * least_ns, self._backend.now()) + 1)
+            lasted_ns = self._backend.now() - begun
+            self._faults[name] = replace(planned, duration_ns=min(lasted_ns, planned.duration_ns or lasted_ns))
+            await injection.end()
+
+    async def start_workload(self, table: dict[str, Any], seconds: float) -> int:
+        """Start the clients of a `[[workloads]]` table.  Return the workload's number."""
+        plan, index, now, source = self._runner.plan, len(self._workloads), self._now(), "workload"
+        table = workload_table(as_json({**table, "type": self._type(table["type"], source)}, source))
+        spec = decode(table, WorkloadSpec, msgspec.convert, source=source, kind="a workload")
+        spec = replace(spec, object=spec.object or f"{workload_named(spec.type).type or spec.type}{index}")
+        load = decode({"duration_s": seconds}, Load, msgspec.convert, source=source, kind="a time")
+        campaign, takes = replace(self._campaign, workloads=(spec,), load=load), self._where.subject.takes
+        check_size(campaign, source)
+        objects = objects_of(campaign, plan.core, source, takes)
+        for entry in objects[0]:
+            self._object(entry.name, spec.type, source)
+        drawn = load_of(campaign, objects, plan.core, plan.seed, takes, first_index=index)
+        ids: dict[int | None, int] = {op.id: self._runner.clients.number() for op in drawn}
+        operations = [replace(op, id=ids[op.id], request=ids.get(op.request), at_ns=now + 1 + op.at_ns) for op in drawn]
+
+        def still_wanted(batch: Sequence[PlannedOperation]) -> bool:
+            if wanted := index not in self._stopped and self._load_ns is None:
+                self._operations += batch
+            return wanted
+
+        self._workloads.append(spec)
+        self._runner.clients.schedule(sorted(operations, key=lambda op: (op.at_ns, op.id)), still_wanted)
+        return index
+
+    async def stop_workload(self, index: int) -> None:
+        """Begin no more operations of a workload.  If it is the last one, wait for those that have begun."""
+        self._stopped.add(index)
+        while len(self._stopped) == len(self._workloads) and self._runner.clients.busy:
+            await sleep(self._backend, 10 * MILLISECOND)
+
+    async def end(self, gap_ns: int) -> None:
+        """End the script.  The load ends `gap_ns` later."""
+        await self.lift(None)
+        await until(self._backend, MILLISECOND)
+        self._load_ns = self._backend.now() + gap_ns
+        self._update_plan()
+
+    def plan(self) -> Plan:
+        """Return the plan of all steps so far."""
+        self._update_plan()
+        plan = with_last_writes(replace(self._runner.plan, checks=self._checks()), self._where.subject)
+        names_code = any(is_reference(check.name) for check in plan.checks)
+        names_code |= any(isinstance(planned.fault, Custom) for planned in plan.faults)
+        return replace(plan, python_path=portable([*self.directories, "."]) if names_code else ())
+
+    def _update_plan(self) -> None:
+        plan = self._runner.plan
+        operations = tuple(self._operations)
+        self._runner.plan = replace(
+            plan,
+            operations=operations,
+            faults=(*self._seats, *self._faults.values()),
+            load_ns=self._load_ns or self._backend.now() + MILLISECOND,
+            deadline=adapter_named(plan.adapter).deadline(plan.cluster, plan.core, operations),
+        )
+
+    def _checks(self) -> tuple[CheckEntry, ...]:
+        """Return the checks that have something to judge.  A script need not write or read each of its objects."""
+        plan, events = self._runner.plan, self._runner.recorder.history.events
+        done = {event.op for event in events if isinstance(event, Complete) and event.outcome == "ok"}
+        invoked = [event for event in events if isinstance(event, Invoke) and event.op in done]
+        written = {event.object for event in invoked if event.action not in ("read", "remove")}
+        objects = [entry for entry in plan.objects if entry.workload or entry.name in written]
+        campaign = replace(self._campaign, workloads=tuple(self._workloads))
+        checks = checks_of(campaign, objects, seats_of(self._faults.values()), plan.campaign)
+        by_name = {check.name: check for check in checks}
+        named = {check.name for check in campaign.checks}
+        if self._runner.observer().probes():
+            by_name.setdefault("convergence", CheckEntry("convergence"))
+        if "exposure" not in named:
+            by_name["exposure"] = CheckEntry("exposure", {"reads_min": 0, "writes_min": int(bool(self._workloads))})
+        if not plan.operations and "availability" not in named:
+            del by_name["availability"]
+        return tuple(by_name.values())
+
+    def _object(self, name: str | None, type: str | None, source: str) -> str:
+        """Add the object to the run if it is new, and return its name."""
+        known = self._runner.recorder.objects
+        if name in known and type is None:
+            return name
+        type = self._type(type, source)
+        entry = object_of(name or workload_named(type).type or type, type)
+        if entry.name in known:
+            other = known[entry.name].type
+            require(other == entry.type, source, "type", f'is "{other}" for the object "{entry.name}"')
+            return entry.name
+        check_object(entry.name, known, source, "object")
+        require_possible(replace(self._runner.plan, objects=(entry,), faults=()), self._where)
+        self._runner.plan = self._runner.faults.plan = replace(self._runner.plan, objects=(*known.values(), entry))
+        self._runner.recorder.add_object(entry)
+        return entry.name
+
+    def _type(self, type: str | None, source: str) -> str:
+        """Return the name of a bundled workload, or a reference."""
+        types = self._where.subject.types
+        if type is None and len(types) > 1:
+            raise BadInput(source, "type", f"is needed for a new object; one of {', '.join(types)}")
+        type = type or types[0]
+        if type not in WORKLOADS:
+            search_in(self.directories)
+            type = next((name for name in types if workload_named(name).type == type), type)
+            workload_named(type, source, "type")
+        return type
+
+    def _now(self) -> int:
+        now = self._backend.now()
+        require(now < LOAD_NS_MAX, self._campaign.name, "", f"a run lasts at most {LOAD_NS_MAX // SECOND} s")
+        return now
+
+
+def seat(node: int) -> PlannedFault:
+    """Return a fault that only marks a node as Byzantine."""
+    fault = Byzantine(nodes=(node,), strategy="silent")
+    what = f"node {node} is Byzantine"
+    return PlannedFault(id=f"seat-{node}", fault=fault, start=At(0), duration_ns=1, required=False, what=what)
