@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
 import msgspec
+import psutil
 
 from checkers.history import Event
 from harness.backends.simulator.backend import SimulatorBackend
@@ -46,14 +47,9 @@ class Traffic(msgspec.Struct):
 
 def machine() -> str:
     """Return one line with processor, cores, memory and Python version."""
-    model, cores, memory = platform.machine(), 0, ""
-    for line in _lines("/proc/cpuinfo"):
-        if line.startswith("model name"):
-            model, cores = line.partition(":")[2].strip(), cores + 1
-    for line in _lines("/proc/meminfo"):
-        if line.startswith("MemTotal"):
-            memory = f", {int(line.split()[1]) / 1024**2:.0f} GiB"
-    return f"{model}, {cores} cores{memory}, Python {platform.python_version()}"
+    models = (line.partition(":")[2].strip() for line in _lines("/proc/cpuinfo") if line.startswith("model name"))
+    model, memory = next(models, platform.machine()), psutil.virtual_memory().total / 1024**3
+    return f"{model}, {psutil.cpu_count()} cores, {memory:.0f} GiB, Python {platform.python_version()}"
 
 
 def _lines(path: str) -> list[str]:

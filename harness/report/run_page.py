@@ -17,7 +17,7 @@ from harness.report.overview import count, repeated
 from harness.report.stored import StoredRun, explaining_first, first_anomaly, unknown_notes
 from harness.run.store import HISTORY, NODES, PLAN, VERDICT
 from harness.tools.smallest import knhk
-from harness.tools.ticks_table import ticks_table
+from harness.tools.ticks_table import ticks_cells
 
 EXAMPLES = 5
 LOG_BYTES = 8_000
@@ -155,10 +155,9 @@ def _checkers(results: Sequence[CheckResult]) -> Iterator[Markup]:
             meter = tag("meter", value=after, max=allowed, aria_label="Share of the allowed time")
             yield tag("p", meter, f" {after:.0f} ms of the {allowed:.0f} ms that are allowed")
         if result.checker == ticks.NAME and result.figures.get("rows"):
-            rich = ticks_table(result.figures, bars=False)
+            headers, cells = ticks_cells(result.figures)
             yield tag("h2", "Ticks of 250 ns against their budgets")
-            cells = zip(*(map(str, column.cells) for column in rich.columns), strict=True)
-            yield table([str(one.header) for one in rich.columns], list(cells), numbers=len(rich.columns) - 2)
+            yield table(headers, cells, numbers=len(headers) - 2)
     yield tag("h2", "Checkers")
     rows = [[one.checker, validity(one.validity), _notes([_figures(one), *one.notes])] for one in results]
     yield table(["checker", "verdict", "figures and notes"], rows)

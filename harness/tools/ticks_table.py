@@ -37,28 +37,32 @@ def ticks_table(figures: Mapping[str, Any], *, bars: bool) -> Table:
     from rich.table import Table
     from rich.text import Text
 
-    decides = figures["budget"]
-    rows = figures["rows"]
-    budgets = [name for name in ("specification", "floor", "own") if any(name in row["budgets"] for row in rows)]
+    headers, rows = ticks_cells(figures)
     table = Table(box=None, pad_edge=False, title="ticks of 250 ns", title_justify="left")
-    for column in COLUMNS[:2]:
-        table.add_column(column)
-    for column in (*COLUMNS[2:], *(f"{name}*" if name == decides else name for name in budgets), "x specification"):
-        table.add_column(column, justify="right")
-    table.add_column("verdict")
+    for header in headers:
+        table.add_column(header, justify="right" if header in headers[2:-1] else "left")
     if bars:
         table.add_column("of the budget*")
-    for row in rows:
-        exceeded = row["specification_exceeded_by"]
-        cells = [
+    for row, cells in zip(figures["rows"], rows, strict=True):
+        bar = [Bar(1, 0, _share(row, figures["budget"]), width=BAR_WIDTH)] if bars else []
+        table.add_row(*(Text(plain(cell)) for cell in cells), *bar)
+    return table
+
+
+def ticks_cells(figures: Mapping[str, Any]) -> tuple[list[str], list[list[str]]]:
+    """Return the headers and the rows of the table.  A star marks the budget that decides."""
+    rows = figures["rows"]
+    budgets = [name for name in ("specification", "floor", "own") if any(name in row["budgets"] for row in rows)]
+    marked = [f"{name}*" if name == figures["budget"] else name for name in budgets]
+    return [*COLUMNS, *marked, "x specification", "verdict"], [
+        [
             *(_cell(row.get(name.replace(" ", "_"))) for name in COLUMNS),
             *(_budget(row["budgets"].get(name, {})) for name in budgets),
-            _cell(exceeded),
+            _cell(row["specification_exceeded_by"]),
             row["verdict"] or "-",
         ]
-        bar = [Bar(1, 0, _share(row, decides), width=BAR_WIDTH)] if bars else []
-        table.add_row(*(Text(plain(one)) for one in cells), *bar)
-    return table
+        for row in rows
+    ]
 
 
 def _cell(value: object) -> str:

@@ -19,7 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from harness.backends.kind import Cleaned
-from harness.backends.local.processes import OWNER, owner_mark, owner_of, started_at
+from harness.backends.local.processes import OWNER, owner_mark, owner_of, started_at, with_variable
 
 PREFIX = "knhk-run-"
 GONE_WAIT_S = 5.0
@@ -47,20 +47,7 @@ def is_leftover(mark: str, *, everything: bool) -> bool:
 
 def _marked_processes() -> list[tuple[int, str]]:
     """Return (id, mark of its harness) of every process that a harness has started."""
-    pids = [int(entry.name) for entry in Path("/proc").iterdir() if entry.name.isdecimal()]
-    return [(pid, mark) for pid in pids for mark in [_mark_of(pid)] if mark is not None]
-
-
-def _mark_of(pid: int) -> str | None:
-    try:
-        environment = Path(f"/proc/{pid}/environ").read_bytes()
-    except OSError:
-        return None
-    for entry in environment.split(b"\0"):
-        name, _, value = entry.partition(b"=")
-        if name == OWNER.encode():
-            return value.decode(errors="replace")
-    return None
+    return list(with_variable(OWNER))
 
 
 def leftover_directories() -> list[Path]:

@@ -17,17 +17,18 @@ import signal
 import subprocess
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import Literal
 
+import psutil
+
 from harness.errors import HostError
 
 OWNER = "KNHK_HARNESS_OWNER"
 STARTED_FIELD = 19  # of /proc/PID/stat, counted after the command: the start time in clock ticks
-SESSION_FIELD, RESIDENT_FIELD = 3, 21  # the session's id, and the pages in memory
 PROCESS = "KNHK_HARNESS_PROCESS"
 PROC = Path("/proc/self/stat")
 KILL_WAIT_S = 5.0
@@ -66,7 +67,10 @@ def here() -> str:
 
 
 def started_at(pid: int) -> str | None:
-    """Return when process `pid` was started, in the kernel's ticks; None if it has ended."""
+    """Return when process `pid` was started, in the kernel's ticks; None if it has ended.
+
+    psutil gives this time on the wall clock, which may be set while the process lives.
+    """
     fields = _stat(pid)
     return None if fields is None or fields[0] == "Z" else fields[STARTED_FIELD]
 
@@ -115,12 +119,11 @@ def _stat(pid: int) -> list[str] | None:
 
 def resident_bytes() -> dict[int, int]:
     """Return how many bytes the processes of each session have in memory, by the session's id."""
-    page = os.sysconf("SC_PAGE_SIZE")
     found: Counter[int] = Counter()
-    for entry in Path("/proc").iterdir():
-        fields = _stat(int(entry.name)) if entry.name.isdecimal() else None
-        if fields is not None and fields[RESIDENT_FIELD] != "0":  # 0 if it is ending, or a kernel thread
-            found[int(fields[SESSION_FIELD])] += int(fields[RESIDENT_FIELD]) * page
+    for pid in psutil.pids():
+        with suppress(psutil.Error, OSError):
+            if resident := psutil.Process(pid).memory_info().rss:  # 0 if it is ending, or a kernel thread
+                found[os.getsid(pid)] += resident
     return found
 
 
@@ -215,17 +218,17 @@ class Process:
 
 def marked(mark: str) -> list[int]:
     """Return the ids of the living processes that have this entry ("NAME=value") in their environment."""
-    found = []
-    wanted = mark.encode()
-    for entry in Path("/proc").iterdir():
-        if not entry.name.isdecimal():
-            continue
-        try:
-            if wanted in (entry / "environ").read_bytes().split(b"\0") and state_of(int(entry.name)) not in (None, "Z"):
-                found.append(int(entry.name))
-        except OSError:
-            continue  # it has ended, or belongs to another user
-    return found
+    name, _, value = mark.partition("=")
+    return [pid for pid, found in with_variable(name) if found == value]
+
+
+def with_variable(name: str) -> Iterator[tuple[int, str]]:
+    """Yield (id, value) of each living process that has this variable in its environment."""
+    for pid in psutil.pids():
+        with suppress(psutil.Error, OSError):  # it has ended, or belongs to another user
+            process = psutil.Process(pid)
+            if (value := process.environ().get(name)) is not None and process.status() != psutil.STATUS_ZOMBIE:
+                yield pid, value
 
 
 def stop_or_continue(process: Process, number: signal.Signals, *, wait_s: float) -> bool:

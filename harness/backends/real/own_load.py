@@ -86,7 +86,7 @@ class OwnLoad:
         found, processors = {}, set[int]()
         for pid, process in self._members.items():
             with suppress(psutil.Error, OSError), process.oneshot():
-                threads = [] if pid == os.getpid() else [int(task.name) for task in Path(f"/proc/{pid}/task").iterdir()]
+                threads = [] if pid == os.getpid() else [thread.id for thread in process.threads()]
                 times = {thread: thread_times(pid, thread) for thread in threads}
                 found[pid] = Usage(process.ppid(), int(sum(process.cpu_times()[:4]) * 1e9), times)
                 processors.update(process.cpu_affinity() or ())

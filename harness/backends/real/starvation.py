@@ -10,6 +10,8 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import NamedTuple
 
+import psutil
+
 EVERY_S = 0.1
 IDLE_MIN = 0.1
 """If less than this share of the processors' time was idle, the machine had no idle processor."""
@@ -18,6 +20,7 @@ TELL_NS = 500_000_000
 """A longer time is reported in pieces.  So a time that lasts until the end of the run is reported, too."""
 
 _IDLE, _WAITS_FOR_IO, _COLUMNS = 3, 4, 8
+_TICKS_PER_S = 100
 
 
 class Ticks(NamedTuple):
@@ -27,13 +30,21 @@ class Ticks(NamedTuple):
     total: int
 
 
-def processor_ticks(stat: Path = Path("/proc/stat"), *, processors: Collection[int] = ()) -> Ticks | None:
-    """Return the time of `processors`, or else of all, from /proc/stat (proc(5)); None if there is no such file.
+def processor_ticks(stat: Path | None = None, *, processors: Collection[int] = ()) -> Ticks | None:
+    """Return the time of `processors`, or else of all; None if it is not known.  `stat` is a saved /proc/stat.
 
     Time of processes with a lower priority (`nice`) is not idle.  Linux may share processors among sessions and
     containers first, and each node has its own.  The columns for guests are left out, because the first columns include
     their time.
     """
+    if stat is None:
+        each = [
+            times
+            for number, times in enumerate(psutil.cpu_times(percpu=True))
+            if not processors or number in processors
+        ]
+        ticks = [round(sum(column) * _TICKS_PER_S) for column in zip(*each, strict=True)][:_COLUMNS]
+        return Ticks(ticks[_IDLE] + ticks[_WAITS_FOR_IO], sum(ticks)) if psutil.LINUX and ticks else None
     names = tuple(f"cpu{number} " for number in processors) or "cpu "
     try:
         rows = [line.split()[1 : 1 + _COLUMNS] for line in stat.read_text().splitlines() if line.startswith(names)]
