@@ -4,3 +4,9 @@
 
 The modules `compiler`, `runner` and `checkers.compose` do these three steps.  Start reading at `plan/campaign.py`.
 """
+
+import sys
+
+from harness.moved import Finder
+
+sys.meta_path.insert(0, Finder)

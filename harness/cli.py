@@ -20,8 +20,9 @@ from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.errors import EXIT_BAD_INPUT, EXIT_CRASH, EXIT_INTERRUPTED, BadInput, require
 from harness.output import say, take_any_encoding
 from harness.project import Project, find_project
+from harness.run.fit import Where
 from harness.run.versions import versions
-from harness.run.where import Where, where_to
+from harness.run.where import where_to
 
 SHELLS = ("bash", "zsh")
 WITHOUT_PROJECT = ("init", "clean", "doctor", "completion", "bench")
@@ -111,7 +112,7 @@ def _add_for(parser: argparse.ArgumentParser, default: float | None, help: str) 
 def _add_campaign(parser: argparse.ArgumentParser, name: str, **more: Any) -> None:
     """Add an argument for campaigns.
 
-    A shell completes it with the function `_knhk_campaigns` (tools/completion.py).
+    A shell completes it with the function `_knhk_campaigns` (completion.py).
     """
     action = parser.add_argument(name, type=Path, **more)
     action.complete = dict.fromkeys(SHELLS, "_knhk_campaigns")  # type: ignore[attr-defined]

@@ -17,23 +17,23 @@ from checkers.history import History
 from checkers.verdict import Verdict
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput
+from harness.explain.render import failing_anomalies, fitted_lines, outcome_line, verdict_lines
+from harness.explain.ticks_table import print_ticks
 from harness.output import say
 from harness.plan.bundled import campaign_file
 from harness.plan.campaign import Transport, read_campaign
 from harness.plan.plan import Plan
+from harness.progress import share_of
 from harness.project import find_project
-from harness.run.execution import Result, execute, lacking, meets
-from harness.run.fit import plan_for
+from harness.run.execution import Result, execute, meets
+from harness.run.fit import Where, lacking, plan_for, possible
 from harness.run.store import HISTORY, VERDICT, RunDirectory, find, read_verdict
-from harness.run.where import Where, possible, read_replay
+from harness.run.where import read_replay
+from harness.search.coverage import Coverage
+from harness.search.judge import Imports, expected, judge, judge_all, stored_history
+from harness.search.smallest import AT_ONCE_S, SMALLEST, how_often, knhk, search_and_measure, smallest_lines
+from harness.search.sweep import SweepResult, sweep_campaign
 from harness.subject import read_subject
-from harness.tools.coverage import Coverage
-from harness.tools.judge import Imports, expected, judge, judge_all, stored_history
-from harness.tools.progress import share_of
-from harness.tools.render import failing_anomalies, fitted_lines, outcome_line, verdict_lines
-from harness.tools.smallest import AT_ONCE_S, SMALLEST, how_often, knhk, search_and_measure, smallest_lines
-from harness.tools.sweep import SweepResult, sweep_campaign
-from harness.tools.ticks_table import print_ticks
 
 
 def run(path: Path, *, seed: int, where: Where, store: Path) -> int:
@@ -147,7 +147,7 @@ def show(path: Path, *, event: int | None) -> int:
 
     With `event`, show the event in this line.
     """
-    from harness.tools.show import event_lines, explanation
+    from harness.explain.show import event_lines, explanation
 
     whole = find(path, HISTORY)
     if event is not None:
@@ -175,7 +175,7 @@ def init(directory: Path) -> int:
 
 def keep(path: Path, bug: str) -> int:
     """Add the smallest schedule of a run to the corpus, with one sentence about its bug."""
-    from harness.tools.corpus import keep as add
+    from harness.search.corpus import keep as add
 
     say(f"kept: {add(path, bug)}")
     return EXIT_VALID
@@ -237,8 +237,8 @@ def timed_sweep(
     Return 1 if there is a failure or a situation was never reached.  Return 2 if a part was lost or nothing could run,
     else 64 if a run could not be stored.  Return 130 after Ctrl-C.
     """
-    from harness.tools.all_campaigns import CORES_A_RUN
-    from harness.tools.timed_sweep import Lane, sweep_for
+    from harness.search.all_campaigns import CORES_A_RUN
+    from harness.search.timed_sweep import Lane, sweep_for
 
     if dask is not None and (keep_all or not has_virtual_time(where.backend)):
         raise BadInput("--dask", "", "works only in the simulator and without --keep-all: the store stays here")
@@ -275,7 +275,7 @@ def campaigns(
     `real` names campaigns that also run on local processes, separated by commas.  The default is those of REAL that are
     among the campaigns.  A subject that the simulator cannot run has all campaigns on local processes.
     """
-    from harness.tools.all_campaigns import REAL, run_all
+    from harness.search.all_campaigns import REAL, run_all
 
     project = find_project()
     simulated = [project.campaign_file(name) for name in names] or project.campaigns()
@@ -297,7 +297,7 @@ def nightly(*, seconds: float, subject: Path | None, nights: Path, bugs: Path, j
 
     Return 0 if the night is green.
     """
-    from harness.tools.night import run_night
+    from harness.nightly.night import run_night
 
     store, night = run_night(nights, seconds=seconds, subject=subject, bugs=bugs, jobs=jobs)
     for part in night.parts:
@@ -364,7 +364,7 @@ def doctor() -> int:
 
     Return 2 if the simulator cannot run, or if DOCKER_HOST names an engine that cannot be used.
     """
-    from harness.tools.doctor import examine, lines, ready_lines
+    from harness.diagnose.doctor import examine, lines, ready_lines
 
     findings = []
     for finding in examine():
@@ -376,7 +376,7 @@ def doctor() -> int:
 
 def completion(parser: ArgumentParser, shell: str) -> int:
     """Print the completion script for `shell`."""
-    from harness.tools.completion import script
+    from harness.completion import script
 
     say(*script(parser, shell).splitlines())
     return EXIT_VALID
@@ -384,7 +384,7 @@ def completion(parser: ArgumentParser, shell: str) -> int:
 
 def check_subject(path: Path | None, *, transport: Transport | None) -> int:
     """Check that a mesh fulfils the node contract.  Return 1 if it does not, and 2 if this machine cannot check it."""
-    from harness.tools.check_subject.check import check_subject as check
+    from harness.diagnose.check_subject.check import check_subject as check
 
     return check(path, transport=transport)
 
@@ -403,7 +403,7 @@ def mutants(
 
     Print which bugs the checkers found.
     """
-    from harness.tools.mutants import run_mutants, run_real_mutants
+    from harness.diagnose.mutants import run_mutants, run_real_mutants
 
     found = None if campaign is None else campaign_file(campaign)
     simulated, real = partial(run_mutants, jobs=jobs, campaign=found), partial(run_real_mutants, backend=backend)
@@ -413,7 +413,7 @@ def mutants(
 
 def mutant_sizes(bugs: Path, *, names: Sequence[str], seeds: int, jobs: int) -> int:
     """Shrink a failed run of each planted bug, and print how small the schedules become."""
-    from harness.tools.mutant_sizes import shrink_mutants
+    from harness.diagnose.mutant_sizes import shrink_mutants
 
     return shrink_mutants(bugs, names=names, seeds=seeds, jobs=jobs)
 

@@ -15,8 +15,8 @@ from harness.errors import Unsupported
 from harness.output import plain
 from harness.pytest_plugin import project_of, where_of_options
 from harness.run.store import safe_name
-from harness.tools.coverage import Coverage
-from harness.tools.seed import seed_result
+from harness.search.coverage import Coverage
+from harness.search.seed import seed_result
 
 __tracebackhide__ = True
 NAME_CHARACTERS_MAX = 120

@@ -23,7 +23,7 @@ from harness.output import plain, plain_lines
 if TYPE_CHECKING:
     from harness.plan.campaign import Campaign
     from harness.project import Project
-    from harness.run.where import Where
+    from harness.run.fit import Where
 
 SEEDS_SIMULATED = 5
 SEEDS_REAL = 1
@@ -37,7 +37,7 @@ _OWN = pytest.StashKey[set[Path]]()
 def use_project(config: pytest.Config) -> None:
     """Read `[tool.knhk]`.  If `testpaths` leaves out the project's campaigns or its corpus, add them."""
     from harness.project import find_project
-    from harness.tools.corpus import entry_files
+    from harness.search.corpus import entry_files
 
     try:
         project = find_project(config.rootpath)
@@ -66,7 +66,7 @@ def project_of(config: pytest.Config) -> Project:
 
 def summary_lines(reports: Iterable[Any]) -> list[str]:
     """Return what the items of these reports have tested, and their repeated tries."""
-    from harness.tools.coverage import Coverage
+    from harness.search.coverage import Coverage
 
     coverage = Coverage()
     tries = []
@@ -85,7 +85,7 @@ def campaign_file(path: Path, parent: pytest.Collector) -> pytest.Collector:
 
 def corpus_file(path: Path, parent: pytest.Collector) -> pytest.Collector | None:
     """Return the collector for a known bug; None with --knhk-replay.  The bundled ones are only for the simulator."""
-    from harness.tools.corpus import CORPUS
+    from harness.search.corpus import CORPUS
 
     option = parent.config.getoption
     if option("--knhk-replay") or (option("--knhk-backend") not in (None, "sim") and path.resolve().parent == CORPUS):
@@ -233,9 +233,9 @@ class CampaignItem(_Item):
 
         With -x, stop at the first of them that is not unknown.
         """
-        from harness.tools.coverage import Coverage
-        from harness.tools.smallest import AT_ONCE_S
-        from harness.tools.sweep import sweep_campaign
+        from harness.search.coverage import Coverage
+        from harness.search.smallest import AT_ONCE_S
+        from harness.search.sweep import sweep_campaign
 
         option = self.config.getoption
         where = where_of_options(self.config, self._transport)
@@ -276,9 +276,10 @@ class ReplayItem(_Item):
 
     def runtest(self) -> None:
         """Run the plan, and fail if its verdict is not the expected one."""
-        from harness.run.execution import execute, lacking
+        from harness.explain.render import outcome_line, verdict_lines
+        from harness.run.execution import execute
+        from harness.run.fit import lacking
         from harness.run.where import read_replay
-        from harness.tools.render import outcome_line, verdict_lines
 
         option = self.config.getoption
         subject = Path(option("--knhk-subject")) if option("--knhk-subject") else None
@@ -313,7 +314,7 @@ class CorpusItem(_Item):
 
     def runtest(self) -> None:
         from harness.run.where import where_to
-        from harness.tools.corpus import CORPUS, read_entry, relapse, where_of
+        from harness.search.corpus import CORPUS, read_entry, relapse, where_of
 
         entry, subject = read_entry(self.path), where_of_options(self.config).subject
         if self.path.resolve().parent == CORPUS and subject.file is not None:

@@ -88,8 +88,9 @@ class Event(msgspec.Struct, frozen=True):
 
 Effect = Send | SetTimer | Persist | Reply | Event
 
-Outcome = list[Record | Effect]
+Changes = list[Record | Effect]
 """The result of a part of the node: records to write, and effects.
 
 `OutputCommit` holds the effects back until the records are durable, except timers and `free` effects.
 """
+Outcome = Changes  # the released name

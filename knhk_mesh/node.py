@@ -20,7 +20,7 @@ from functools import partial
 
 from knhk_mesh.config import NodeConfig
 from knhk_mesh.crdt import InvalidOperation
-from knhk_mesh.effects import Effect, Event, Instant, Outcome, RandomSource, Record, Reply, SetTimer
+from knhk_mesh.effects import Changes, Effect, Event, Instant, RandomSource, Record, Reply, SetTimer
 from knhk_mesh.errors import BadFrame, ConfigError
 from knhk_mesh.formats.commits import Verify, open_commit
 from knhk_mesh.formats.frames import Delta, Propose, Pull, Push, is_free
@@ -36,13 +36,13 @@ from knhk_mesh.quorum.ballots import ASKED_A_PEER_MAX
 from knhk_mesh.quorum.member import Member
 from knhk_mesh.requests import (
     CertificateOf,
+    Command,
     Digest,
     Digests,
     Indefinite,
     Kept,
     Read,
     Refusal,
-    Request,
     Result,
     Status,
     StatusReport,
@@ -153,7 +153,7 @@ class Node:
         assert self.replica.incarnation is not None
         self._next_round = now.monotonic + int(self._random.random() * self.config.gossip_interval_ns)
         started = Event("started", {"incarnation": self.replica.incarnation.hex(), "held": len(self.replica.log.held)})
-        out: Outcome = [*records, *self._recovered, started, SetTimer(GOSSIP_TIMER, self._next_round)]
+        out: Changes = [*records, *self._recovered, started, SetTimer(GOSSIP_TIMER, self._next_round)]
         self._recovered = []
         for liar in self.replica.log.proofs:
             self.registry.prove_faulty(liar)
@@ -191,7 +191,7 @@ class Node:
         frames = partial(self.member.on_frame, now, peer, message)  # type: ignore[arg-type]
         return self._took_in(now, frames) if kind is Propose else self._release(frames())
 
-    def _took_in(self, now: Instant, take: Callable[[], Outcome]) -> list[Effect]:
+    def _took_in(self, now: Instant, take: Callable[[], Changes]) -> list[Effect]:
         """Call `take`, which merges commits, and then handle newly accepted commits and newly proven authors."""
         log = self.replica.log
         accepted, proven = len(log.accepted), len(log.proofs)
@@ -209,7 +209,7 @@ class Node:
         Rounds that were missed during a pause are skipped.
         """
         if timer == GOSSIP_TIMER:
-            out: Outcome = []
+            out: Changes = []
             if not self._stalled:
                 out = [*self.gossip.check_convergence(), *self.gossip.gossip_round(now)]
                 out += self._observations()
@@ -306,7 +306,7 @@ class Node:
             ),
         )
 
-    def submit(self, now: Instant, request: int, what: Request) -> list[Effect]:
+    def submit(self, now: Instant, request: int, what: Command) -> list[Effect]:
         """Process the client's request `what`.  Exactly one Reply with the number `request` follows, now or later."""
         if self._stalled:
             return self._release([Reply(request, Refusal("overloaded: too many effects wait for the disk"))])
@@ -327,7 +327,7 @@ class Node:
             return Kept(kept.get(what.commit))
         return self._status(now)
 
-    def _write(self, now: Instant, request: int, what: Write) -> Outcome:
+    def _write(self, now: Instant, request: int, what: Write) -> Changes:
         if self.agent_id in self.replica.log.proofs:
             why = "this node's own key is proven to have forked: nobody would take in what it writes"
             return [Reply(request, Refusal(why))]

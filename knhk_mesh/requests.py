@@ -50,7 +50,7 @@ class Read(msgspec.Struct, frozen=True, tag_field="request", tag="read"):
 
 
 class Digest(msgspec.Struct, frozen=True, tag_field="request", tag="digest"):
-    """Request the root (a hash of the accepted commits) and the digest (a hash of all objects) of the same moment."""
+    """Command the root (a hash of the accepted commits) and the digest (a hash of all objects) of the same moment."""
 
 
 class CertificateOf(msgspec.Struct, frozen=True, tag_field="request", tag="certificate"):
@@ -63,10 +63,10 @@ class CertificateOf(msgspec.Struct, frozen=True, tag_field="request", tag="certi
 
 
 class Status(msgspec.Struct, frozen=True, tag_field="request", tag="status"):
-    """Request the state of the node and its peers."""
+    """Command the state of the node and its peers."""
 
 
-Request = Write | Read | Digest | CertificateOf | Status
+Command = Write | Read | Digest | CertificateOf | Status
 
 
 class Written(msgspec.Struct, frozen=True):
@@ -141,3 +141,4 @@ class Indefinite(msgspec.Struct, frozen=True):
 
 
 Result = Written | Value | Digests | Kept | StatusReport | Refusal | Indefinite
+Request = Command  # the released name

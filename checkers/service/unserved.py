@@ -39,7 +39,8 @@ BEGUN_MIN = 2
 CHANCE_MAX = 1e-6
 
 
-Outcome = Literal["ok", "not ok", "in flight", "never"]
+Fate = Literal["ok", "not ok", "in flight", "never"]
+Outcome = Fate  # the released name
 """The outcome of a client's operation.  "never" means that it never began."""
 
 
@@ -50,14 +51,14 @@ class Asked(NamedTuple):
     node: int
     begin: int
     end: int
-    outcome: Outcome
+    outcome: Fate
     late: bool = False
 
     @classmethod
     def of(cls, one: Operation, *, late: bool = False) -> Asked:
         """Convert a recorded operation."""
         ended: Literal["ok", "not ok"] = "ok" if one.ok else "not ok"
-        outcome: Outcome = "in flight" if one.complete.t == FOREVER else ended
+        outcome: Fate = "in flight" if one.complete.t == FOREVER else ended
         return cls(one.invoke.level, one.node, one.invoke.t, one.complete.t, outcome, late)
 
 

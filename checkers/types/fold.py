@@ -1,7 +1,7 @@
 """Folds: the value of one object, computed step by step from its operations.
 
 A type's `meaning` computes the same value from all operations at once.  With it, a long history with many reads would
-take hours to judge.  `tests/test_crdt_laws.py` checks that both give equal values.
+take hours to judge.  `tests/knhk_mesh/crdt/test_crdt_laws.py` checks that both give equal values.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ from faults.byzantine.strategies import STRATEGIES
 from knhk_mesh.effects import Effect, Instant, RandomSource, Send
 from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.node import GOSSIP_TIMER, Node
-from knhk_mesh.requests import Request
+from knhk_mesh.requests import Command
 
 __all__ = ["LIARS", "Liar"]
 
@@ -77,7 +77,7 @@ class Liar:
         """
         return self._rewritten(now, self.node.persisted(now, token))
 
-    def submit(self, now: Instant, request: int, what: Request) -> list[Effect]:
+    def submit(self, now: Instant, request: int, what: Command) -> list[Effect]:
         """Pass a client's request to the wrapped node.
 
         The strategies change only frames, not the answer to the client.

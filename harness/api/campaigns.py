@@ -7,6 +7,7 @@ from typing import Any
 
 from checkers.checker import Checker
 from harness.errors import Unsupported
+from harness.explain.render import failing_anomalies
 from harness.named import reference_to
 from harness.plan.campaign import Campaign, Transport, campaign_from, read_campaign
 from harness.plan.plan import Plan
@@ -16,9 +17,8 @@ from harness.run.execution import Result, execute
 from harness.run.fit import Where, lacking, plan_for
 from harness.run.store import RunDirectory, read_verdict
 from harness.run.where import read_replay, where_to
-from harness.tools.render import failing_anomalies
-from harness.tools.shrink import BUDGET_S
-from harness.tools.smallest import find_smallest
+from harness.search.shrink import BUDGET_S
+from harness.search.smallest import find_smallest
 
 PathLike = Path | str
 

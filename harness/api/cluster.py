@@ -22,6 +22,7 @@ from harness.api.drivers import Driver, RunEnded, ThreadDriver
 from harness.api.script import LOAD_NS_MAX, Script, seat
 from harness.backends.registry import BACKENDS
 from harness.errors import BadInput, HostError, RunBroken, require
+from harness.explain.render import failing_anomalies, outcome_line, verdict_lines
 from harness.output import plain_lines
 from harness.plan.campaign import Transport
 from harness.plan.check import check_plan
@@ -35,8 +36,7 @@ from harness.run.header import header_for
 from harness.run.recorder import Recorder
 from harness.run.runner import Runner
 from harness.run.store import RunDirectory
-from harness.tools.render import failing_anomalies, outcome_line, verdict_lines
-from harness.tools.smallest import AT_ONCE_S, knhk, smallest_lines
+from harness.search.smallest import AT_ONCE_S, knhk, smallest_lines
 
 __tracebackhide__ = True  # pytest shows the line of the test instead
 T = TypeVar("T")

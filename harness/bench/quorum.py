@@ -22,7 +22,8 @@ from harness.backends.real.control import Control
 from harness.plan.campaign import Campaign, Cluster, Load, Network, Transport, WorkloadSpec
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
-from harness.run.execution import Result, execute, lacking
+from harness.run.execution import Result, execute
+from harness.run.fit import lacking
 from harness.subject import REFERENCE
 
 MILLISECOND = 1_000_000

@@ -44,9 +44,8 @@ def check_size(campaign: Campaign, source: str) -> None:
 
 def memory_left() -> int:
     """Return the bytes that this process can still get, by its own limits and those of its container and machine."""
+    import numpy  # noqa: F401  (most plans need numpy, which takes much address space)
     import psutil
-
-    import harness.adapters.mesh.rounds  # noqa: F401  (every plan needs numpy, which takes much address space)
 
     used = psutil.Process().memory_info()
     physical = [psutil.virtual_memory().total]

@@ -9,9 +9,9 @@ from statistics import median
 import msgspec
 
 from checkers.history import SubjectEntry
+from harness.nightly.night import NAME, NIGHTS, Night, Part
 from harness.plan.reading import read_lines
 from harness.report.stored import NOT_RECORDED
-from harness.tools.night import NAME, NIGHTS, Night, Part
 
 NIGHTS_MAX = 30
 """Earlier nights are not compared."""

@@ -10,14 +10,14 @@ from urllib.parse import quote
 from checkers.cost import ticks
 from checkers.evidence.evidence import Evidence
 from checkers.verdict import Anomaly, CheckResult
+from harness.explain.ticks_table import ticks_cells
 from harness.report.charts import chart_data
 from harness.report.diagram import diagram
 from harness.report.html import Markup, asset, command, data, lines, page, table, tag, validity
 from harness.report.overview import count, repeated
 from harness.report.stored import StoredRun, explaining_first, first_anomaly, unknown_notes
 from harness.run.store import HISTORY, NODES, PLAN, VERDICT
-from harness.tools.smallest import knhk
-from harness.tools.ticks_table import ticks_cells
+from harness.search.smallest import knhk
 
 EXAMPLES = 5
 LOG_BYTES = 8_000

@@ -13,16 +13,16 @@ from checkers.evidence.evidence import Evidence
 from checkers.history import FIRST_LINE, Header, HistoryError, SubjectEntry
 from checkers.verdict import Anomaly, CheckResult, Verdict
 from harness.errors import BadInput
+from harness.explain.render import failing_anomalies
+from harness.explain.schedule import EVENTS_SHOWN, SHRINK_BADLY, fingerprint, schedule_lines, size
 from harness.plan.plan import Plan
 from harness.plan.reading import decode, read_bytes
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import meets
 from harness.run.store import HISTORY, LATEST, PLAN, RETRIED, VERDICT, Retried
+from harness.search.judge import stored_history
+from harness.search.smallest import SMALLEST, knhk
 from harness.subject import REFERENCE
-from harness.tools.judge import stored_history
-from harness.tools.render import failing_anomalies
-from harness.tools.shrink import SHRINK_BADLY, size
-from harness.tools.smallest import EVENTS_SHOWN, SMALLEST, fingerprint, knhk, schedule_lines
 
 NOT_RECORDED = SubjectEntry("not recorded")
 """Stands for the subject of a run whose files do not name it."""

@@ -9,12 +9,12 @@ import msgspec
 
 from checkers.history import HistoryError
 from harness.errors import BadInput
+from harness.progress import progress
 from harness.report.directory import INDEX, OVERVIEW, SUMMARY, prepare, write_whole
 from harness.report.index_page import index_page
 from harness.report.overview import Collector, markdown
 from harness.report.run_page import run_page
 from harness.report.stored import read_run, run_directories
-from harness.tools.progress import progress
 
 REPORT = "report"
 """Its directory in the store."""

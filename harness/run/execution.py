@@ -27,8 +27,7 @@ from harness.plan.adapter import adapter_named
 from harness.plan.campaign import Expect
 from harness.plan.custom import checkers_named, fault_of
 from harness.plan.plan import Plan
-from harness.run.fit import lacking as lacking
-from harness.run.fit import refusal
+from harness.run.fit import lacking, refusal
 from harness.run.header import header_for
 from harness.run.recorder import HistoryFull, Recorder
 from harness.run.runner import Runner

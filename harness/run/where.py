@@ -18,10 +18,7 @@ from harness.errors import BadInput, require
 from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
 from harness.project import find_project
-from harness.run.fit import SIMULATOR as SIMULATOR
-from harness.run.fit import Where as Where
-from harness.run.fit import needs as needs
-from harness.run.fit import possible as possible
+from harness.run.fit import Where
 from harness.run.store import HISTORY, PLAN, find
 from harness.subject import read_subject
 

@@ -1,6 +1,6 @@
 """The replicated data types.  Each type has one module here and one entry in `TYPES`.
 
-`crdt_type.py` defines what a type must offer, and `tests/test_crdt_laws.py` tests every type against it.
+`crdt_type.py` defines what a type must offer, and `tests/knhk_mesh/crdt/test_crdt_laws.py` tests every type against it.
 
 Sources: Shapiro, Preguica, Baquero and Zawirski, "A comprehensive study of convergent and commutative replicated data
 types" (INRIA RR-7506, 2011); Almeida, Shoker and Baquero, "Delta state replicated data types" (J.  Parallel Distrib.

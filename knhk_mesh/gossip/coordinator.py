@@ -21,7 +21,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from knhk_mesh.config import NodeConfig
-from knhk_mesh.effects import Event, Instant, Outcome, RandomSource, Send
+from knhk_mesh.effects import Changes, Event, Instant, RandomSource, Send
 from knhk_mesh.formats.commits import WireCommit, commit_id
 from knhk_mesh.formats.frames import WANTS_MAX, Delta, Pull, Push
 from knhk_mesh.gossip.in_flight import InFlight
@@ -151,7 +151,7 @@ class GossipCoordinator:
         self._phases.pull(self._phases.now() - start)
         return frames
 
-    def merge_state(self, now: Instant, commits: Sequence[WireCommit], *, source: AgentId) -> Outcome:
+    def merge_state(self, now: Instant, commits: Sequence[WireCommit], *, source: AgentId) -> Changes:
         """Merge commits from `source` into the replica.  A peer that sent an invalid commit loses reputation."""
         start = self._phases.now()
         out, bad = self._replica.merge(
@@ -176,7 +176,7 @@ class GossipCoordinator:
         return [Event("converged", {"round": self.rounds, "root": root.hex()})] if became else []
 
     def pull(self, peer: AgentId, wants: Sequence[bytes]) -> Send:
-        """Request the commits that `peer` has and this node lacks, and those in `wants`.
+        """Command the commits that `peer` has and this node lacks, and those in `wants`.
 
         The peer does not send a pull back.
         """

@@ -20,7 +20,7 @@ from typing import Any
 import msgspec
 
 from knhk_mesh.config import NodeConfig
-from knhk_mesh.effects import Event, Instant, Outcome, RandomSource, Record
+from knhk_mesh.effects import Changes, Event, Instant, RandomSource, Record
 from knhk_mesh.errors import BadCommit, ConfigError
 from knhk_mesh.formats.commits import (
     DEPENDENCIES_MAX,
@@ -136,9 +136,9 @@ class Replica:
 
     def write(
         self, now: Instant, operations: Sequence[Operation] = (), proof: Proof | None = None
-    ) -> tuple[Commit, Outcome]:
+    ) -> tuple[Commit, Changes]:
         """Sign and accept this node's next commit.  Its past is everything that the node has accepted."""
-        gathered: Outcome = []
+        gathered: Changes = []
         while True:
             deps = [one for one in self.log.frontier if one != self._tip]
             # A proven author's own commits are not accepted, so they cannot join heads.  It names as many as it can.
@@ -176,14 +176,14 @@ class Replica:
         *,
         source: AgentId = b"",
         may_open: Callable[[], bool] = lambda: True,
-    ) -> tuple[Outcome, list[tuple[AgentId, BadCommit]]]:
+    ) -> tuple[Changes, list[tuple[AgentId, BadCommit]]]:
         """Add commits that `source` sent.  Also returns the senders of invalid commits, each with the error.
 
         A waiting commit may turn out to be invalid when `source` sends its past.  Then the sender of the waiting commit
         is returned.  A commit without its whole past waits.  Known commits are ignored.  A new commit is dropped before
         the expensive checks if `may_open()` is false.
         """
-        out: Outcome = []
+        out: Changes = []
         accepted: list[Commit] = []
         bad: list[tuple[AgentId, BadCommit]] = []
         ready: deque[tuple[Commit, AgentId]] = deque()
@@ -251,13 +251,13 @@ class Replica:
             self._beginnings[commit.author] = bucket
         return bucket.take(now.monotonic, INCARNATION_SECONDS)
 
-    def _take_in(self, now: Instant, commit: Commit) -> tuple[list[Commit], Outcome]:
+    def _take_in(self, now: Instant, commit: Commit) -> tuple[list[Commit], Changes]:
         """Sign an own commit with each new proof that `commit` brings (a fence), then hold `commit`.
 
         Returns the newly accepted commits, each after its past.
         """
         fences: list[Commit] = []
-        out: Outcome = []
+        out: Changes = []
         for proof in self.log.new_proofs(commit):
             liar = proof.author
             if liar != self._signer.agent_id:

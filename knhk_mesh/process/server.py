@@ -22,7 +22,7 @@ from knhk_mesh.process.clock import Clock
 from knhk_mesh.process.events import EventLog
 from knhk_mesh.process.journal import JournalWriter
 from knhk_mesh.process.storage import Storage
-from knhk_mesh.requests import Refusal, Request, Result, Status, StatusReport, Write
+from knhk_mesh.requests import Command, Refusal, Result, Status, StatusReport, Write
 from knhk_mesh.settings import Settings
 from knhk_mesh.telemetry.readings import Reader, Readings
 from knhk_mesh.telemetry.tally import Tally
@@ -40,7 +40,7 @@ class Calls(Protocol):
 
     def persisted(self, now: Instant, token: int) -> list[Effect]: ...
 
-    def submit(self, now: Instant, request: int, what: Request) -> list[Effect]: ...
+    def submit(self, now: Instant, request: int, what: Command) -> list[Effect]: ...
 
 
 Wrap = Callable[[Node, Signer, Random], Calls]
@@ -111,7 +111,7 @@ class NodeServer:
             await self._transport.start()
         self._call(self._calls.start)
 
-    async def submit(self, what: Request) -> Result:
+    async def submit(self, what: Command) -> Result:
         """Pass a request to the node, and wait for its answer.  While draining, writes are refused."""
         if self.draining and isinstance(what, Write):
             return Refusal("overloaded: this node is shutting down")

@@ -26,7 +26,7 @@ from typing import Any
 
 import msgspec
 
-from knhk_mesh.effects import Event, Outcome, Record
+from knhk_mesh.effects import Changes, Event, Record
 from knhk_mesh.errors import BadCertificate, ConfigError
 from knhk_mesh.formats.certificates import (
     Certificate,
@@ -48,7 +48,7 @@ _encode: Any = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Certificate).decode
 
 
-Counted = tuple[list[Certificate], Outcome]
+Counted = tuple[list[Certificate], Changes]
 """The certificates that are now complete, and the records and events of storing them."""
 
 
@@ -181,14 +181,14 @@ class Ballots:
         self._open[commit.id] = Ballot(commit, statement, now, {})
         return self._count(commit.id, me, own.signature) if own is not None else ([], [])
 
-    def take(self, voter: AgentId, votes: Sequence[Vote]) -> tuple[list[Certificate], Outcome, list[str]]:
+    def take(self, voter: AgentId, votes: Sequence[Vote]) -> tuple[list[Certificate], Changes, list[str]]:
         """Count votes from `voter`.
 
         Returns the certificates that are now complete, the records and events of storing them, and the reasons for
         invalid votes.
         """
         complete: list[Certificate] = []
-        out: Outcome = []
+        out: Changes = []
         bad: list[str] = []
         for vote in votes:
             try:
@@ -217,7 +217,7 @@ class Ballots:
         certificate = Certificate(ballot.statement, tuple(sorted(ballot.votes.items())))
         return [certificate], self._keep(certificate)
 
-    def keep(self, certificate: Certificate) -> Outcome:
+    def keep(self, certificate: Certificate) -> Changes:
         """Verify and store a certificate from a peer.  Raises BadCertificate.
 
         Returns the record and the events of storing it, or nothing if it is known.
@@ -228,8 +228,8 @@ class Ballots:
         check_certificate(self._roster, certificate, self._verify)
         return self._keep(certificate)
 
-    def _keep(self, certificate: Certificate) -> Outcome:
-        out: Outcome = [Record("certificate", _encode(certificate))]
+    def _keep(self, certificate: Certificate) -> Changes:
+        out: Changes = [Record("certificate", _encode(certificate))]
         statement = read_statement(self._roster.network, certificate.statement)
         rival = self._certified.setdefault(statement.slot, statement.id)
         if rival != statement.id:
@@ -243,7 +243,7 @@ class Ballots:
     def add_own(self, me: AgentId, vote: Callable[[Commit], tuple[Vote | None, list[Record]]]) -> Counted:
         """Add this member's own votes to writes that began when it could not vote."""
         complete: list[Certificate] = []
-        out: Outcome = []
+        out: Changes = []
         for commit in self.lacking(me):
             own, records = vote(commit)
             out += records

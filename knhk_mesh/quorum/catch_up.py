@@ -69,7 +69,7 @@ class CatchUp:
         return len(self._served) + len(self._next)
 
     def begin(self, now: int, done: Done) -> bool:
-        """Request a reconciliation with a quorum.  `done` is called when it is complete or given up.
+        """Command a reconciliation with a quorum.  `done` is called when it is complete or given up.
 
         Returns True if it begins now.  The caller must then send the requests of `asks`.  Returns False if it has to
         wait for the end of the present one.

@@ -15,7 +15,7 @@ from functools import partial
 from typing import Literal
 
 from knhk_mesh.config import VOTE_BYTES, NodeConfig
-from knhk_mesh.effects import Event, Instant, Outcome, RandomSource, Record, Reply, Send
+from knhk_mesh.effects import Changes, Event, Instant, RandomSource, Record, Reply, Send
 from knhk_mesh.errors import BadCertificate
 from knhk_mesh.formats.certificates import Certificate
 from knhk_mesh.formats.commits import DEPENDENCIES_MAX, Commit, Verify, commit_id
@@ -159,7 +159,7 @@ class Member:
         """Whether this node refuses writes of this level while it is cut off from a quorum or recovers from that."""
         return level == "stable" or self._config.gate_local_writes
 
-    def certify(self, now: Instant, request: int, commit: Commit, written: Written) -> Outcome:
+    def certify(self, now: Instant, request: int, commit: Commit, written: Written) -> Changes:
         """Start to collect votes for `commit`.  The votes of a quorum are its certificate.
 
         When the certificate is complete, `request` is answered with `written` and the certificate.  If that takes too
@@ -173,7 +173,7 @@ class Member:
             return [*records, *out, *self._certified(complete)]
         return [*records, *(frame for peer in self._config.peers for frame in self._propose(peer.agent_id, [commit]))]
 
-    def after_quorum(self, now: Instant, request: int, answer: Callable[[], Result]) -> Outcome:
+    def after_quorum(self, now: Instant, request: int, answer: Callable[[], Result]) -> Changes:
         """Serve a quorum read: first accept all that a quorum had accepted, then answer `request` with `answer()`.
 
         The request is refused if that is not possible in time.
@@ -192,7 +192,7 @@ class Member:
 
     # Time
 
-    def on_timer(self, now: Instant, *, stalled: bool = False) -> Outcome:
+    def on_timer(self, now: Instant, *, stalled: bool = False) -> Changes:
         """Send probes, update the partition state, repeat frames that may have been lost, and give up late requests.
 
         While the disk is too slow (`stalled`), proposals and requests to other members are not repeated.
@@ -201,7 +201,7 @@ class Member:
         if not self._began and not self._identity_durable(()):
             return []
         self._began = True
-        out: Outcome = [*self.detector.detect_partition(monotonic), *self._probe(monotonic)]
+        out: Changes = [*self.detector.detect_partition(monotonic), *self._probe(monotonic)]
         if self.detector.state == "partitioned":
             out += self._give_up("partitioned: this node can no longer reach a quorum")
         elif self.detector.state == "recovering":
@@ -221,7 +221,7 @@ class Member:
             for peer, nonce in self.detector.probe(monotonic)
         ]
 
-    def _pursue_certificates(self, monotonic: int, *, stalled: bool) -> Outcome:
+    def _pursue_certificates(self, monotonic: int, *, stalled: bool) -> Changes:
         """Propose commits without certificates again, give up late ones, and send new certificates to all members."""
         if self.ballots is None:
             return []
@@ -259,7 +259,7 @@ class Member:
 
     # Frames
 
-    def on_frame(self, now: Instant, peer: AgentId, frame: MemberFrame) -> Outcome:
+    def on_frame(self, now: Instant, peer: AgentId, frame: MemberFrame) -> Changes:
         """Process a frame from another member.  Gossip frames (push, pull, delta) go to `GossipCoordinator` instead."""
         match frame:
             case Probe(nonce=nonce, incarnation=incarnation):
@@ -278,14 +278,14 @@ class Member:
             case Certificates():
                 return self._keep(now, peer, frame)
 
-    def accepted(self, now: Instant) -> Outcome:
+    def accepted(self, now: Instant) -> Changes:
         """Called after commits were accepted.  Sends the votes that waited for them.
 
         Also ends the reconciliation with a quorum, if this node now has everything that the quorum had.
         """
         return [*self._vote(now), *self._settle(now)]
 
-    def _echo(self, peer: AgentId, nonce: bytes, incarnation: bytes) -> Outcome:
+    def _echo(self, peer: AgentId, nonce: bytes, incarnation: bytes) -> Changes:
         enrolled, records = self.enrolment.heard(peer, incarnation) if self.voter is not None else (b"", [])
         if not self._identity_durable(records):
             enrolled = b""  # a later echo will have it; the echo itself need not wait for the disk
@@ -293,7 +293,7 @@ class Member:
         echo = Echo(outbox.session, outbox.next(peer, free=True), nonce, enrolled)
         return [*records, outbox.send(peer, echo, free=True)]
 
-    def _echoed(self, now: Instant, peer: AgentId, nonce: bytes, enrolled: bytes) -> Outcome:
+    def _echoed(self, now: Instant, peer: AgentId, nonce: bytes, enrolled: bytes) -> Changes:
         round_trip = self.detector.echoed(peer, nonce, now.monotonic)
         if round_trip is None:
             return []  # an invented or repeated nonce proves nothing
@@ -309,20 +309,20 @@ class Member:
             outbox.send(peer, Ask(outbox.session, outbox.next(peer), nonce)) for peer, nonce in self.catch_up.asks()
         ]
 
-    def _tell_frontier(self, now: Instant, peer: AgentId, nonce: bytes) -> Outcome:
-        gathered: Outcome = []
+    def _tell_frontier(self, now: Instant, peer: AgentId, nonce: bytes) -> Changes:
+        gathered: Changes = []
         if len(self._replica.log.frontier) > DEPENDENCIES_MAX:
             _, gathered = self._replica.write(now)  # a commit without operations joins the heads
         outbox = self._outbox
         ids = list(self._replica.log.frontier)[:FRONTIER_MAX]
         return [*gathered, outbox.send(peer, Frontier(outbox.session, outbox.next(peer), nonce, ids))]
 
-    def _settle(self, now: Instant) -> Outcome:
+    def _settle(self, now: Instant) -> Changes:
         """End the reconciliation with a quorum if it is complete, and begin the next one if it is requested.
 
         A node without a roster is a quorum by itself, so it needs no answers.
         """
-        out: Outcome = []
+        out: Changes = []
         begins = True
         while begins:
             begins, effects = self.catch_up.settle(now.monotonic)
@@ -337,7 +337,7 @@ class Member:
         )
         return [outbox.send(peer, Propose(outbox.session, outbox.next(peer), batch)) for batch in batches]
 
-    def _proposed(self, now: Instant, peer: AgentId, frame: Propose) -> Outcome:
+    def _proposed(self, now: Instant, peer: AgentId, frame: Propose) -> Changes:
         if self.voter is None:
             return []
         out = self._gossip.merge_state(now, frame.commits, source=peer)
@@ -358,19 +358,19 @@ class Member:
         self._pulled[peer] = now
         return True
 
-    def _vote(self, now: Instant) -> Outcome:
+    def _vote(self, now: Instant) -> Changes:
         if self.voter is None:
             return []
         outbox = self._outbox
         due, records = self.voter.due(partial(self._validator.may_vote, now.monotonic))
-        out: Outcome = [*records]
+        out: Changes = [*records]
         for author, votes in due:
             for at in range(0, len(votes), VOTES_MAX):
                 part = votes[at : at + VOTES_MAX]
                 out.append(outbox.send(author, Votes(outbox.session, outbox.next(author), part)))
         return out
 
-    def _voted(self, now: Instant, peer: AgentId, frame: Votes) -> Outcome:
+    def _voted(self, now: Instant, peer: AgentId, frame: Votes) -> Changes:
         if self.ballots is None:
             return []
         complete, out, bad = self.ballots.take(peer, frame.votes)
@@ -404,8 +404,8 @@ class Member:
         self._fresh = []
         return frames
 
-    def _keep(self, now: Instant, peer: AgentId, frame: Certificates) -> Outcome:
-        out: Outcome = []
+    def _keep(self, now: Instant, peer: AgentId, frame: Certificates) -> Changes:
+        out: Changes = []
         if self.ballots is None:
             return out
         for certificate in frame.certificates:

@@ -1,6 +1,6 @@
 """A node that takes two chains with the same tag for one, so that it does not request what it lacks of them."""
 
-SHOWS = "property tests/test_reconcile.py"
+SHOWS = "property tests/knhk_mesh/ledger/test_reconcile.py"
 
 
 def plant():

@@ -1,6 +1,6 @@
 """A counter join that adds the two amounts of a dot that both sides have."""
 
-SHOWS = "property tests/test_crdt_laws.py -k pncounter"
+SHOWS = "property tests/knhk_mesh/crdt/test_crdt_laws.py -k pncounter"
 
 
 def plant():

@@ -1,6 +1,6 @@
 """A flag that a concurrent disabling turns off."""
 
-SHOWS = "property tests/test_laws.py -k ewflag"
+SHOWS = "property tests/checkers/laws/test_laws.py -k ewflag"
 
 
 def plant():

@@ -1,6 +1,6 @@
 """The buffer of each frame that came is kept for ever."""
 
-SHOWS = "property tests/test_work.py::test_a_frame_that_brings_nothing_leaves_nothing_in_memory"
+SHOWS = "property tests/knhk_mesh/test_work.py::test_a_frame_that_brings_nothing_leaves_nothing_in_memory"
 SHOWS_LOCAL = "baseline.toml"
 
 FRAME_BYTES_MAX = 65536

@@ -1,6 +1,6 @@
 """A counter with one amount for each author: a later increment replaces an earlier one."""
 
-SHOWS = "property tests/test_laws.py -k gcounter"
+SHOWS = "property tests/checkers/laws/test_laws.py -k gcounter"
 
 
 def plant():

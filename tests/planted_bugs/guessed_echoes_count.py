@@ -1,6 +1,6 @@
 """A detector that believes an echo of a nonce that it never sent: whoever guesses is near, and reached."""
 
-SHOWS = "property tests/test_partition.py::test_what_is_no_echo_of_a_fresh_probe_to_that_peer_proves_nothing"
+SHOWS = "property tests/knhk_mesh/test_partition.py::test_what_is_no_echo_of_a_fresh_probe_to_that_peer_proves_nothing"
 
 
 def plant():

@@ -1,6 +1,6 @@
 """A register with several values in which a write does not replace the values that its author had seen."""
 
-SHOWS = "property tests/test_laws.py -k mvregister"
+SHOWS = "property tests/checkers/laws/test_laws.py -k mvregister"
 
 
 def plant():

@@ -1,6 +1,6 @@
 """A map in which a remove also takes away concurrent updates of its key."""
 
-SHOWS = "property tests/test_laws.py -k ormap"
+SHOWS = "property tests/checkers/laws/test_laws.py -k ormap"
 
 
 def plant():

@@ -1,6 +1,6 @@
 """An OR-Set in which an element that is present on both sides survives its removal."""
 
-SHOWS = "property tests/test_crdt_laws.py -k orset"
+SHOWS = "property tests/knhk_mesh/crdt/test_crdt_laws.py -k orset"
 
 
 def plant():

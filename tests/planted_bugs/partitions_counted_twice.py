@@ -1,6 +1,6 @@
 """A metric that counts each partition twice."""
 
-SHOWS = "property tests/test_telemetry.py::test_the_unchanged_mesh_exports_what_the_schema_says"
+SHOWS = "property tests/knhk_mesh/telemetry/test_telemetry.py::test_the_unchanged_mesh_exports_what_the_schema_says"
 SHOWS_LOCAL = "telemetry.toml"
 
 

@@ -1,6 +1,6 @@
 """A node that believes a proof without writing its fence first."""
 
-SHOWS = "property tests/test_commit_log.py"
+SHOWS = "property tests/knhk_mesh/ledger/test_commit_log.py"
 
 
 def plant():

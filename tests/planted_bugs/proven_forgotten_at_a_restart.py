@@ -1,6 +1,6 @@
 """A node that listens to a proven liar again, once it has been started anew."""
 
-SHOWS = "property tests/test_one_liar.py::test_who_is_proven_is_shut_out_after_a_restart_too"
+SHOWS = "property tests/knhk_mesh/test_one_liar.py::test_who_is_proven_is_shut_out_after_a_restart_too"
 
 
 def plant():

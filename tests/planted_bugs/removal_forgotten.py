@@ -1,6 +1,6 @@
 """An OR-Set that forgets a removal which arrives before the add that it names."""
 
-SHOWS = "property tests/test_crdt_laws.py -k orset"
+SHOWS = "property tests/knhk_mesh/crdt/test_crdt_laws.py -k orset"
 
 
 def plant():

@@ -1,6 +1,6 @@
 """A set in which a concurrent add wins over a remove, though removes should win."""
 
-SHOWS = "property tests/test_laws.py -k rwset"
+SHOWS = "property tests/checkers/laws/test_laws.py -k rwset"
 
 
 def plant():

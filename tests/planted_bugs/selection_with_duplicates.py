@@ -1,6 +1,6 @@
 """A random selection that may pick one peer twice."""
 
-SHOWS = "property tests/test_peer_registry.py"
+SHOWS = "property tests/knhk_mesh/peer_registry/test_peer_registry.py"
 
 
 def plant():

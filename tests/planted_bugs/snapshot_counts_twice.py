@@ -1,6 +1,6 @@
 """A snapshot that is joined twice and counts twice."""
 
-SHOWS = "property tests/test_crdt_laws.py -k pncounter"
+SHOWS = "property tests/knhk_mesh/crdt/test_crdt_laws.py -k pncounter"
 
 
 def plant():

@@ -1,6 +1,6 @@
 """A span of a received message that does not say how long the validation took."""
 
-SHOWS = "property tests/test_telemetry.py::test_the_unchanged_mesh_exports_what_the_schema_says"
+SHOWS = "property tests/knhk_mesh/telemetry/test_telemetry.py::test_the_unchanged_mesh_exports_what_the_schema_says"
 SHOWS_LOCAL = "telemetry.toml"
 
 

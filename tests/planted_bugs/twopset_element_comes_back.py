@@ -1,6 +1,6 @@
 """A two-phase set in which a removed element comes back by a new add."""
 
-SHOWS = "property tests/test_laws.py -k twopset"
+SHOWS = "property tests/checkers/laws/test_laws.py -k twopset"
 
 
 def plant():

@@ -1,6 +1,9 @@
 """A voter that votes for what it holds, though nobody may ever see it: the second branch of a fork."""
 
-SHOWS = "property tests/test_ballots.py::test_what_is_held_and_not_accepted_gets_no_vote_though_its_slot_has_none"
+SHOWS = (
+    "property tests/knhk_mesh/quorum/test_ballots.py"
+    "::test_what_is_held_and_not_accepted_gets_no_vote_though_its_slot_has_none"
+)
 
 
 def plant():

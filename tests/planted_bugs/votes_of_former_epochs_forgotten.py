@@ -1,6 +1,9 @@
 """A voter that thinks a slot free again once there is a new roster: each epoch certifies another commit of it."""
 
-SHOWS = "property tests/test_ballots.py::test_a_vote_binds_in_every_epoch_or_two_could_certify_two_commits_of_one_slot"
+SHOWS = (
+    "property tests/knhk_mesh/quorum/test_ballots.py"
+    "::test_a_vote_binds_in_every_epoch_or_two_could_certify_two_commits_of_one_slot"
+)
 
 
 def plant():

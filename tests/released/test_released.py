@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from harness.cli import main
+from harness.moved import MODULES
 from harness.plan.bundled import bundled, campaign_file
 from harness.report.stored import first_anomaly, read_run
 from harness.report.write import write_report
@@ -125,3 +126,7 @@ def test_a_killed_node_has_its_data(files, root):
         assert node.call("GET", "/digest")[1]["root"].startswith(root)
     finally:
         node.end()
+
+
+def test_an_old_path_gives_the_same_module():
+    assert all(import_module(old) is import_module(new) for old, new in MODULES.items())

@@ -38,7 +38,7 @@ from harness.backends.docker.engine import (
 )
 from harness.backends.docker.filter import PacketFilter, try_filter
 from harness.backends.docker.leftovers import remove_leftovers
-from harness.backends.docker.vigil import Life, Vigil, life_of
+from harness.backends.docker.watcher import ContainerWatcher, Life, life_of
 from harness.backends.docker.workshop import Workshop, archive_of, last_words, own_directory
 from harness.backends.real.configuration import CONFIG, DATA, make_node_files, write_clock, write_configuration
 from harness.backends.real.hosts import Hosts, node_directory, proxy_name
@@ -92,7 +92,7 @@ class DockerHosts(Hosts):
         self._relay: ToxiproxyServer | None = None
         self._up = False
         self._lives: dict[int, Life] = {}
-        self._vigil: Vigil | None = None
+        self._vigil: ContainerWatcher | None = None
         self._unasked: str | None = None
         self._filter: PacketFilter | None = None
         self._shortage = Shortage()
@@ -115,7 +115,7 @@ class DockerHosts(Hosts):
         return self._workshop
 
     @property
-    def _watch(self) -> Vigil:
+    def _watch(self) -> ContainerWatcher:
         assert self._vigil is not None
         return self._vigil
 
@@ -143,7 +143,7 @@ class DockerHosts(Hosts):
         self._disk = await asyncio.to_thread(self._find_disk)
         await asyncio.to_thread(self._workshop.make_networks)
         self._filter = PacketFilter(self._workshop.client, self._mesh, self._workshop.labels)
-        self._vigil = Vigil(self._workshop.client, self._workshop.run)
+        self._vigil = ContainerWatcher(self._workshop.client, self._workshop.run)
         await asyncio.to_thread(self._vigil.begin)
         if self._cluster.wiring == "relayed":
             self._relay = await self._start_relay()

@@ -17,8 +17,8 @@ from faults.toxiproxy import ToxiproxyError
 from harness.backends.backend import Answer, Drift, FaultDone, NodeObserver, Op
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.control import Control
+from harness.backends.real.event_poller import EventPoller, ToldEvent
 from harness.backends.real.faults import RealFaults
-from harness.backends.real.hearing import Hearing, ToldEvent
 from harness.backends.real.hosts import Hosts
 from harness.backends.real.links import LinkFaults
 from harness.backends.real.looks import Looks
@@ -83,7 +83,7 @@ class RealBackend:
         self._broken_rules: dict[int, set[str]] = {}
         self._judges_ticks = "ticks" in subject.offers and any(check.name == "ticks" for check in plan.checks)
         self._looks = Looks(plan.cluster.nodes, get=self._get, tell=self._tell, breaks_contract=self._breaks_contract)
-        self._hearing = Hearing(
+        self._hearing = EventPoller(
             get=self._get, record=self._record, tell=self._tell, breaks_contract=self._breaks_contract
         )
         self._triggers: list[tuple[Trigger, Callable[[], None]]] = []

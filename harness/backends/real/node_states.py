@@ -14,7 +14,6 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
 from harness.backends.real.answers import NoAnswer
-from harness.backends.real.clocks import CLOCK_ERROR_NS as CLOCK_ERROR_NS
 from harness.backends.real.clocks import Clocks
 from harness.backends.real.configuration import CLOCK
 from harness.backends.real.hosts import Hosts

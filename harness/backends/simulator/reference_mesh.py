@@ -22,13 +22,13 @@ from knhk_mesh.node import Node
 from knhk_mesh.requests import (
     CertificateOf,
     ClientOperation,
+    Command,
     Digest,
     Digests,
     Indefinite,
     Kept,
     Read,
     Refusal,
-    Request,
     Result,
     Status,
     StatusReport,
@@ -71,7 +71,7 @@ class ReferenceMesh:
         return Liar(node, signer, random=random) if number in self._liars else node
 
     @staticmethod
-    def to_request(ask: Op) -> Request:
+    def to_request(ask: Op) -> Command:
         """Turn a request of the harness into a request of the mesh."""
         if ask.action == "digest":
             return Digest()

@@ -1,0 +1,1 @@
+"""Examines the machine, a subject, and the checkers themselves."""

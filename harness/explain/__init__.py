@@ -1,0 +1,1 @@
+"""Puts verdicts, schedules and events into words."""

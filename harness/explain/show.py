@@ -1,0 +1,157 @@
+"""Explains what a run has found to a person who has not read the code: `show`.
+
+If the run has a smallest schedule, that is explained, because it has only the events that matter.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from checkers.compose import CHECKERS
+from checkers.history import FIRST_LINE, Element, History
+from checkers.verdict import Verdict
+from harness.errors import BadInput
+from harness.explain.event_words import ID_SHOWN, EventWords, nodes
+from harness.explain.schedule import EVENTS_SHOWN, schedule_lines, size, targets
+from harness.plan.plan import Plan
+
+LINES_SHOWN = 24
+"""The most events that are shown for one anomaly."""
+NEIGHBOURS = 5
+_TURNS = ("crashed", "state", "proven", "suspected", "cleared")
+"""The events that change what a node does."""
+
+
+def explanation(history: History, verdict: Verdict) -> Iterator[str]:
+    """Yield lines that explain a run: its schedule, then the first anomaly of each name with what led to it.
+
+    At the end come the checkers with an unknown result, and their reasons.
+    """
+    words = EventWords(history)
+    if history.header.plan:
+        yield from _schedule(msgspec.convert(history.header.plan, Plan))
+    found = {
+        f"{one.checker}/{anomaly.name}": (one, anomaly) for one in verdict.results for anomaly in one.anomalies[::-1]
+    }
+    explained: dict[tuple[int, ...], str] = {}
+    for name in targets(list(found)):
+        result, anomaly = found[name]
+        count = result.figures.get("anomalies", {}).get(anomaly.name, 1)
+        times = f" ({count} times, this is the first)" if count > 1 else ""
+        yield from ("", f"{anomaly.name}{times}: {anomaly.message}")
+        if result.checker in CHECKERS:
+            rule = (CHECKERS[result.checker].check.__globals__["__doc__"] or "").partition("\n")[0].partition(": ")[2]
+            yield f"  {result.checker} checks: {rule}"
+        same = explained.setdefault(tuple(anomaly.events), anomaly.name)
+        if same == anomaly.name:
+            yield from _what_happened(words, anomaly.events, anomaly.data.get("element"))
+        else:
+            yield f"  the events are those of {same}"
+    for one in verdict.results:
+        if one.validity == "unknown":
+            yield from ("", f"{one.checker} is unknown:", *(f"  {note}" for note in one.notes))
+
+
+def _schedule(plan: Plan) -> Iterator[str]:
+    yield f"the schedule, on {plan.cluster.nodes} nodes:"
+    if size(plan) > EVENTS_SHOWN:
+        yield f"    {len(plan.operations)} operations (knhk shrink searches for those that matter)"
+        plan = msgspec.structs.replace(plan, operations=())
+    yield from schedule_lines(plan)
+
+
+def _what_happened(words: EventWords, cited: list[int], element: Element | None) -> Iterator[str]:
+    if cited:
+        last = max(cited)
+        yield f"  found at {words.seconds(last):.3f} s; faults in force then: {_in_force(words, last)}"
+        yield f"  the nodes then: {_states(words, last)}"
+        yield from _spread(words, cited)
+    yield "  what happened, by line and time" + ("; > marks the contradiction:" if cited else ":")
+    for line in _around(words, cited):
+        mark = ">" if line in cited else " "
+        yield f"  {mark}{line:6} {words.seconds(line):9.3f} s  {words.say(line, element)}"
+
+
+def _in_force(words: EventWords, line: int) -> str:
+    begun: dict[str, None] = {}
+    ended = ""
+    for number, event in words.evidence.faults:
+        if number > line:
+            break
+        if event.stage == "injected":
+            begun[event.fault] = None
+        elif event.stage in ("lifted", "skipped") and event.fault in begun:
+            del begun[event.fault]
+            ended = f"none; the last, {words.fault(event.fault)}, ended at {words.seconds(number):.3f} s"
+    return ", ".join(map(words.fault, begun)) or ended or "none"
+
+
+def _states(words: EventWords, line: int) -> str:
+    states = {one.index: "Byzantine" if one.byzantine else "running" for one in words.evidence.header.nodes}
+    for one in words.evidence.told("state", "crashed", "started"):
+        if one.number <= line and states[one.node] != "Byzantine":
+            states[one.node] = one.data["to"] if one.name == "state" else {"started": "running"}.get(one.name, one.name)
+    for entry in words.evidence.header.faults:
+        stages = [event.stage for number, event in words.evidence.faults if event.fault == entry.id and number <= line]
+        if stages and stages[-1] in ("injected", "observed") and entry.fault in ("kill", "pause"):
+            states.update(dict.fromkeys(entry.nodes, {"kill": "dead", "pause": "paused"}[entry.fault]))
+    said = {state: [node for node, one in states.items() if one == state] for state in states.values()}
+    return "; ".join(f"{nodes(members)} {state}" for state, members in said.items())
+
+
+def _spread(words: EventWords, cited: Iterable[int]) -> Iterator[str]:
+    """Yield a line for each write in the lines `cited`: which nodes have accepted its commit, and when."""
+    everyone = {one.index for one in words.evidence.header.nodes if not one.byzantine}
+    for line in cited:
+        operation = words.operations.get(line)
+        commit = operation.complete.commit if operation is not None and operation.writes else None
+        if operation is None or commit is None:
+            continue
+        reached = {operation.node: line}
+        for one in words.evidence.told("accepted"):
+            if commit in one.data["ids"]:
+                reached.setdefault(one.node, one.number)
+        when = [f"node {node} at {words.seconds(number):.3f} s" for node, number in reached.items()]
+        never = everyone - reached.keys()
+        said = f"  commit {commit[:ID_SHOWN]} came to {', '.join(when)}"
+        yield f"{said}, and never to {nodes(never)}" if never else said
+
+
+def _around(words: EventWords, cited: list[int]) -> list[int]:
+    """Return the lines of the events to show for an anomaly: those in `cited`, and groups of others that still fit."""
+    evidence = words.evidence
+    operations = {one.completed_at: one.invoke for one in words.operations.values()}
+    compared = {operations[line].object for line in cited if line in operations and operations[line].final}
+    until = max(cited, default=len(evidence.events) + FIRST_LINE)
+    groups = (
+        [line for line, one in operations.items() if one.final and one.object in compared],
+        [number for number, event in evidence.faults if event.stage != "observed" and number < until],
+        [one.number for one in evidence.told(*_TURNS) if one.number < until] + _restarts(words, until),
+        [number for number, one in evidence.phases if one.phase in ("heal", "quiesce", "final") and number < until],
+        [line for line, one in operations.items() if one.action != "digest" and not one.final and line < until],
+    )
+    shown = set(cited[:LINES_SHOWN])
+    for group in groups:
+        if len(shown.union(group)) <= LINES_SHOWN:
+            shown.update(group)
+    return sorted(shown)
+
+
+def _restarts(words: EventWords, until: int) -> list[int]:
+    first: dict[int, int] = {}
+    started = [one for one in words.evidence.told("started") if first.setdefault(one.node, one.number) != one.number]
+    return [one.number for one in started if one.number < until]
+
+
+def event_lines(history: History, line: int) -> list[str]:
+    """Return the event in `line` in full, between its neighbours in words.  Raises BadInput."""
+    last = len(history.events) + FIRST_LINE - 1
+    if not FIRST_LINE <= line <= last:
+        raise BadInput("--event", "", f"{line} is no line of an event; they are {FIRST_LINE} to {last}")
+    words = EventWords(history)
+    near = range(max(FIRST_LINE, line - NEIGHBOURS), min(last, line + NEIGHBOURS) + 1)
+    said = [f"{'>' if one == line else ' '}{one:6} {words.seconds(one):9.3f} s  {words.say(one)}" for one in near]
+    whole = msgspec.json.format(msgspec.json.encode(words.event(line)), indent=2).decode()
+    return [*said, "", *whole.splitlines()]

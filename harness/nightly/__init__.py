@@ -1,0 +1,1 @@
+"""The nightly run: a canary, known bugs, sweeps and properties."""

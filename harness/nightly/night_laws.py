@@ -1,0 +1,130 @@
+"""The property tests of a nightly run: starts them in the background, ends them, and says how far they came.
+
+They run in rounds with growing numbers of examples (`law_rounds`), so that a short night also tests every property.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections import Counter
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Literal
+
+import msgspec
+
+from harness.backends.kind import ROOT, in_checkout
+from harness.diagnose.mutants import marks
+
+ROUNDS = (5, 25, 100, 500, 2_500, 20_000)
+"""The examples per property in each round."""
+LAWS_SAID = "laws.txt"
+RESULTS = "results.jsonl"
+ENDING_S = 20.0
+"""A night waits so long beyond its time, if a property has not had its first turn."""
+ORPHAN_S = 3600
+"""So long after the night's time, the tests end themselves.  That matters if the night was killed."""
+NAMED_MAX = 5
+
+Status = Literal["collected", "passed", "failed", "skipped"]
+
+
+class Turn(msgspec.Struct, frozen=True):
+    """What happened to the property `test` in the round with so many `examples`."""
+
+    test: str
+    outcome: Status
+    examples: int
+
+
+@dataclass(frozen=True)
+class Laws:
+    """Property tests that run.  `until` is the end of the night on the monotonic clock."""
+
+    process: subprocess.Popen[bytes]
+    scratch: TemporaryDirectory[str]
+    until: float
+
+    def results(self) -> list[Turn]:
+        *whole_lines, _ = Path(self.scratch.name, RESULTS).read_bytes().split(b"\n")
+        return [msgspec.json.decode(line, type=Turn) for line in whole_lines]
+
+
+def begin_laws(store: Path, seconds: float) -> Laws | None:
+    """Start the property tests for a night with `seconds` left.  Return None without a checkout, which has them."""
+    if not in_checkout():
+        return None
+    seconds = max(0.0, seconds)
+    scratch = TemporaryDirectory(prefix="knhk-laws-", ignore_cleanup_errors=True)
+    Path(scratch.name, RESULTS).touch()
+    limit_s = int(min(seconds + ORPHAN_S, 2**31 - 1))
+    with (store / LAWS_SAID).open("wb") as output:
+        process = subprocess.Popen(
+            [sys.executable, "-m", "harness.nightly.law_rounds", scratch.name, str(limit_s), *map(str, ROUNDS)],
+            cwd=ROOT,
+            env={**os.environ, **marks(), "HYPOTHESIS_PROFILE": "nightly", "PYTEST_ADDOPTS": "", "COLUMNS": "200"},
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=subprocess.STDOUT,
+            process_group=0,
+        )
+    return Laws(process, scratch, time.monotonic() + seconds)
+
+
+def end_laws(handle: Laws | None) -> tuple[bool | None, str, str]:
+    """End the property tests.  Return whether they held, a summary, and the file in the store that has the details.
+
+    The first is None if no property failed, but one had no turn.
+    """
+    if handle is None:
+        return None, "left out: they are of the reference mesh, and come with a checkout", ""
+    with handle.scratch:
+        try:
+            _await_first_round(handle)
+            code = handle.process.poll()
+        finally:
+            with suppress(ProcessLookupError, PermissionError):
+                os.killpg(handle.process.pid, signal.SIGKILL)
+            handle.process.wait()
+        return *_summary(handle.results(), code), LAWS_SAID
+
+
+def _await_first_round(laws: Laws) -> None:
+    """Wait for properties that have had no turn, unless the night ends before its time, as after Ctrl-C."""
+    while -1 < time.monotonic() - laws.until < ENDING_S and laws.process.poll() is None:
+        results = laws.results()
+        if results and not _without_turn(results):
+            return
+        time.sleep(0.1)
+
+
+def _without_turn(results: list[Turn]) -> set[str]:
+    return {result.test for result in results} - {result.test for result in results if result.outcome != "collected"}
+
+
+def _summary(results: list[Turn], code: int | None) -> tuple[bool | None, str]:
+    """`code` is the exit code of the tests, or None if they still ran."""
+    tests = {result.test for result in results}
+    failed = sorted({result.test for result in results if result.outcome == "failed"})
+    held = {r.test: r.examples for r in results if r.outcome == "passed" and r.test not in failed}
+    waiting = _without_turn(results)
+    words = f"{len(held)} of {len(tests)} properties held" if tests else "no property was tried"
+    if held:  # "up to", because a property may have fewer possible inputs
+        counts = sorted(Counter(held.values()).items(), reverse=True)
+        words += ": " + ", ".join(f"{count} with up to {examples:,} examples" for examples, count in counts)
+    if waiting:
+        words += f"; {len(waiting)} had no full turn"
+    if skipped := tests.difference(held, failed, waiting):
+        words += f"; {len(skipped)} skipped"
+    if failed:
+        more = ", ..." if len(failed) > NAMED_MAX else ""
+        return False, f"{words}; {len(failed)} FAILED: {', '.join(failed[:NAMED_MAX])}{more}"
+    if code:
+        return False, f"{words}; pytest broke off with exit code {code}"
+    return (True if held and not waiting else None), words

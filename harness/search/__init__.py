@@ -1,0 +1,1 @@
+"""Searches for failures over many seeds, makes them small, and keeps them."""

@@ -1,0 +1,136 @@
+"""Runs every campaign once, some also on real processes, and prints a table of the verdicts: `make campaign`.
+
+Each real run has CORES_A_RUN cores, because a node without a processor is late with everything.  Nothing else runs
+beside real nodes.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from rich.console import Console
+from rich.table import Table
+
+from harness.backends.kind import in_checkout
+from harness.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from harness.output import say
+from harness.plan.campaign import read_campaign
+from harness.run.fit import Where, needs
+from harness.run.where import where_to
+from harness.search.coverage import Coverage
+from harness.search.seed import SeedResult
+from harness.search.smallest import AT_ONCE_S
+from harness.search.sweep import explain, one_seed_each
+
+CORES_A_RUN = 2
+REAL = ("baseline", "halves", "kills")
+"""The campaigns that also run on real processes, unless an option names others."""
+WIDTH_IN_A_FILE = 160
+NEXT = (
+    "What to try next:",
+    "  ./knhk run halves --seed 7               one run, with its evidence",
+    "  ./knhk mutants reads_from_a_cache        a planted bug, and the check that finds it",
+    "  make test                                the tests",
+)
+
+
+@dataclass
+class Row:
+    """One campaign on one backend.  If the backend lacks something, `lacks` names it, and there is no result."""
+
+    path: Path
+    where: Where
+    lacks: list[str]
+    result: SeedResult | None = None
+
+    @property
+    def name(self) -> str:
+        """The campaign's name, with the backend if it is not the simulator."""
+        return self.path.stem if self.where.backend == "sim" else f"{self.path.stem} ({self.where.backend})"
+
+    @property
+    def verdict(self) -> str:
+        """The validity, and whether it is expected.  An expected "valid" stands alone, and "skipped" means no run."""
+        if self.result is None:
+            return "skipped"
+        if not self.result.as_expected:
+            return f"{self.result.validity}, NOT as expected"
+        return "valid" if self.result.validity == "valid" else f"{self.result.validity}, as expected"
+
+
+def run_all(
+    simulated: Sequence[Path], real: Sequence[Path], *, seed: int, store: Path, subject: Path | None = None
+) -> int:
+    """Run each campaign once with `seed`: `simulated` in the simulator, and `real` on local processes.
+
+    Print each verdict when its run ends, and a table at the end.  Return the exit code.
+    """
+    begun = time.monotonic()
+    cores = os.cpu_count() or 1
+    on_processes = max(1, cores // CORES_A_RUN)
+    rows = [_row(path, where_to("sim", subject), seed) for path in simulated]
+    rows += [_row(path, where_to("local", subject), seed) for path in real]
+    say(f"{len(simulated)} campaigns in the simulator, {cores} at a time")
+    say(f"{len(real)} campaigns on real processes, {on_processes} at a time")
+    runnable = [row for row in rows if not row.lacks]
+    runs = [(row.path, row.where) for row in runnable]
+    results = one_seed_each(runs, seed=seed, simulated=cores, real=on_processes, store=store)
+    for done, (at, result) in enumerate(results, start=1):
+        row = runnable[at]
+        row.result = result
+        explained = [] if result.as_expected else [*explain(row.path, result, row.where, AT_ONCE_S), *result.lines]
+        explained += [earlier.line() for earlier in result.retried]
+        say(f"[{done:2}/{len(runnable)}] {row.name}: {row.verdict}", *(f"    {line}" for line in explained))
+    say("", *_coverage(rows).lines(), "")
+    console = Console(width=None if sys.stdout.isatty() else WIDTH_IN_A_FILE, markup=False, highlight=False)
+    console.print(_table(rows))
+    unexpected = [row for row in rows if row.result is not None and not row.result.as_expected]
+    say(
+        f"{len(rows)} campaigns, {len(unexpected)} not as expected, in {time.monotonic() - begun:.0f} s"
+        f"; {len(rows) - len(runnable)} of them skipped",
+        *(["", *NEXT] if in_checkout() and subject is None else []),
+    )
+    unstored = next((row.result.unstored for row in rows if row.result and row.result.unstored), None)
+    if unstored is not None:
+        say(f"not stored: {unstored}", file=sys.stderr)
+    if any(row.result and row.result.validity != "unknown" for row in unexpected):
+        return EXIT_INVALID
+    if unexpected or not runnable:
+        return EXIT_UNKNOWN
+    return EXIT_VALID if unstored is None else EXIT_BAD_INPUT
+
+
+def _coverage(rows: Sequence[Row]) -> Coverage:
+    coverage = Coverage()
+    for row in rows:
+        if row.result is None:
+            coverage.skip(row.path.stem, row.where, "; ".join(row.lacks))
+        else:
+            coverage.add(row.path.stem, row.where, row.result)
+    return coverage
+
+
+def _row(path: Path, where: Where, seed: int) -> Row:
+    return Row(path, where, needs(read_campaign(path), where, seed=seed, source=path.name))
+
+
+def _table(rows: Sequence[Row]) -> Table:
+    table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
+    table.add_column("campaign", no_wrap=True)
+    table.add_column("what it shows")
+    table.add_column("verdict")
+    table.add_column("faults", justify="right", no_wrap=True)
+    table.add_column("virtual s", justify="right", no_wrap=True)
+    for row in rows:
+        shows = "; ".join(row.lacks) if row.lacks else read_campaign(row.path).shows
+        faults, seconds = "-", "-"
+        if row.result is not None:
+            took_effect, planned = row.result.faults
+            faults, seconds = f"{took_effect} of {planned}", f"{row.result.virtual_s:.0f}"
+        table.add_row(row.name, shows, row.verdict, faults, seconds)
+    return table

@@ -1,0 +1,195 @@
+"""The corpus: bugs that were found once, each with one sentence and the smallest schedule that showed it.
+
+`keep` adds one to the project's corpus.  pytest and `nightly` run them all before the campaigns.
+
+A fixed mesh often leaves its checker nothing to judge: the only write of the schedule is no longer acknowledged.  A
+mesh that does nothing looks the same.  So an entry passes only if the mesh also passes a short control run without
+faults.
+"""
+
+from __future__ import annotations
+
+import os
+from itertools import count
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from checkers.history import CheckEntry, Complete, Invoke
+from checkers.verdict import Verdict
+from harness.backends.kind import in_checkout
+from harness.backends.registry import BACKENDS, has_virtual_time
+from harness.errors import BadInput, require
+from harness.explain.render import failing_anomalies, verdict_lines
+from harness.explain.schedule import schedule_lines
+from harness.named import is_reference
+from harness.plan.campaign import Expect
+from harness.plan.check import check_plan
+from harness.plan.limits import SECOND
+from harness.plan.plan import Plan, PlannedOperation
+from harness.plan.reading import decode, read_bytes
+from harness.plan.stored_plan import read_plan
+from harness.plan.workloads import WORKLOADS
+from harness.project import Project, find_project
+from harness.run.execution import Result, execute, meets
+from harness.run.fit import SIMULATOR, Where, lacking
+from harness.run.store import PLAN, VERDICT, read_verdict, safe_name
+from harness.run.where import read_replay, where_to
+from harness.search.smallest import AT_ONCE_S, SMALLEST, find_smallest
+from harness.subject import REFERENCE
+
+CORPUS = Path(__file__).resolve().parent.parent / "corpus"
+"""The known bugs of the reference mesh."""
+CONTROL_NS = 2 * SECOND
+
+
+class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+    """A known bug in one sentence, its anomalies, such as "durability/lost-write", and a plan that showed them.
+
+    `subject` is None for the project's subject and "" for the reference mesh.  Otherwise it is the subject's file,
+    relative to the entry.  A bug that the simulator does not show has another `backend`, and the whole plan.
+    """
+
+    bug: str
+    anomalies: list[str]
+    plan: Plan
+    subject: str | None = None
+    backend: str = "sim"
+
+
+def keep(run: Path, bug: str) -> Path:
+    """Add the smallest schedule of `run` to the project's corpus, and return the new file.  Raises BadInput.
+
+    `run` may also be a store: its newest failure is kept.  `bug` is one sentence, by default the names of the
+    anomalies.
+    """
+    project = find_project()
+    shown = _smallest(run if (run / PLAN).is_file() else _newest_failure(run))
+    plan, where, _ = read_replay(shown, backend=None, subject=None)
+    anomalies = _unexpected(plan, read_verdict(shown))
+    ours = where.subject is REFERENCE and project.root is None and in_checkout()
+    folder = CORPUS if ours else project.corpus
+    file = where.subject.file
+    subject = None
+    if file != (project.subject and project.subject.resolve()):
+        subject = os.path.relpath(file, folder.resolve()) if file is not None else ""
+    entry = Entry(bug or f"{', '.join(anomalies)} in {plan.campaign}", anomalies, plan, subject, where.backend)
+    return _write(entry, folder)
+
+
+def _unexpected(plan: Plan, verdict: Verdict) -> list[str]:
+    return [name for name in failing_anomalies(verdict) if name.partition("/")[2] not in plan.expect.anomalies]
+
+
+def _newest_failure(store: Path) -> Path:
+    """Return the newest run below `store` with an unexpected anomaly."""
+    runs = [path.parent for path in store.rglob(VERDICT) if path.parent.name != SMALLEST]
+    for run in sorted(runs, key=lambda run: run.name, reverse=True):
+        verdict = read_verdict(run)
+        if verdict.validity == "invalid" and _unexpected(read_plan(run / PLAN), verdict):
+            return run
+    raise BadInput(str(store), "", "is no failed run, and has none below it")
+
+
+def _smallest(run: Path) -> Path:
+    """Return the run of the smallest schedule, after a search if there was none.  Return `run` if none is found."""
+    if (run / SMALLEST / VERDICT).is_file() and failing_anomalies(read_verdict(run / SMALLEST)):
+        return run / SMALLEST
+    plan, where, _ = read_replay(run, backend=None, subject=None)
+    anomalies = _unexpected(plan, read_verdict(run))
+    require(bool(anomalies), str(run), "", "shows no anomaly")
+    if run.resolve().name == SMALLEST:
+        return run
+    return run / SMALLEST if find_smallest(plan, anomalies, where=where, beside=run, budget_s=AT_ONCE_S) else run
+
+
+def _write(entry: Entry, folder: Path) -> Path:
+    name = safe_name(f"{entry.plan.campaign}-{entry.anomalies[0].partition('/')[2]}")
+    for number in count(1):
+        path = folder / (f"{name}.json" if number == 1 else f"{name}-{number}.json")
+        if not os.path.lexists(path):
+            break
+        require(replace(read_entry(path), bug=entry.bug) != entry, str(path), "", "is there already")
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(msgspec.json.format(msgspec.json.encode(entry), indent=1) + b"\n")
+    except OSError as error:
+        raise BadInput(str(path), "", f"cannot be written: {error.strerror}") from None
+    return path
+
+
+def read_entry(path: Path) -> Entry:
+    """Read a known bug from a file of the corpus.  Raises BadInput."""
+    entry = decode(read_bytes(path), Entry, msgspec.json.decode, source=path.name, kind="an entry of the corpus")
+    check_plan(entry.plan, path.name)
+    require(entry.backend in BACKENDS, path.name, "backend", f"is one of {', '.join(BACKENDS)}")
+    return entry
+
+
+def entry_files(folder: Path) -> list[Path]:
+    """Return the known bugs in a folder.  The folder may also hold other JSON files, such as those of a fuzzer."""
+    return [path for path in sorted(folder.glob("*.json")) if is_entry(path)]
+
+
+def is_entry(path: Path) -> bool:
+    """Whether the file begins like an entry.  A file that cannot be read counts as one, so that it fails aloud."""
+    try:
+        with path.open("rb") as stream:
+            head = stream.read(1 << 16)
+    except OSError:
+        return True
+    return b'"bug"' in head or b'"anomalies"' in head
+
+
+def where_of(entry: Entry, path: Path, project: Project) -> Where:
+    """Return the backend and the subject that the entry in the file `path` is about."""
+    if entry.subject is None:
+        return where_to(entry.backend, None if path.resolve().parent == CORPUS else project.subject)
+    return where_to(entry.backend, path.parent / entry.subject if entry.subject else None)
+
+
+def relapse(entry: Entry, where: Where = SIMULATOR) -> list[str]:
+    """Run the plan of a known bug.  Return no lines if the run shows that the bug is gone, else an explanation."""
+    plan = entry.plan
+    needed, skips = lacking(plan, where.backend, where.subject)
+    if needed or (skips and len(plan.checks) == 1):
+        reasons = needed or [reason for _, reason in skips]
+        return [f"a known bug could not be tested: {entry.bug}", *reasons]
+    if all(check.name != "crashes" for check in plan.checks):
+        plan = replace(plan, checks=(*plan.checks, CheckEntry("crashes")))
+    outcome = execute(plan, backend=where.backend, subject=where.subject)
+    verdict = outcome.verdict
+    if not set(entry.anomalies).isdisjoint(failing_anomalies(verdict)):
+        return [f"a known bug is back: {entry.bug}", *schedule_lines(plan), *verdict_lines(verdict)]
+    if has_virtual_time(where.backend) and not _unexpected(plan, verdict) and _came_to_its_end(outcome):
+        plan = _control(plan)
+        verdict = execute(plan, backend=where.backend, subject=where.subject).verdict
+    if meets(plan.expect, verdict):
+        return []
+    return [f"a known bug could not be tested, because the mesh fails otherwise: {entry.bug}", *verdict_lines(verdict)]
+
+
+def _came_to_its_end(outcome: Result) -> bool:
+    """Whether the nodes answered all final reads, and each checker of a user has decided."""
+    if any(is_reference(found.checker) and found.validity == "unknown" for found in outcome.verdict.results):
+        return False
+    events = outcome.history.events
+    final = {event.op for event in events if isinstance(event, Invoke) and event.final and event.object}
+    return final <= {event.op for event in events if isinstance(event, Complete) and event.outcome == "ok"}
+
+
+def _control(plan: Plan) -> Plan:
+    """Return a plan without faults for the same cluster, in which one node writes and reads each object."""
+    operations: list[PlannedOperation] = []
+    node = plan.core[0]
+    for entry in plan.objects:
+        own = [(operation.action, operation.value) for operation in plan.operations if operation.object == entry.name]
+        for action, value in (WORKLOADS[entry.type].a_write, ("read", None)) if entry.type in WORKLOADS else own:
+            client = entry.name
+            operations.append(
+                PlannedOperation(len(operations), CONTROL_NS // 2, client, node, entry.name, entry.type, action, value)
+            )
+    converges = any(entry.compared for entry in plan.objects)
+    checks = tuple(map(CheckEntry, ["crashes", *["convergence"] * converges, *["exposure"] * bool(operations)]))
+    return replace(plan, operations=tuple(operations), faults=(), load_ns=CONTROL_NS, checks=checks, expect=Expect())

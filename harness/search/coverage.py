@@ -1,0 +1,104 @@
+"""What a set of runs has tested, and what it has not.  Every summary begins with these lines.
+
+A kind of fault counts as tested only if such a fault took effect in a run whose verdict is not unknown.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+
+import msgspec
+
+from harness.run.fit import Where, why_not
+from harness.run.store import RETRY_WORDS, RetryReason
+from harness.search.seed import SeedResult
+
+NAMES_SHOWN = 4
+
+
+class Coverage(msgspec.Struct):
+    """The runs of one subject.  It is plain data, because pytest's workers send it to their controller."""
+
+    subject: str = ""
+    runs: dict[str, dict[str, int]] = {}
+    """The number of runs, by backend and campaign."""
+    unknown: int = 0
+    kinds: set[str] = set()
+    impossible: dict[str, str | None] = {}
+    """For each kind of fault, why none of the backends can inject it; None if one can."""
+    fitted: set[str] = set()
+    skipped: dict[str, str] = {}
+    """The reason, by campaign."""
+    retries: list[RetryReason] = []
+
+    def add(self, campaign: str, where: Where, result: SeedResult) -> None:
+        """Count a run."""
+        self._use(where)
+        runs = self.runs[where.backend]
+        runs[campaign] = runs.get(campaign, 0) + 1
+        self.retries += [earlier.reason for earlier in result.retried]
+        if result.fitted:
+            self.fitted.add(campaign)
+        if result.validity == "unknown":
+            self.unknown += 1
+        else:
+            self.kinds.update(result.kinds)
+
+    def skip(self, campaign: str, where: Where, reason: str) -> None:
+        self._use(where)
+        self.skipped.setdefault(campaign, reason)
+
+    def merge(self, other: Coverage) -> None:
+        self.subject = self.subject or other.subject
+        for backend, runs in other.runs.items():
+            self.runs[backend] = dict(Counter(self.runs.get(backend)) + Counter(runs))
+        self.unknown += other.unknown
+        self.kinds |= other.kinds
+        self.fitted |= other.fitted
+        self.skipped = other.skipped | self.skipped
+        self.retries += other.retries
+        self._allow(other.impossible)
+
+    def lines(self) -> list[str]:
+        """Return the summary.  The first line begins with "tested: "."""
+        places = [
+            f"{_count(len(runs), 'campaign')} in {_count(sum(runs.values()), 'run')} on {backend}"
+            for backend, runs in self.runs.items()
+            if runs
+        ]
+        unknown = f"; {self.unknown} unknown" if self.unknown else ""
+        lines = [f"tested: {self.subject}, {', '.join(places)}{unknown}" if places else "tested: nothing"]
+        lines.append(f"faults that took effect: {', '.join(sorted(self.kinds)) or 'none'}")
+        untested = {kind: why or "no run showed their effect" for kind, why in self.impossible.items()}
+        for reason, kinds in _by_reason(untested, but=self.kinds).items():
+            lines.append(f"faults not tested: {', '.join(kinds)}: {reason}")
+        if self.fitted:
+            lines.append(f"fitted to the subject or the backend: {_count(len(self.fitted), 'campaign')}")
+        ran = {campaign for runs in self.runs.values() for campaign in runs}
+        for reason, names in _by_reason(self.skipped, but=ran).items():
+            more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
+            lines.append(f"skipped {', '.join(names[:NAMES_SHOWN])}{more}: {reason}")
+        repeated = Counter(self.retries).items()
+        return [*lines, *(f"repeated tries: {count}, because {RETRY_WORDS[reason]}" for reason, count in repeated)]
+
+    def _use(self, where: Where) -> None:
+        if where.backend not in self.runs:
+            self.subject = where.subject.name
+            self.runs[where.backend] = {}
+            self._allow(why_not(where))
+
+    def _allow(self, impossible: dict[str, str | None]) -> None:
+        for kind, reason in impossible.items():
+            self.impossible[kind] = reason and self.impossible.get(kind, reason)
+
+
+def _by_reason(reasons: dict[str, str], *, but: Iterable[str]) -> dict[str, list[str]]:
+    groups: dict[str, list[str]] = {}
+    for name in sorted(reasons.keys() - but):
+        groups.setdefault(reasons[name], []).append(name)
+    return groups
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number} {noun}{'' if number == 1 else 's'}"

@@ -1,0 +1,175 @@
+"""Runs one seed of a campaign, with all its tries, and stores or counts the run."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import msgspec
+
+from checkers.verdict import Validity, Verdict
+from harness.backends.registry import has_virtual_time
+from harness.errors import BadInput
+from harness.explain.render import causes, failing_anomalies, fitted_lines, outcome_line, verdict_lines
+from harness.plan.campaign import Campaign
+from harness.plan.plan import Plan
+from harness.run.execution import Result, execute, store_outcome, until_decided
+from harness.run.fit import Where, fault_kinds, lacking, plan_for
+from harness.run.header import subject_entry
+from harness.run.store import RETRY_WORDS, Counted, Retried, RetryReason, RunDirectory, count_run, remove_run
+
+FIGURES = {
+    "convergence": "converged_after_ms",
+    "availability": "latency_p99_ms",
+    "ticks": "specification_exceeded_by",
+}
+"""Of these checkers, these figures are shown as trends."""
+
+
+class Try(msgspec.Struct, frozen=True):
+    """A try that another one followed.  `kept` is its directory."""
+
+    number: int
+    reason: RetryReason
+    kept: str | None
+
+    def line(self) -> str:
+        return f"try {self.number} was repeated, because {RETRY_WORDS[self.reason]}: {self.kept or 'not stored'}"
+
+
+class SeedResult(msgspec.Struct, frozen=True):
+    """The result of one seed.  `lines` explains an unexpected verdict.  `kept` is the directory of the stored run."""
+
+    seed: int
+    validity: Validity
+    as_expected: bool
+    anomalies: list[str]
+    virtual_s: float
+    wall_s: float
+    lines: list[str]
+    kept: str | None = None
+    faults: tuple[int, int] = (0, 0)
+    """(number of faults that took effect, number of all faults)."""
+    unstored: str | None = None
+    figures: dict[str, float] = {}
+    situations: list[str] = []
+    """The situations of `checkers.exposure.situations` that the run reached."""
+    kinds: list[str] = []
+    """The kinds of the faults that took effect."""
+    fitted: tuple[str, ...] = ()
+    retried: list[Try] = []
+    causes: list[str] = []
+    """What tells crashes apart."""
+    lacking: list[str] = []
+    """Why the plan that this seed has drawn could not run.  Such a seed is skipped, and is not a run."""
+
+
+def run_seed(
+    campaign: Campaign, seed: int, where: Where, store: Path | None, *, keep_all: bool = False, count: bool = True
+) -> SeedResult:
+    """Run one seed of a campaign.  If there is a `store`, store or count the run there.
+
+    A simulated run is stored only if its verdict is unexpected, or with `keep_all`.  Otherwise it is counted, if
+    `count` is true.  A real run cannot be repeated, so each of its tries is stored.
+    """
+    plan = plan_for(campaign, seed, where, source=campaign.name)
+    if needed := lacking(plan, where.backend, where.subject)[0]:
+        return SeedResult(seed, "unknown", False, [], 0.0, 0.0, [], lacking=needed)
+    repeats = has_virtual_time(where.backend)
+    directory: RunDirectory | None = None
+    unstored: str | None = None
+    tries: list[Try] = []
+
+    def run() -> Result:
+        nonlocal directory, unstored
+        directory, unstored = _make_directory(None if repeats and not keep_all else store, plan)
+        try:
+            return execute(plan, backend=where.backend, subject=where.subject, directory=directory)
+        except (BadInput, KeyboardInterrupt):  # there is no run: the nodes did not start, or Ctrl-C
+            if directory is not None:
+                remove_run(directory.path)
+            raise
+
+    def retried(earlier: Retried) -> None:
+        if directory is not None:
+            directory.mark_retried(earlier)
+        tries.append(Try(earlier.number, earlier.reason, str(directory.path) if directory else None))
+
+    outcome = run() if repeats else until_decided(run, retried)
+    if repeats and not keep_all and not outcome.as_expected:
+        directory, unstored = _make_directory(store, plan)
+        if directory is not None:
+            store_outcome(outcome, directory)
+    result = seed_result(outcome, str(directory.path) if directory else None, tries)
+    if directory is not None:
+        unstored = directory.unstored
+    elif count and store is not None and outcome.as_expected:
+        unstored = unstored or count_result(store, campaign.name, where, result)
+    return msgspec.structs.replace(result, unstored=unstored)
+
+
+def count_result(store: Path, campaign: str, where: Where, result: SeedResult, fingerprint: str = "") -> str | None:
+    """Count a run that is not stored.  Return the reason if that fails."""
+    run = Counted(
+        campaign=campaign,
+        backend=where.backend,
+        seed=result.seed,
+        virtual_s=result.virtual_s,
+        wall_s=result.wall_s,
+        figures=result.figures,
+        fingerprint=fingerprint,
+        subject=subject_entry(where.subject),
+    )
+    return count_run(store, run)
+
+
+def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResult:
+    verdict, hits = outcome.verdict, _hits(outcome.verdict)
+    return SeedResult(
+        seed=outcome.plan.seed,
+        validity=verdict.validity,
+        as_expected=outcome.as_expected,
+        anomalies=failing_anomalies(verdict),
+        virtual_s=outcome.virtual_s,
+        wall_s=outcome.wall_s,
+        lines=[] if outcome.as_expected else _explain(outcome, kept),
+        kept=kept,
+        faults=(sum(count > 0 for count in hits.values()), len(hits)),
+        figures=_figures(verdict),
+        situations=_situations(verdict),
+        kinds=sorted({kind for fault, kinds in fault_kinds(outcome.plan).items() if hits.get(fault) for kind in kinds}),
+        fitted=outcome.plan.fitted,
+        retried=tries,
+        causes=causes(verdict),
+    )
+
+
+def _situations(verdict: Verdict) -> list[str]:
+    return [name for one in verdict.results for name in one.figures.get("situations", [])]
+
+
+def _figures(verdict: Verdict) -> dict[str, float]:
+    found = ((FIGURES[one.checker], one.figures) for one in verdict.results if one.checker in FIGURES)
+    return {name: round(figures[name], 3) for name, figures in found if figures.get(name) is not None}
+
+
+def _hits(verdict: Verdict) -> dict[str, int]:
+    """Return the number of effects of each fault, as the checker `exposure` has counted them."""
+    return next((found.figures.get("bites", {}) for found in verdict.results if found.checker == "exposure"), {})
+
+
+def _make_directory(store: Path | None, plan: Plan) -> tuple[RunDirectory | None, str | None]:
+    """Make the directory for a run.  Return (directory, None), or (None, the reason why it cannot be made).
+
+    Such a problem does not change the verdict.  Without a `store`, return (None, None).
+    """
+    if store is None:
+        return None, None
+    try:
+        return RunDirectory.in_store(store, plan.campaign, plan.seed), None
+    except BadInput as error:
+        return None, str(error)
+
+
+def _explain(outcome: Result, kept: str | None) -> list[str]:
+    lines = [outcome_line(outcome), *fitted_lines(outcome.plan.fitted), *verdict_lines(outcome.verdict)]
+    return [*lines, f"run: {kept}"] if kept else lines

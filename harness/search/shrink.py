@@ -1,0 +1,236 @@
+"""Shrinking: searches for the smallest plan that still shows an anomaly of a run.
+
+Operations and faults are deleted in ever smaller parts (ddmin: Zeller and Hildebrandt, "Simplifying and isolating
+failure-inducing input", IEEE TSE 28, 2002).  What is left becomes simpler: less time, fewer nodes, small values.  All
+that is repeated until nothing changes, or until the time is over: the best plan so far is always at hand.
+
+A candidate runs in the simulator, and counts if the same checker finds an anomaly of the same name.  A crash must
+also have the same cause.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import TypeVar
+
+import msgspec
+
+from checkers.verdict import Verdict
+from faults.kinds.kind import LinksFault
+from faults.planned import At, PlannedFault
+from harness.errors import BadInput
+from harness.explain.render import causes, failing_anomalies
+from harness.explain.schedule import size
+from harness.plan.adapter import adapter_named
+from harness.plan.campaign import Expect
+from harness.plan.check import check_plan
+from harness.plan.limits import MILLISECOND
+from harness.plan.plan import Plan, PlannedOperation, fault_nodes
+from harness.plan.workloads import WORKLOADS
+from harness.run.execution import execute
+from harness.run.fit import SIMULATOR, Where
+
+T = TypeVar("T")
+BUDGET_S = 60.0
+"""Of processor time, so that a busy machine does not change the result."""
+LOAD_NS_MIN = 100 * MILLISECOND
+"""After a shorter load, the final reads could come before the last write is on disk, and find another bug."""
+
+
+class Shrinker:
+    """Makes `plan` smaller, so that a run of it still shows the anomaly `target`.  `runs` counts the runs.
+
+    Only the checker that finds `target` judges, and the plan keeps no other.
+    """
+
+    def __init__(self, plan: Plan, target: str, *, where: Where = SIMULATOR, budget_s: float = BUDGET_S) -> None:
+        checks = tuple(one for one in plan.checks if one.name == target.partition("/")[0])
+        self.plan = msgspec.structs.replace(plan, checks=checks, expect=Expect())
+        self.target = target
+        self.runs = 0
+        self._where = where
+        self._until = time.process_time() + budget_s
+        self._causes: list[str] | None = None if target.startswith("crashes/") else []
+
+    def steps(self) -> Iterator[int]:
+        """Shrink `plan` until nothing changes or the time is over.
+
+        After every candidate, yield how many operations and faults are left.
+        """
+        # The longer a plan, the longer it runs: so what makes it short comes first.
+        passes = (self._much_less, self._faster, self._fewer_faults, self._fewer_operations, self._simpler)
+        before = None
+        while before != self.plan:
+            before = self.plan
+            for candidates in passes:
+                for plan in candidates():
+                    if time.process_time() > self._until:
+                        return
+                    if plan != self.plan and self._shows(plan):
+                        self.plan = plan
+                    yield size(self.plan)
+
+    def _shows(self, plan: Plan) -> bool:
+        try:
+            check_plan(plan, "")
+        except BadInput:
+            return False
+        self.runs += 1
+        if self._causes is None:
+            self._causes = causes(self._verdict(self.plan))[:1]
+        verdict = self._verdict(plan)
+        return self.target in failing_anomalies(verdict) and self._causes in ([], causes(verdict)[:1])
+
+    def _verdict(self, plan: Plan) -> Verdict:
+        return execute(plan, backend=self._where.backend, subject=self._where.subject).verdict
+
+    def _much_less(self) -> Iterator[Plan]:
+        yield from self._fewer_operations(parts=4)
+
+    def _faster(self) -> Iterator[Plan]:
+        yield from self._as_often_as_it_shows(_in_half_the_time)
+
+    def _fewer_faults(self) -> Iterator[Plan]:
+        for faults in _without_parts(lambda: self.plan.faults):
+            yield msgspec.structs.replace(self.plan, faults=faults)
+
+    def _fewer_operations(self, parts: int = 0) -> Iterator[Plan]:
+        for operations in _without_parts(lambda: self.plan.operations, parts):
+            yield msgspec.structs.replace(self.plan, operations=operations)
+
+    def _simpler(self) -> Iterator[Plan]:
+        """Yield simpler plans.  Each is made from the smallest plan that was found until then."""
+        yield _with_each(self.plan, request=None)
+        yield _with_each(self.plan, again=None)
+        yield _without_spare_objects(self.plan)
+        yield _sooner(self.plan)
+        yield _shorter(self.plan)
+        yield from self._as_often_as_it_shows(_without_last_node)
+        yield _small_values(self.plan)
+
+    def _as_often_as_it_shows(self, change: Callable[[Plan], Plan | None]) -> Iterator[Plan]:
+        while (changed := change(self.plan)) is not None:
+            yield changed
+            if self.plan is not changed:
+                break
+
+
+def _without_parts(items: Callable[[], Sequence[T]], parts: int = 0) -> Iterator[tuple[T, ...]]:
+    """Yield `items()` without one part: first without all, then without each half, each quarter, and so on.
+
+    `items` is called again for each candidate, because the plan may have changed.  The smallest part is one item.  With
+    `parts`, it is one of so many equal parts.
+    """
+    length = len(items())
+    smallest = max(1, length // parts if parts else 1)
+    while length >= smallest:
+        end = len(items())
+        while end > 0:
+            now = items()
+            begin = max(0, end - length)
+            yield (*now[:begin], *now[end:])
+            end = begin
+        length //= 2
+
+
+def _in_half_the_time(plan: Plan) -> Plan | None:
+    if max(_times(plan), default=0) < MILLISECOND:
+        return None
+
+    def sooner(one: PlannedFault) -> PlannedFault:
+        start = At(one.start.at_ns // 2) if isinstance(one.start, At) else one.start
+        duration_ns = None if one.duration_ns is None else max(1, one.duration_ns // 2)
+        return msgspec.structs.replace(one, start=start, duration_ns=duration_ns)
+
+    operations = (msgspec.structs.replace(one, at_ns=one.at_ns // 2) for one in plan.operations)
+    faults = (sooner(one) for one in plan.faults)
+    load_ns = min(plan.load_ns, max(plan.load_ns // 2 + 1, LOAD_NS_MIN))
+    return msgspec.structs.replace(plan, operations=tuple(operations), faults=tuple(faults), load_ns=load_ns)
+
+
+def _with_each(plan: Plan, **changed: None) -> Plan:
+    """Return the plan with these fields set to None in every operation."""
+    operations = (msgspec.structs.replace(one, **changed) for one in plan.operations)
+    return msgspec.structs.replace(plan, operations=tuple(operations))
+
+
+def _without_spare_objects(plan: Plan) -> Plan:
+    named = {one.object for one in plan.operations}
+    objects = tuple(one for one in plan.objects if one.name in named)
+    return msgspec.structs.replace(plan, objects=objects or plan.objects[:1])
+
+
+def _times(plan: Plan) -> list[int]:
+    begun = [one.start.at_ns for one in plan.faults if isinstance(one.start, At)]
+    return [*(one.at_ns for one in plan.operations), *begun]
+
+
+def _sooner(plan: Plan) -> Plan:
+    """Return the plan with all times moved, so that the first operation or fault begins at 0."""
+    first = min(_times(plan), default=0)
+
+    def moved(one: PlannedFault) -> PlannedFault:
+        if not isinstance(one.start, At):
+            return one
+        return msgspec.structs.replace(one, start=At(one.start.at_ns - first))
+
+    operations = (msgspec.structs.replace(one, at_ns=one.at_ns - first) for one in plan.operations)
+    return msgspec.structs.replace(
+        plan,
+        operations=tuple(operations),
+        faults=tuple(moved(one) for one in plan.faults),
+        load_ns=min(plan.load_ns, max(plan.load_ns - first, LOAD_NS_MIN)),
+    )
+
+
+def _shorter(plan: Plan) -> Plan:
+    """Return the plan with a load that ends soon after the last operation and the last planned end of a fault."""
+    ends = [one.at_ns for one in plan.operations]
+    ends += [one.start.at_ns + (one.duration_ns or 0) for one in plan.faults if isinstance(one.start, At)]
+    return msgspec.structs.replace(plan, load_ns=min(plan.load_ns, max(ends, default=0) + LOAD_NS_MIN))
+
+
+def _without_last_node(plan: Plan) -> Plan | None:
+    """Return the plan without its last node, and without the links of this node in faults.
+
+    Return None if an operation or a fault on nodes names this node, or if a fault would have no links left.
+    """
+    cluster, last = plan.cluster, plan.cluster.nodes - 1
+    if not last:
+        return None
+    on_nodes = [one for one in plan.faults if not isinstance(one.fault, LinksFault)]
+    if any(last in (one.node, one.again) for one in plan.operations) or any(
+        last in fault_nodes(one) for one in on_nodes
+    ):
+        return None
+    faults = []
+    for one in plan.faults:
+        if isinstance(one.fault, LinksFault):
+            links = tuple(link for link in one.fault.links if last not in link)
+            if not links:
+                return None
+            one = msgspec.structs.replace(one, fault=msgspec.structs.replace(one.fault, links=links))
+        faults.append(one)
+    core = tuple(node for node in plan.core if node != last)
+    fewer = msgspec.structs.replace(
+        cluster,
+        nodes=last,
+        faulty=min(cluster.faulty, (last - 1) // 3),
+        fanout=min(cluster.fanout, max(1, last - 1)),
+        regions=cluster.regions[:last],
+    )
+    deadline = adapter_named(plan.adapter).deadline(fewer, core, plan.operations) if core else plan.deadline
+    return msgspec.structs.replace(plan, cluster=fewer, core=core, faults=tuple(faults), deadline=deadline)
+
+
+def _small_values(plan: Plan) -> Plan:
+    """Return the plan with 1, 2, 3 and so on as values.  Equal values stay equal, and different ones different."""
+    numbers: dict[object, int] = {}
+
+    def small(one: PlannedOperation) -> PlannedOperation:
+        if not isinstance(one.value, int | str) or one.type not in WORKLOADS:  # a user's value may have a meaning
+            return one
+        return msgspec.structs.replace(one, value=numbers.setdefault(one.value, len(numbers) + 1))
+
+    return msgspec.structs.replace(plan, operations=tuple(small(one) for one in plan.operations))

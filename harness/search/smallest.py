@@ -1,0 +1,143 @@
+"""The smallest schedule that shows what a run has found: searched, kept beside the run, and put into words.
+
+A failure on real nodes is searched in the simulator, if it shows there.  The search ends when nothing can be left out,
+when its time is over, or when it is interrupted.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from shlex import quote
+from shutil import rmtree
+from typing import NamedTuple
+
+import msgspec
+
+from checkers.verdict import Anomaly
+from harness.backends.kind import in_checkout
+from harness.backends.registry import has_virtual_time
+from harness.explain.render import failing_anomalies
+from harness.explain.schedule import schedule_lines, size, targets
+from harness.plan.plan import Plan
+from harness.progress import share_of
+from harness.run.execution import Result, execute
+from harness.run.fit import SIMULATOR, Where, lacking
+from harness.run.store import PLAN, RunDirectory
+from harness.search.shrink import BUDGET_S, Shrinker
+
+SMALLEST = "smallest"
+"""The smallest schedule is stored in this directory, which is in the run's directory."""
+REPEATS = 3
+AT_ONCE_S = 10.0
+"""The processor time for the search in commands other than `shrink`."""
+
+
+class Smallest(NamedTuple):
+    """A run of the smallest plan that shows the anomaly `target`, and how many `runs` the search took.
+
+    `path` is the directory where this run is stored, if it is stored.
+    """
+
+    target: str
+    outcome: Result
+    runs: int
+    path: Path | None
+
+
+class Found(msgspec.Struct, frozen=True):
+    """The size of the smallest schedule, and the cost of the search."""
+
+    anomaly: str
+    events: int
+    nodes: int
+    runs: int
+    wall_s: float
+    cpu_s: float
+
+
+def find_smallest(
+    plan: Plan, anomalies: Sequence[str], *, where: Where, beside: Path | None = None, budget_s: float = BUDGET_S
+) -> Smallest | None:
+    """Make `plan` as small as possible, so that it still shows one of `anomalies`.  Return a run of the smallest plan.
+
+    The search takes at most `budget_s` of processor time.  Return None if the campaign expects all of `anomalies`, or
+    if the simulator cannot run the plan or shows none of them.  The run is stored in `beside`/smallest.
+    """
+    wanted = targets([one for one in anomalies if one.partition("/")[2] not in plan.expect.anomalies])
+    if wanted and not has_virtual_time(where.backend):
+        where = msgspec.structs.replace(where, backend=SIMULATOR.backend)
+        if lacking(plan, where.backend, where.subject)[0]:
+            return None
+        shown = failing_anomalies(execute(plan, subject=where.subject).verdict)
+        wanted = [one for one in wanted if one in shown]
+    if not wanted:
+        return None
+    shrinker = Shrinker(plan, wanted[0], where=where, budget_s=budget_s)
+    with share_of(f"{plan.campaign}: looking for the smallest schedule") as tell:
+        try:
+            for left in shrinker.steps():
+                if tell is not None:
+                    tell(1 - left / size(plan))
+        except KeyboardInterrupt:
+            pass  # what has been found so far is still of use
+    if beside is not None and (beside / SMALLEST / PLAN).is_file():
+        rmtree(beside / SMALLEST, ignore_errors=True)  # of an earlier search
+    directory = RunDirectory(beside / SMALLEST) if beside is not None else None
+    outcome = execute(shrinker.plan, backend=where.backend, subject=where.subject, directory=directory)
+    if wanted[0] not in failing_anomalies(outcome.verdict):  # something outlives a run, such as a cache of a module
+        return None
+    return Smallest(wanted[0], outcome, shrinker.runs, directory.path if directory is not None else None)
+
+
+def how_often(plan: Plan, anomalies: Sequence[str], where: Where) -> str:
+    """Run the plan REPEATS more times.  Return a line that says in how many runs one of `anomalies` shows again."""
+    verdicts = [execute(plan, backend=where.backend, subject=where.subject).verdict for _ in range(REPEATS)]
+    shown = sum(not set(anomalies).isdisjoint(failing_anomalies(one)) for one in verdicts)
+    return f"on {where.backend} it shows in {shown} of {REPEATS} more runs"
+
+
+def search_and_measure(plan: Plan, anomalies: Sequence[str], *, where: Where, beside: Path, budget_s: float) -> Found:
+    """Call `find_smallest`.  Return the size of its plan, or of `plan` if it finds none, and the cost of the search."""
+    wall, cpu = time.monotonic(), time.process_time()
+    found = find_smallest(plan, anomalies, where=where, beside=beside, budget_s=budget_s)
+    small = found.outcome.plan if found is not None else plan
+    return Found(
+        anomaly=found.target if found is not None else ", ".join(anomalies),
+        events=size(small),
+        nodes=small.cluster.nodes,
+        runs=found.runs if found is not None else 0,
+        wall_s=time.monotonic() - wall,
+        cpu_s=time.process_time() - cpu,
+    )
+
+
+def smallest_lines(
+    plan: Plan, anomalies: Sequence[str], *, where: Where, beside: Path | None, budget_s: float
+) -> list[str]:
+    """Search for the smallest schedule that shows one of `anomalies`, and return it as lines of text.
+
+    They include the anomaly, and the command that repeats the schedule.  If `find_smallest` returns None, there are no
+    lines.
+    """
+    found = find_smallest(plan, anomalies, where=where, beside=beside, budget_s=budget_s)
+    if found is None:
+        return []
+    plan = found.outcome.plan
+    lines = [f"smallest schedule that shows {found.target}, found in {found.runs} runs:", *schedule_lines(plan)]
+    anomaly = anomaly_of(found)
+    lines += [f"    {anomaly.name}: {anomaly.message}"]
+    return [*lines, f"repeat it: {knhk('replay', found.path)}"] if found.path is not None else lines
+
+
+def knhk(command: str, run: Path) -> str:
+    """Return a command line for a stored run, such as "./knhk replay store/halves/latest"."""
+    return f"{'./knhk' if in_checkout() and Path('knhk').is_file() else 'knhk'} {command} {quote(str(run))}"
+
+
+def anomaly_of(found: Smallest) -> Anomaly:
+    """Return the first anomaly in the smallest run that has the name in `found.target`."""
+    checker, _, name = found.target.partition("/")
+    results = [one for one in found.outcome.verdict.results if one.checker == checker]
+    return next(one for one in results[0].anomalies if one.name == name)

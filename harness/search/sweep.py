@@ -1,0 +1,239 @@
+"""Runs many seeds of one campaign in several processes.  Runs with an unexpected verdict are kept and explained.
+
+The command `sweep`, the pytest items and the search for planted bugs use this module.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor, as_completed
+from contextlib import contextmanager
+from multiprocessing import active_children
+from pathlib import Path
+
+import msgspec
+
+from harness.backends.registry import has_virtual_time
+from harness.ending import end_as_interrupted, end_with_parent
+from harness.plan.campaign import Campaign, OpenCampaign, read_campaign
+from harness.progress import progress
+from harness.run.fit import SIMULATOR, Where, needs, plan_for, situations_for, transports_for
+from harness.search.coverage import Coverage
+from harness.search.seed import SeedResult, Try, run_seed
+from harness.search.smallest import smallest_lines
+
+LOWEST_PRIORITY = 19
+SEEDS_TO_REACH = 100
+"""A sweep with fewer seeds need not reach the situations that its campaign requires."""
+_working = threading.Lock()
+"""Held while this worker process runs a seed."""
+_interrupted: list[int] = []
+"""The seed during which this worker process was interrupted."""
+
+
+class SweepResult(msgspec.Struct, frozen=True):
+    """The result of several seeds.
+
+    If nothing could be run, `lacking` has the reasons.  `unstored` names the first file that
+    could not be stored.
+    """
+
+    campaign: str
+    shows: str
+    seeds: int
+    virtual_s: float
+    wall_s: float
+    unexpected: list[SeedResult]
+    lacking: list[str] = []
+    unstored: str | None = None
+    smallest: list[str] = []
+    """The smallest schedule for the first of `unexpected` with an anomaly, in words."""
+    situations: dict[str, int] = {}
+    """For each situation that the campaign requires, the number of seeds that reached it."""
+    fitted: tuple[str, ...] = ()
+    """How the first seed was fitted to the subject and the backend."""
+    retried: list[Try] = []
+    skipped: dict[int, str] = {}
+    """The seeds that have drawn a plan that cannot run here, with the reason."""
+
+    @property
+    def unreached(self) -> list[str]:
+        """One line with the required situations that no seed reached.  Nothing with fewer than SEEDS_TO_REACH seeds."""
+        return unreached(self.campaign, self.seeds, self.situations)
+
+    def lines(self) -> list[str]:
+        """Return the result as text: one line, and the explanation of each unexpected verdict."""
+        if self.lacking:
+            return [f"{self.campaign}: skipped: {'; '.join(self.lacking)}"]
+        head = f"{self.campaign}: {self.seeds} seeds, {len(self.unexpected)} not as expected"
+        head += f", {self.virtual_s / 3600:.2f} virtual hours in {self.wall_s:.0f} s of work"
+        if self.situations:
+            head += f"; {reached_line(self.situations)}"
+        if self.skipped:
+            head += f"; {len(self.skipped)} seeds skipped: {next(iter(self.skipped.values()))}"
+        if self.fitted:
+            head += f"; fitted: {'; '.join(self.fitted)}"
+        explained = [*self.unreached, *self.smallest, *(line for one in self.unexpected for line in one.lines)]
+        explained += [earlier.line() for earlier in self.retried]
+        lines = [head, *(f"  {line}" for line in explained)]
+        return lines if self.unstored is None else [*lines, f"  not stored: {self.unstored}"]
+
+
+def sweep_campaign(
+    path: Path,
+    *,
+    seeds: Sequence[int],
+    jobs: int = 1,
+    until_caught: bool = False,
+    where: Where = SIMULATOR,
+    store: Path | None = None,
+    shrink_s: float = 0.0,
+    coverage: Coverage | None = None,
+) -> SweepResult:
+    """Run `seeds` of the campaign at `path`, and add them to `coverage`.
+
+    With `until_caught`, stop at the first unexpected verdict that is not unknown.  With `shrink_s`, the first
+    unexpected run with an anomaly is explained by its smallest schedule.  The search takes at most so many seconds.  If
+    the campaign cannot be compiled, this function raises BadInput before any seed runs.
+    """
+    campaign = read_campaign(path)
+    needed = needs(campaign, where, seed=seeds[0], source=path.name)
+    done: list[SeedResult] = []
+    skipped: dict[int, str] = {}
+    redrawn = isinstance(campaign, OpenCampaign) and where.transport in (None, *transports_for(campaign, where))
+    if not needed or redrawn:
+        results = _results(campaign, seeds, jobs, where, store)
+        for result in progress(results, total=len(seeds), what=campaign.name):
+            if result.lacking:
+                skipped[result.seed] = "; ".join(result.lacking)
+                continue
+            done.append(result)
+            if coverage is not None:
+                coverage.add(campaign.name, where, result)
+            if until_caught and not result.as_expected and result.validity != "unknown":
+                break
+    if coverage is not None and not done:
+        coverage.skip(campaign.name, where, "; ".join(needed))
+    unexpected = [one for one in done if not one.as_expected]
+    shown = next((one for one in unexpected if one.anomalies), None)
+    return SweepResult(
+        campaign=campaign.name,
+        shows=campaign.shows,
+        seeds=len(done),
+        virtual_s=sum(one.virtual_s for one in done),
+        wall_s=sum(one.wall_s for one in done),
+        unexpected=unexpected,
+        lacking=[] if done else needed,
+        fitted=done[0].fitted if done else (),
+        retried=[earlier for result in done for earlier in result.retried],
+        skipped=skipped,
+        unstored=next((one.unstored for one in done if one.unstored is not None), None),
+        smallest=explain(path, shown, where, shrink_s) if shown is not None and shrink_s else [],
+        situations=count_situations(campaign, done, where) if done else {},
+    )
+
+
+def count_situations(campaign: Campaign, results: Iterable[SeedResult], where: Where = SIMULATOR) -> dict[str, int]:
+    """Return how many of the results reached each situation that the campaign requires."""
+    reached = Counter(name for one in results for name in one.situations)
+    return {name: reached[name] for name in situations_for(campaign, where)}
+
+
+def reached_line(situations: dict[str, int]) -> str:
+    return "seeds that reached " + ", ".join(f"{name}: {count}" for name, count in situations.items())
+
+
+def unreached(campaign: str, seeds: int, situations: dict[str, int]) -> list[str]:
+    """Return one line with the situations that no seed reached.  Nothing with fewer than SEEDS_TO_REACH seeds."""
+    missing = [name for name, count in situations.items() if not count]
+    return (
+        [f"{campaign}: {seeds} seeds never reached {', '.join(missing)}"] if missing and seeds >= SEEDS_TO_REACH else []
+    )
+
+
+def explain(path: Path, result: SeedResult, where: Where, shrink_s: float) -> list[str]:
+    """Search for the smallest schedule that shows an anomaly of `result`.  Return it as lines of text, or no lines."""
+    plan = plan_for(read_campaign(path), result.seed, where, source=path.name)
+    beside = Path(result.kept) if result.kept is not None else None
+    return smallest_lines(plan, result.anomalies, where=where, beside=beside, budget_s=shrink_s)
+
+
+def _results(
+    campaign: Campaign, seeds: Sequence[int], jobs: int, where: Where, store: Path | None
+) -> Iterator[SeedResult]:
+    if jobs == 1:
+        for seed in seeds:
+            yield run_seed(campaign, seed, where, store)
+        return
+    count = len(seeds)
+    # Real runs take long, so a process gets one at a time.
+    chunk = max(1, min(8, count // (4 * jobs))) if has_virtual_time(where.backend) else 1
+    with worker_pool(jobs) as pool:
+        yield from pool.map(_run_in_pool, [campaign] * count, seeds, [where] * count, [store] * count, chunksize=chunk)
+
+
+def one_seed_each(
+    runs: Sequence[tuple[Path, Where]], *, seed: int, simulated: int, real: int, store: Path | None
+) -> Iterator[tuple[int, SeedResult]]:
+    """Run each campaign in `runs` once, with the same seed.  Yield (index in `runs`, result) as each run ends.
+
+    First the simulator runs, `simulated` runs at a time.  Then real nodes have the machine alone, `real` runs at a
+    time.  Their results come after the last of them, so that the caller does not shrink a failure beside real nodes.
+    """
+    for virtual, jobs in ((True, simulated), (False, real)):
+        with worker_pool(jobs) as pool:
+            begun = {
+                pool.submit(_run_in_pool, read_campaign(path), seed, where, store): at
+                for at, (path, where) in enumerate(runs)
+                if has_virtual_time(where.backend) == virtual
+            }
+            ended = as_completed(begun)
+            for done in ended if virtual else list(progress(ended, total=len(begun), what="real nodes")):
+                yield begun[done], done.result()
+
+
+@contextmanager
+def worker_pool(jobs: int, *, gives_way: bool = False) -> Iterator[ProcessPoolExecutor]:
+    """Yield a pool of `jobs` processes.  If an exception ends the block, the work that still runs is interrupted.
+
+    If the pool `gives_way`, its processes have the lowest priority.
+    """
+    with ProcessPoolExecutor(max_workers=jobs, initializer=_begin_in_pool, initargs=(gives_way,)) as pool:
+        try:
+            yield pool
+        except BaseException:
+            for child in active_children():
+                child.terminate()
+            pool.shutdown(cancel_futures=True)  # waits until the processes have removed their unfinished runs
+            raise
+
+
+def _begin_in_pool(gives_way: bool) -> None:
+    if gives_way:
+        os.nice(LOWEST_PRIORITY)
+    end_as_interrupted()
+    end_with_parent(_working)
+
+
+def run_batch(
+    campaign: Campaign, seeds: Sequence[int], where: Where, store: Path | None, keep_all: bool, count: bool = True
+) -> list[SeedResult]:
+    """Run several seeds, one after the other.  A long sweep calls this function in its worker processes."""
+    return [_run_in_pool(campaign, seed, where, store, keep_all, count) for seed in seeds]
+
+
+def _run_in_pool(
+    campaign: Campaign, seed: int, where: Where, store: Path | None, keep_all: bool = False, count: bool = True
+) -> SeedResult:
+    """Call `run_seed`.  A worker process that was interrupted runs no other seed, even if some are waiting."""
+    if _interrupted:
+        raise KeyboardInterrupt
+    try:
+        with _working:
+            return run_seed(campaign, seed, where, store, keep_all=keep_all, count=count)
+    except KeyboardInterrupt:
+        _interrupted.append(seed)
+        raise

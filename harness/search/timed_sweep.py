@@ -1,0 +1,343 @@
+"""Runs ever new seeds of many campaigns until a time is over: `sweep --for`, and the nights.
+
+A run with the expected verdict leaves one line in the store.  A failure is stored with its smallest schedule, which is
+searched while the sweep goes on.  Of failures with the same fingerprint, one is kept, and the others are counted.
+On real nodes, every failure and every repeated try is kept, because such a run cannot be made again.
+
+The store knows which seeds have a verdict, so the next sweep into the same store goes on with others.  The seeds of a
+batch count only when the whole batch has come back.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter, deque
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, wait
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+from itertools import count, filterfalse, islice
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import msgspec
+
+from harness.backends.registry import has_virtual_time
+from harness.errors import BadInput
+from harness.explain.schedule import fingerprint, targets
+from harness.output import say
+from harness.plan.campaign import Campaign
+from harness.progress import state_of
+from harness.run.execution import execute
+from harness.run.fit import Where, plan_for, situations_for
+from harness.run.store import RunDirectory, read_verdict, remove_run, seeds_run
+from harness.search.coverage import Coverage
+from harness.search.seed import SeedResult, count_result
+from harness.search.shrink import BUDGET_S
+from harness.search.smallest import AT_ONCE_S, find_smallest, knhk
+from harness.search.sweep import reached_line, run_batch, unreached
+from harness.search.workers import Processes, Workers, dask_cluster
+
+BATCH_S = 5.0
+"""The aim for the length of a batch.  An interrupted sweep loses so much work of each process."""
+BATCH_MAX = 100
+TRIES = 3
+"""So many times a batch is run if its worker process dies."""
+SEARCHES = 3
+"""So many failures of one campaign with one anomaly are shrunk.  The later ones are only counted."""
+LATE_S = 600.0
+"""So long after its time, a sweep waits for the last batches."""
+
+
+class _Work(NamedTuple):
+    """Work for a worker process: `call(*arguments)`.  `then` gets the result.  `what` names the work if it fails."""
+
+    what: str
+    call: Callable[..., Any]
+    arguments: tuple[Any, ...]
+    then: Callable[[Any], None]
+    tries: int = 1
+
+
+@dataclass
+class _Course:
+    """One campaign during a sweep: its next seeds, how many have run, and for how long."""
+
+    campaign: Campaign
+    where: Where
+    seeds: Iterator[int]
+    runs: int = 0
+    spent_s: float = 0.0
+    reached: Counter[str] = field(default_factory=Counter)
+
+    @property
+    def situations(self) -> dict[str, int]:
+        """For each situation that the campaign requires, the number of seeds that reached it."""
+        return {name: self.reached[name] for name in situations_for(self.campaign, self.where)}
+
+
+@dataclass
+class _Kind:
+    """Failures of one campaign with the same anomaly.  Those in `later` wait to be counted under `fingerprint`."""
+
+    searches: int = 0
+    fingerprint: str | None = None
+    later: list[tuple[_Course, SeedResult]] = field(default_factory=list)
+
+
+@dataclass
+class Lane:
+    """Campaigns that take turns on the same workers.  The campaign that has had the least time is next.
+
+    The workers are `jobs` processes, or those of the dask scheduler at the address `dask`.
+    """
+
+    campaigns: Sequence[tuple[Campaign, Where]]
+    jobs: int = 1
+    gives_way: bool = False
+    dask: str | None = None
+    courses: list[_Course] = field(default_factory=list)
+    waiting: deque[_Work] = field(default_factory=deque)
+    busy: int = 0
+
+    def begin(self, stack: ExitStack, store: Path, first_seed: int) -> None:
+        """Start the workers, and look up in `store` which seeds of each campaign have not run yet."""
+        self.workers: Workers = (
+            Processes(stack, self.jobs, gives_way=self.gives_way)
+            if self.dask is None
+            else stack.enter_context(dask_cluster(self.dask))
+        )
+        for one, where in self.campaigns:
+            done = seeds_run(store, one.name)
+            self.courses.append(_Course(one, where, filterfalse(done.__contains__, count(first_seed))))
+
+
+@dataclass
+class Swept:
+    """What a sweep has done.  `failures` has the campaign and the backend that first showed each fingerprint.
+
+    `unshrunk` has the failed runs that have no fingerprint yet, and `lost` the work without a result.  `situations`
+    counts the seeds that reached each required situation.  `unreached` has a line for each campaign that never reached
+    one.  `not_run` counts the campaigns whose turn did not come.
+    """
+
+    begun: float = 0.0
+    ended: float = 0.0
+    seeds: int = 0
+    virtual_s: float = 0.0
+    last_seed: int = 0
+    failures: dict[str, tuple[str, str]] = field(default_factory=dict)
+    unshrunk: list[str] = field(default_factory=list)
+    lost: list[str] = field(default_factory=list)
+    unreached: list[str] = field(default_factory=list)
+    situations: Counter[str] = field(default_factory=Counter)
+    not_run: int = 0
+    unstored: str | None = None
+    interrupted: bool = False
+    coverage: Coverage = field(default_factory=Coverage)
+    passed: int = 0
+    skipped: int = 0
+    """The seeds that have drawn a plan that cannot run here."""
+    repeated: int = 0
+    """The batches that ran again, because their worker process had died."""
+
+    @property
+    def rate(self) -> float:
+        """Seeds a second."""
+        return self.seeds / max((self.ended or time.monotonic()) - self.begun, 0.001)
+
+    def state(self) -> str:
+        """One line: seeds, seeds a second, virtual hours and failures."""
+        return (
+            f"seeds: {self.seeds}, {self.rate:.2g} a second; "
+            f"virtual hours: {self.virtual_s / 3600:.1f}; distinct failures: {len(self.failures)}"
+        )
+
+    def lines(self) -> list[str]:
+        """The state, and what the sweep has reached and missed."""
+        lines = [self.state(), *(f"failed, but not shrunk to the end: {one}" for one in self.unshrunk)]
+        if self.not_run:
+            lines.append(f"campaigns for which the time was too short: {self.not_run}")
+        if self.skipped:
+            lines.append(f"seeds skipped, because their plan cannot run here: {self.skipped}")
+        if self.repeated:
+            lines.append(f"batches repeated, because their worker died: {self.repeated}")
+        if self.situations:
+            lines.append(reached_line(self.situations))
+        return [*lines, *self.unreached]
+
+
+def sweep_for(seconds: float, lane: Lane, *, store: Path, first_seed: int = 0, keep_all: bool = False) -> Swept:
+    """Run new seeds of all campaigns in `lane` until the time is over, or until Ctrl-C.
+
+    With `keep_all`, every run is stored.
+    """
+    sweep = _Sweep(seconds, lane, store, keep_all)
+    try:
+        with ExitStack() as stack:
+            for one in sweep.lanes:
+                one.begin(stack, store, first_seed)
+            sweep.run()
+    except KeyboardInterrupt:
+        sweep.swept.interrupted = True
+    sweep.swept.ended = time.monotonic()
+    for course in lane.courses:
+        sweep.swept.not_run += not course.runs
+        sweep.swept.situations.update(course.situations)
+        sweep.swept.unreached += unreached(course.campaign.name, course.runs, course.situations)
+    return sweep.swept
+
+
+def _repeats(where: Where) -> bool:
+    return has_virtual_time(where.backend)
+
+
+class _Sweep:
+    def __init__(self, seconds: float, lane: Lane, store: Path, keep_all: bool) -> None:
+        self.swept = Swept()
+        self._seconds = seconds
+        self._until = 0.0
+        self._store = store
+        self._keep_all = keep_all
+        # Failures are stored and shrunk here.  They go first, so a mesh that always fails does not pile them up.
+        # A search takes the place of a run, so it is no additional load for real nodes.
+        near = lane.dask is None
+        self._home = lane if near else Lane([], gives_way=True)
+        self.lanes = [lane] if near else [self._home, lane]
+        self._kinds: dict[tuple[str, ...], _Kind] = {}
+
+    def run(self) -> None:
+        """Give work to all workers until the time is over, and take their results."""
+        self.swept.begun = time.monotonic()  # the workers are ready
+        self._until = self.swept.begun + self._seconds
+        running: dict[Future[Any], tuple[Lane, _Work]] = {}
+        with state_of("sweep") as tell:
+            while True:
+                left = self._until - time.monotonic()
+                for lane in self.lanes:
+                    while lane.busy < lane.workers.size and (work := self._next(lane, left)) is not None:
+                        running[lane.workers.submit(work.call, *work.arguments)] = lane, work
+                        lane.busy += 1
+                if not running:
+                    return
+                if left < -LATE_S:
+                    late = f"still runs {LATE_S:.0f} s after the end"
+                    self.swept.lost += [f"{work.what}: {late}" for _, work in running.values()]
+                    raise KeyboardInterrupt  # ends the workers
+                for future in wait(running, timeout=1.0, return_when=FIRST_COMPLETED).done:
+                    lane, work = running.pop(future)
+                    lane.busy -= 1
+                    self._returned(lane, work, future)
+                tell(min(1.0, 1 - left / self._seconds), self.swept.state())
+
+    def _next(self, lane: Lane, left: float) -> _Work | None:
+        if lane.waiting:
+            return lane.waiting.popleft()
+        if left <= 0 or not lane.courses:
+            return None
+        course = min(lane.courses, key=lambda one: one.spent_s)
+        each_s = course.spent_s / course.runs if course.runs else BATCH_S
+        size = max(1, min(BATCH_MAX, int(BATCH_S / max(each_s, 0.001))))
+        seeds = list(islice(course.seeds, size))
+        expected_s = each_s * len(seeds)
+        course.spent_s += expected_s  # so that another campaign is next
+        course.runs += len(seeds)
+
+        def then(results: list[SeedResult]) -> None:
+            course.spent_s += sum(each_s if one.lacking else one.wall_s for one in results) - expected_s
+            for one in results:
+                self._take(course, one)
+
+        store = self._store if lane.dask is None else None
+        arguments = course.campaign, seeds, course.where, store, self._keep_all, False
+        return _Work(f"{course.campaign.name}, seeds {seeds[0]} to {seeds[-1]}", run_batch, arguments, then)
+
+    def _returned(self, lane: Lane, work: _Work, future: Future[Any]) -> None:
+        error = future.exception()
+        if error is None:
+            work.then(future.result())
+        elif work.tries < TRIES and isinstance(error, BrokenExecutor | KeyboardInterrupt):
+            self.swept.repeated += 1  # any other error may be the subject's, and another try would hide it
+            lane.waiting.append(work._replace(tries=work.tries + 1))
+        else:
+            problem = str(error).partition("\n")[0] or type(error).__name__
+            times = f" {work.tries} times" if work.tries > 1 else ""
+            self.swept.lost.append(f"{work.what}: failed{times}: {problem}")
+            if isinstance(error, BadInput):  # the next seeds would fail in the same way
+                lane.courses[:] = [course for course in lane.courses if course.campaign is not work.arguments[0]]
+            say(f"harness: {self.swept.lost[-1]}")
+
+    def _take(self, course: _Course, result: SeedResult) -> None:
+        swept = self.swept
+        if result.lacking:
+            swept.skipped += 1
+            return
+        swept.seeds += 1
+        swept.passed += result.as_expected
+        swept.coverage.add(course.campaign.name, course.where, result)
+        for earlier in result.retried:
+            say(f"{course.campaign.name} seed {result.seed}: {earlier.line()}")
+        swept.virtual_s += result.virtual_s
+        course.reached.update(result.situations)
+        swept.last_seed = max(swept.last_seed, result.seed)
+        swept.unstored = swept.unstored or result.unstored
+        if result.as_expected:
+            self._count(course, result)
+            return
+        key = (course.campaign.name, result.validity, *targets(result.anomalies)[:1], *result.causes[:1])
+        kind = self._kinds.setdefault(key, _Kind())
+        if kind.searches == SEARCHES:
+            kind.later.append((course, result))
+            self._count_later(kind)
+            return
+        kind.searches += 1
+        what = f"{course.campaign.name} seed {result.seed}"
+        swept.unshrunk.append(what)
+
+        def then(found: tuple[str, str]) -> None:
+            kind.fingerprint, kept = found
+            swept.unshrunk.remove(what)
+            if kind.fingerprint in swept.failures:
+                self._count(course, msgspec.structs.replace(result, kept=kept), kind.fingerprint)
+            else:
+                swept.failures[kind.fingerprint] = course.campaign.name, course.where.backend
+                say(f"{what}: {kind.fingerprint}", f"  {knhk('show', Path(kept))}")
+            self._count_later(kind)
+
+        arguments = course.campaign, result, course.where, self._store, self._until
+        self._home.waiting.append(_Work(what, keep, arguments, then))
+
+    def _count_later(self, kind: _Kind) -> None:
+        while kind.fingerprint is not None and kind.later:
+            self._count(*kind.later.pop(), kind.fingerprint)
+
+    def _count(self, course: _Course, result: SeedResult, fingerprint: str = "") -> None:
+        """Count a run in the store, and remove its directory if it has one.  Do nothing if the run must stay."""
+        if self._keep_all or result.retried or (fingerprint and not _repeats(course.where)):
+            return
+        unstored = count_result(self._store, course.campaign.name, course.where, result, fingerprint)
+        if result.kept is not None and unstored is None:
+            remove_run(Path(result.kept))
+        self.swept.unstored = unstored or self.swept.unstored
+
+
+def keep(campaign: Campaign, result: SeedResult, where: Where, store: Path, until: float) -> tuple[str, str]:
+    """Store a failed run with its smallest schedule.  Return its fingerprint and its directory.
+
+    The search ends soon after `until`.
+    """
+    plan = plan_for(campaign, result.seed, where, source=campaign.name)
+    path = Path(result.kept) if result.kept is not None else None
+    if path is None:
+        directory = RunDirectory.in_store(store, campaign.name, result.seed)
+        path = directory.path
+        try:
+            execute(plan, backend=where.backend, subject=where.subject, directory=directory)
+        except BaseException:
+            remove_run(path)
+            raise
+    budget_s = max(AT_ONCE_S, min(BUDGET_S, until - time.monotonic()))
+    found = find_smallest(plan, result.anomalies, where=where, beside=path, budget_s=budget_s)
+    if found is not None:
+        return fingerprint(found.outcome.plan, found.outcome.verdict), str(path)
+    return fingerprint(plan, read_verdict(path)), str(path)

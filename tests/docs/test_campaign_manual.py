@@ -1,0 +1,38 @@
+"""The values in the manual's list of fields are the defaults of the code."""
+
+import json
+import re
+import tomllib
+from pathlib import Path
+
+import msgspec
+
+from harness.plan.campaign import parse_campaign
+from harness.plan.compiler import compile_campaign
+
+MANUAL = (Path(__file__).parents[2] / "docs" / "campaigns.md").read_text()
+FIELDS = MANUAL.split("```toml\n")[1].split("```")[0]
+LEAST = parse_campaign(b'name = "a"\nshows = "b"\n[[workloads]]\ntype = "orset"', source="least")
+
+
+def leaves(table, place=""):
+    for key, value in table.items():
+        if isinstance(value, dict) or key == "workloads":
+            yield from leaves(value[0] if key == "workloads" else value, f"{place}{key}.")
+        elif key not in ("checks", "faults"):
+            yield place + key, value
+
+
+def test_every_field_is_shown_with_its_default_unless_its_comment_says_otherwise():
+    defaults = dict(leaves(json.loads(msgspec.json.encode(LEAST))))
+    assert dict(leaves(tomllib.loads(FIELDS))).keys() == defaults.keys()
+    shown = dict(leaves(tomllib.loads(re.sub(r"(?m)^.*#.*\b(default|required)\b.*$", "", FIELDS))))
+    assert "workloads.removes" in shown and shown == {place: defaults[place] for place in shown}
+
+
+def test_the_defaults_in_the_comments():
+    plan = compile_campaign(LEAST, 0, source="least")
+    assert (plan.cluster.faulty, plan.cluster.fanout, plan.core, plan.load_ns) == (1, 3, (0, 1, 2, 3), 8e9)
+    assert [entry.name for entry in plan.objects] == ["orset0", "orset0-2", "orset0-3"]
+    assert len({op.client for op in plan.operations if op.client.startswith("w")}) == 4
+    assert not any(plan.cluster.regions) and not plan.cluster.network.between

@@ -1,0 +1,32 @@
+"""What docs/crdt-laws.md shows is true.  `test_readme` runs the examples with a bug that the README names."""
+
+import re
+import runpy
+from pathlib import Path
+
+import pytest
+
+from checkers.laws import LawBroken
+
+DOCS = Path(__file__).parents[2] / "docs"
+EXAMPLES = DOCS / "examples" / "crdt-laws"
+
+
+def test_the_laws_find_a_bug_in_crdt_merge():
+    pytest.importorskip("crdt_merge", reason="its licence forbids some uses, so `make setup` does not install it")
+    with pytest.raises(LawBroken, match=r"b shows {'x'}, but a showed set\(\)"):
+        runpy.run_path(str(EXAMPLES / "crdt_merge_orset.py"))["test_set"]()
+
+
+def test_nothing_is_found_in_loro():
+    runpy.run_path(str(EXAMPLES / "loro_map.py"))["test_map"]()
+
+
+def test_the_cart_of_the_document_is_wrong_in_the_way_that_it_shows():
+    example, printed = re.findall(r"```(?:python)?\n(.*?)```", (DOCS / "crdt-laws.md").read_text(), re.DOTALL)[:2]
+    names: dict = {}
+    exec(example, names)
+    with pytest.raises(LawBroken) as broken:
+        names["test_cart"]()
+    shown = printed.partition("...")[0].removeprefix("LawBroken: ").rstrip()
+    assert str(broken.value).startswith(shown)

@@ -1,0 +1,70 @@
+"""Every command in the README runs in a new shell, in the order of the README, and prints what the README shows.
+
+"..." in the README stands for any text.  Commands in LONG take minutes.  Here they only show their help, and `.ci/run`
+runs them whole.
+"""
+
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+TEXT = (ROOT / "README.md").read_text(encoding="utf-8")
+COMMAND = re.compile(
+    r"^(?P<make>make .*?) *#.*$"  # a line of a block
+    r"|^\$ (?P<shown>(?:.*\\\n)*.*)\n(?P<printed>(?:(?!\$ |```).*\n)*)"  # with what it prints
+    r"|`(?P<inline>(?:make|\./knhk|\.venv/bin/python) [^`]*)`",
+    re.MULTILINE,
+)
+COMMANDS = {
+    match["make"] or match["shown"] or match["inline"]: match["printed"] or "" for match in COMMAND.finditer(TEXT)
+}
+LONG = dict.fromkeys(("make campaign", "make test"), "ARGS=--help")
+LONG["./knhk mutants"] = "--help"
+FINDS = {
+    "hasty.toml": "lost-write",
+    "pycrdt_map.py": "b shows {'y': 2}, but a showed",
+    "crdts_counter.py": "a shows 1, but its updates mean 2",
+    "py3crdt_orset.py": "a.value raised TypeError",
+}
+"""What the commands find that end with an error."""
+CHANGING = re.compile(r"\d{8}T\d{6}\.\d{6}Z")
+"""The time in a run's directory."""
+
+
+@pytest.fixture(scope="module")
+def checkout(tmp_path_factory):
+    """A checkout with a mesh of one's own: the TOML file in the README, and the class in docs/own-mesh.md."""
+    directory = tmp_path_factory.mktemp("checkout")
+    for entry in ROOT.iterdir():
+        if entry.name != "store":
+            (directory / entry.name).symlink_to(entry)
+    (directory / "my_mesh.toml").write_text(re.search(r"^```\n# my_mesh.toml\n(.*?)```", TEXT, re.M | re.S)[1])
+    own = (ROOT / "docs" / "own-mesh.md").read_text(encoding="utf-8")
+    (directory / "my_mesh.py").write_text(re.search(r"```python\n(.*?)```", own, re.S)[1])
+    return directory
+
+
+def test_the_readme_begins_with_the_two_commands():
+    assert list(COMMANDS)[:2] == ["make campaign", "make test"]
+
+
+@pytest.mark.parametrize(("command", "shown"), COMMANDS.items(), ids=[" ".join(one.split())[:60] for one in COMMANDS])
+def test_a_command_prints_what_the_readme_shows(command, shown, checkout):
+    whole = f"{command} {LONG.get(command, '')}"
+    shell = {name: value for name, value in os.environ.items() if "MAKE" not in name and name != "ARGS"}
+    done = subprocess.run(["bash", "-c", whole], cwd=checkout, env=shell, capture_output=True, text=True, timeout=300)
+    printed = CHANGING.sub("...", done.stdout + done.stderr)
+    found = [says for part, says in FINDS.items() if part in command]
+    assert done.returncode == len(found) and all(says in printed for says in found), printed
+    for line in CHANGING.sub("...", shown).splitlines():
+        pattern = ".*".join(re.escape(part) for part in line.strip().split("..."))
+        assert re.search(pattern, printed), f"{line!r} is not in\n{printed}"
+
+
+@pytest.mark.parametrize("command", LONG)
+def test_the_long_ones_are_stages_of_ci(command):
+    assert re.search(rf"^stage .*{command.split()[-1]}\b", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)

@@ -1,0 +1,28 @@
+"""What each backend brings with it."""
+
+import pytest
+
+from harness.backends.kind import Finding
+from harness.backends.registry import BACKENDS, has_virtual_time
+from harness.diagnose.doctor import PACKAGES_THERE, PYTHON, ready_lines
+
+OK = [PYTHON, PACKAGES_THERE, "processes", "UDP relay", "Toxiproxy", "Docker", "images"]
+
+
+def test_runs_repeat_exactly_in_the_simulator_alone() -> None:
+    assert [name for name in [*BACKENDS, "one of a stored history"] if has_virtual_time(name)] == ["sim"]
+
+
+@pytest.mark.parametrize(
+    ("missing", "impossible"),
+    [
+        (None, []),
+        (PYTHON, ["sim", "local over QUIC", "local over TCP", "docker"]),
+        ("Toxiproxy", ["local over TCP"]),
+        ("images", ["docker"]),
+    ],
+)
+def test_doctor_says_which_campaigns_the_findings_make_possible(missing: str | None, impossible: list[str]) -> None:
+    told = list(ready_lines(Finding(what != missing, what, "") for what in OK))
+    assert len(told) == 4
+    assert [line for line in told if line.endswith("no")] == [f"campaigns on {way}: no" for way in impossible]

@@ -1,0 +1,167 @@
+"""A night is red if something failed, or if it could not have found it; its report compares it with earlier nights."""
+
+import json
+import re
+from pathlib import Path
+from shutil import copy, rmtree
+
+import pytest
+import yaml
+
+from harness.backends.registry import BACKENDS
+from harness.cli import build_parser, main
+from harness.diagnose import canary
+from harness.diagnose.canary import Node
+from harness.diagnose.mutants import Hunt, PlantedBug
+from harness.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_VALID
+from harness.nightly import night
+from harness.nightly.night import NIGHTS, Night
+from harness.node import Answer, Persist
+from harness.plan.campaign import parse_campaign
+from harness.plan.reading import read_lines
+from harness.report.stored import read_run, run_directories
+from harness.run.where import where_to
+from harness.search import timed_sweep
+from harness.search.coverage import Coverage
+from harness.search.seed import run_seed
+from tests.harness.search.test_timed_sweep import TINY, WRONG
+
+ROOT = Path(__file__).resolve().parents[3]
+BUG = PlantedBug("a_bug", "Something is wrong", "campaign", "tiny.toml")
+
+
+@pytest.fixture
+def nightly(tmp_path, monkeypatch):
+    """A short night with one small campaign, without its slow parts."""
+    names = iter(f"2026010{day}T010000Z" for day in range(1, 9))
+    monkeypatch.setattr(night, "bundled", lambda: {"tiny": tmp_path / "tiny.toml"})
+    monkeypatch.setattr(night, "REAL", ())
+    docker = BACKENDS["docker"]._replace(missing=lambda subject: "no engine")
+    monkeypatch.setattr(night, "BACKENDS", {**BACKENDS, "docker": docker})
+    monkeypatch.setattr(night, "begin_laws", lambda store, seconds: None)
+    monkeypatch.setattr(night, "_name", lambda: next(names))
+
+    def nightly(campaign, caught_by="durability/lost-write"):
+        monkeypatch.setattr(night, "hunt", lambda *_: Hunt(BUG, caught_by, 1))
+        (tmp_path / "tiny.toml").write_text(campaign)
+        return main(["nightly", "--for", "1s", "--jobs", "1", "--nights", str(tmp_path / "nights")])
+
+    return nightly
+
+
+def test_the_report_says_what_is_new_what_is_gone_and_what_comes_and_goes(nightly, tmp_path):
+    report = tmp_path / "nights" / "latest" / "report"
+
+    def said():
+        summary = (report / "summary.md").read_text()
+        assert "uPlot" not in summary
+        return summary, re.sub(r"<[^>]*>", "", (report / "index.html").read_text())
+
+    assert nightly(TINY + WRONG) == EXIT_INVALID
+    assert all("in tiny: new" in text and "✗ Night of 2026-01-01: 1 distinct failure" in text for text in said())
+    assert all("✗ simulator" in text for text in said())
+    assert nightly(TINY) == EXIT_VALID
+    assert all("gone ●○" in text and "✓ Night of 2026-01-02: no failure" in text for text in said())
+    lines = (tmp_path / "nights" / NIGHTS).read_text().splitlines()
+    other = lines[0].replace("knhk_mesh", "another mesh").replace("20260101", "20260107")
+    (tmp_path / "nights" / NIGHTS).write_text("\n".join([*lines, other, ""]))
+    assert nightly(TINY + WRONG) == EXIT_INVALID
+    assert all("comes and goes: in 2 of 3 nights ●○●" in text for text in said())
+    nights = [one for one in read_lines(tmp_path / "nights" / NIGHTS, Night) if one.subject == "knhk_mesh"]
+    assert [one.next_seed for one in nights] == sorted({one.next_seed for one in nights})
+    assert nights[1].figures["expected verdicts, %"] == 100 and nights[2].figures["seeds a second, simulator"] > 0
+
+
+@pytest.mark.parametrize("interrupted", [False, True])
+def test_real_nodes_run_before_all_other_work(nightly, monkeypatch, interrupted):
+    begun = []
+
+    def sweep_for(seconds, lane, **_):
+        begun.extend({where.backend for _, where in lane.campaigns})
+        return timed_sweep.Swept(seeds=1, coverage=Coverage(runs={"sim": {"tiny": 1}}), interrupted=interrupted)
+
+    monkeypatch.setattr(night, "REAL", ("baseline",))
+    monkeypatch.setattr(night, "sweep_for", sweep_for)
+    monkeypatch.setattr(night, "begin_laws", lambda store, seconds: begun.append("laws"))
+    assert nightly(TINY) == (EXIT_INVALID if interrupted else EXIT_VALID)
+    assert begun == (["local", "laws"] if interrupted else ["local", "laws", "sim"])
+
+
+@pytest.mark.parametrize("missing", ["campaign", "store"])
+def test_a_failure_that_was_not_tested_is_not_called_gone(nightly, tmp_path, missing):
+    latest = tmp_path / "nights" / "latest"
+    nightly(TINY + WRONG)
+    if missing == "store":
+        rmtree(latest.resolve())
+    nightly(TINY.replace("tiny", "other") if missing == "campaign" else TINY)
+    assert "expected invalid: not tested" in (latest / "report" / "summary.md").read_text()
+    nightly(TINY)
+    assert "expected invalid: gone ●○\n" in (latest / "report" / "summary.md").read_text()
+
+
+def test_a_night_that_breaks_off_does_not_leave_the_last_report_as_its_own(nightly, tmp_path):
+    assert nightly(TINY) == EXIT_VALID
+    assert nightly("no campaign") == EXIT_BAD_INPUT
+    assert [one.parent.name for one in tmp_path.glob("nights/*/report")] == ["20260101T010000Z"]
+
+
+def test_the_report_counts_the_situations(nightly, tmp_path):
+    nightly(TINY + 'requires.situations = ["one-victim"]')
+    assert "seeds that reached one-victim: 0" in (tmp_path / "nights/latest/report/index.html").read_text()
+
+
+def test_a_night_without_a_campaign_that_fits_is_red(nightly, capsys):
+    assert nightly(TINY + 'cluster.observe = ["telemetry"]') == EXIT_INVALID
+    assert "tested: nothing" in capsys.readouterr().out
+
+
+def test_an_installed_harness_has_a_canary_of_its_own(tmp_path, monkeypatch):
+    assert "durability/lost-write" in night._canary(tmp_path).said
+
+    def submit(self, _now, request):
+        if request.action == "add":
+            return [Persist(json.dumps(request.value).encode(), request)]
+        return [Answer(request, self._elements)]
+
+    def persisted(self, _now, request):
+        if request is None:
+            return []
+        self._elements.add(request.value)
+        return [Answer(request)]
+
+    monkeypatch.setattr(Node, "submit", submit)
+    monkeypatch.setattr(Node, "persisted", persisted)
+    assert night._canary(tmp_path).ok is False  # without its bug
+
+
+def test_the_failures_of_the_last_night_are_repeated(tmp_path, monkeypatch):
+    """The subject is a copy of the canary, and then the reference mesh, which has no such bug."""
+    copy(canary.__file__, tmp_path / "my_canary.py")
+    subject = tmp_path / "subject.toml"
+    subject.write_text('name = "mine"\npython = "my_canary:Node"\ntypes = ["gset"]\n')
+    campaign, where = parse_campaign(canary.CAMPAIGN, source="canary"), where_to("sim", subject)
+    monkeypatch.setattr(timed_sweep, "AT_ONCE_S", 0.5)
+    failed = run_seed(campaign, 0, where, None)
+    fingerprint, _ = timed_sweep.keep(campaign, failed, where, tmp_path / "last", until=0.0)
+    for last, tonight in (("last", "tonight"), ("tonight", "tomorrow")):
+        assert night._still_there(tmp_path / last, tmp_path / tonight, subject) == {fingerprint: (campaign.name, "sim")}
+        assert [one.fingerprint for one in map(read_run, run_directories(tmp_path / tonight))] == [fingerprint]
+    assert night._still_there(tmp_path / "last", tmp_path / "fixed", None) == {}
+
+
+def test_a_night_that_would_find_nothing_is_red(nightly, tmp_path, capsys):
+    assert nightly(TINY, caught_by=None) == EXIT_INVALID
+    assert "the planted bug reads_from_a_cache was NOT found" in capsys.readouterr().out
+    summary = (tmp_path / "nights" / "latest" / "report" / "summary.md").read_text()
+    assert "✗ canary" in summary and "– docker: left out: no engine" in summary
+
+
+def test_the_workflow_to_copy_uses_options_that_exist():
+    text = (ROOT / "docs" / "nightly.md").read_text()
+    ours = yaml.safe_load((ROOT / ".github" / "workflows" / "nightly.yml").read_text())
+    copied = yaml.safe_load(re.search(r"```yaml\n(.*?)```", text, re.S)[1])
+    assert copied["jobs"]["pages"] == ours["jobs"]["pages"]
+    steps = [one.get("run", "") for job in (ours, copied) for one in job["jobs"]["night"]["steps"]]
+    options = [re.search(r"nightly (?:ARGS=\")?(--[^\"]*)", one) for one in steps]
+    found = [build_parser().parse_args(["nightly", *one[1].split()]) for one in options if one]
+    assert [one.seconds for one in found] == [5 * 3600, 3600]

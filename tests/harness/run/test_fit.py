@@ -1,0 +1,116 @@
+"""Bundled campaigns fit themselves to a subject, and a user's campaigns stay as written."""
+
+import json
+import pickle
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from harness.diagnose.mutants import planted
+from harness.plan.bundled import bundled
+from harness.plan.campaign import read_campaign
+from harness.plan.compiler import compile_campaign
+from harness.plan.plan import encode_plan
+from harness.plan.stored_plan import read_plan
+from harness.plan.workloads import WORKLOADS
+from harness.run.execution import execute
+from harness.run.fit import SIMULATOR, Where, fault_kinds, lacking, needs, plan_for, possible, situations_for, why_not
+from harness.subject import REFERENCE, Subject
+
+
+def only(type, node="Node", backend="sim", **fields):
+    subject = Subject(name="mine", python=f"any_type_mesh:{node}", types=(type,), file=Path(__file__), **fields)
+    return Where(backend, subject)
+
+
+def fitted(name, where, seed=0):
+    return plan_for(pickle.loads(pickle.dumps(read_campaign(bundled()[name]))), seed, where, source=name)
+
+
+def validity(name, where):
+    return execute(fitted(name, where), subject=where.subject).verdict.validity
+
+
+def options(plan, name):
+    return next(check.options for check in plan.checks if check.name == name)
+
+
+@pytest.mark.parametrize("type", ["gset", "gcounter"])
+def test_one_type_is_enough_for_every_campaign_whose_point_needs_no_more(type):
+    campaigns, skipped = possible(bundled().values(), only(type))
+    assert len(campaigns) >= 29 and "anything" in {campaign.name for campaign, _ in campaigns}
+    assert dict(skipped)["registers"] == "mine has no lwwregister"
+    assert all(reason.startswith("mine ") for _, reason in skipped)
+
+
+@pytest.mark.parametrize("type", WORKLOADS)
+def test_an_early_acknowledgement_is_found_with_one_type(type):
+    assert validity("power-cuts", only(type)) == "valid"
+    assert validity("power-cuts", only(type, "Hasty")) == "invalid"
+
+
+@pytest.mark.parametrize("type", ["gset", "gcounter", "ewflag"])
+def test_a_peer_that_was_given_up_is_found_with_one_type(type):
+    assert validity("long-absence", only(type)) == "valid"
+    assert validity("long-absence", only(type, "GivesUp")) == "invalid"
+
+
+@pytest.mark.parametrize(
+    "where", [only("gcounter"), only("orset", backend="local", transports=("tcp",), offers=("peers",)), Where("local")]
+)
+def test_every_seed_of_anything_can_run(where, monkeypatch):
+    monkeypatch.setattr("harness.backends.local.hosts.missing_here", lambda plan: [])
+    kinds = set()
+    for seed in range(30):
+        plan = fitted("anything", where, seed)
+        assert lacking(plan, where.backend, where.subject) == ([], [])
+        kinds.update(*fault_kinds(plan).values())
+    assert {"partition", "kill", "pause"} <= kinds <= {kind for kind, why in why_not(where).items() if why is None}
+
+
+@pytest.mark.parametrize("name", ["kills", "all-types"])
+def test_a_correct_class_with_types_of_last_writes_is_valid(name):
+    types = ("ewflag", "mvregister", "ormap", "rwset", "twopset")
+    assert validity(name, Where("sim", replace(only("gset").subject, types=types))) == "valid"
+
+
+def test_a_sweep_must_reach_only_possible_situations():
+    campaign = read_campaign(bundled()["anything"])
+    assert situations_for(campaign, SIMULATOR) == campaign.requires.situations
+    assert situations_for(campaign, only("gset")) == ("crash-between-writes", "killed-after-wipe", "one-victim")
+
+
+def test_a_stored_plan_says_what_was_changed(tmp_path):
+    plan = fitted("halves", only("orset", deadline_s=30))
+    assert plan.fitted[0] == "orset instead of gset, which mine does not have"
+    assert plan.cluster.deadline_ns == 30e9 and any(op.action == "remove" for op in plan.operations)
+    (tmp_path / "plan.json").write_bytes(encode_plan(plan))
+    assert read_plan(tmp_path / "plan.json") == plan
+
+
+def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_path):
+    assert options(fitted("baseline", only("gset")), "footprint") == {}
+    assert options(fitted("baseline", only("gset")), "availability") == {"ok_min": 1.0}
+    assert options(fitted("kills", only("gset")), "availability") == {"ok_min": 0.3, "calm_ok_min": 0.6}
+    written = compile_campaign(read_campaign(bundled()["baseline"]), 0, source="baseline")
+    assert fitted("baseline", SIMULATOR) == written
+    assert fitted("baseline", Where("local", planted("leak", tmp_path, "local"))) == written
+    assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {"fitted"}
+
+
+def test_a_copy_stays_as_written_unless_it_asks_to_fit(tmp_path):
+    copy, where = tmp_path / "baseline.toml", only("gset")
+    copy.write_text(bundled()["baseline"].read_text())
+    assert plan_for(read_campaign(copy), 0, where, source="copy") == fitted("baseline", SIMULATOR)
+    assert needs(read_campaign(copy), where, source="copy") == ["mine has no orset or pncounter"]
+    copy.write_text(copy.read_text() + "[fit]\nenabled = true\n")
+    assert plan_for(read_campaign(copy), 0, where, source="copy") == fitted("baseline", where)
+
+
+def test_a_reason_names_the_side_that_lacks_something():
+    reasons = why_not(Where("local", replace(REFERENCE, name="mine", offers=("peers",)), "tcp"))
+    assert reasons["partition"] is None
+    assert reasons["skew"] == "mine does not offer clock, which skew faults need"
+    assert reasons["loss"] == "the local backend has no loss faults over tcp"
+    assert reasons["power loss"] == "the local backend has no power loss faults"

@@ -1,0 +1,52 @@
+"""Known bugs are found again by `pytest harness/`, before any campaign."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness.cli import main
+from harness.search import corpus
+from knhk_mesh.crdt.lwwregister import LWWRegister
+
+ROOT = Path(__file__).resolve().parents[3]
+LAUNCHER = ROOT / "tests" / "planted_bugs" / "launch.py"
+
+
+def run_pytest(bug, *arguments):
+    command = [sys.executable, str(LAUNCHER), bug, "pytest", "-p", "no:cacheprovider", *arguments]
+    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=300, check=False)
+
+
+@pytest.mark.parametrize(
+    ("bug", "code", "said"), [("nothing", 0, "1 passed"), ("never_dialled_again", 1, "a known bug is back")]
+)
+def test_an_entry_fails_only_if_its_bug_is_back(bug, code, said):
+    done = run_pytest(bug, "harness/corpus/halves-lost-write.json")
+    assert done.returncode == code and said in done.stdout, done.stdout
+
+
+def test_the_mesh_has_none_of_the_known_bugs():
+    paths = sorted(corpus.CORPUS.glob("*.json"))
+    assert paths and [corpus.relapse(corpus.read_entry(path)) for path in paths] == [[]] * len(paths)
+
+
+def test_known_bugs_run_before_the_campaigns():
+    collected = run_pytest("nothing", "harness/", "--collect-only", "-q").stdout.splitlines()
+    known = len(list(corpus.CORPUS.glob("*.json")))
+    assert [("harness/corpus/" in line) for line in collected[: known + 1]] == [True] * known + [False]
+
+
+def test_the_smallest_schedule_of_a_run_is_kept_once(registers, monkeypatch, tmp_path, capsys):
+    monkeypatch.setattr(corpus, "CORPUS", tmp_path / "corpus")
+    with monkeypatch.context() as planted:
+        planted.setattr(LWWRegister, "_take", lambda self, write: setattr(self, "_last", write))
+        assert main(["run", registers, "--store", str(tmp_path)]) == 1
+        run = str(tmp_path / "registers" / "latest")
+        assert main(["keep", run, "The last write to arrive won."]) == 0
+        (path,) = corpus.CORPUS.glob("*.json")
+        assert "a known bug is back: The last write to arrive won." in corpus.relapse(corpus.read_entry(path))
+    assert corpus.relapse(corpus.read_entry(path)) == []
+    assert main(["keep", run, "Again."]) == 64 and "is there already" in capsys.readouterr().err
+    assert main(["keep", str(tmp_path / "corpus"), "Nothing."]) == 64 and "is no failed run" in capsys.readouterr().err
