@@ -109,6 +109,8 @@ class Evidence:
 
         Operations that never ended come last, with the outcome "info".  The result of a read of a set is a whole list.
         """
+        if outcome not in (None, "ok", "fail", "info"):
+            raise ValueError(f'outcome is "ok", "fail" or "info", and not {outcome!r}')
         sets = set(self.objects("elements")) if action in (None, "read") else set()
         last: dict[tuple[int, str], dict[Any, None]] = {}
         for op in chain(self.operations, self.unfinished) if object is None else chain(*self.on(object)):

@@ -82,7 +82,12 @@ def _try_checks(plan: Plan, source: str) -> None:
             read_options(check.name, check.options, plan.objects)
         except ValueError as error:
             raise BadInput(source, f"checks[{index}].options", str(error)) from None
-        require(check.name not in named[:index], source, f"checks[{index}].name", "stands twice")
+        require(
+            check.name not in named[:index],
+            source,
+            f"checks[{index}].name",
+            "stands twice; a checker has one set of options",
+        )
 
 
 def _check_expected(plan: Plan, source: str) -> None:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-from functools import cached_property, partial
-from inspect import isawaitable
+from collections.abc import Awaitable, Callable, Coroutine
+from functools import cached_property, partial, wraps
+from inspect import CORO_CREATED, getcoroutinestate, isawaitable
 from random import Random
-from typing import Any
+from typing import Any, TypeVar, cast
 
 from checkers.history import FaultEvent
 from faults.fault import Fault, Proof
@@ -15,6 +15,7 @@ from faults.kinds.custom import Custom
 from faults.planned import At, PlannedFault, Trigger
 from faults.streams import stream
 from harness.backends.backend import FaultDone, Injector
+from harness.errors import OperationFailed, Unsupported
 from harness.named import describe
 from harness.plan.custom import fault_of
 from harness.plan.limits import SECOND
@@ -29,6 +30,7 @@ CALLS_MAX = 10_000
 OVERTIME_NS = 60 * SECOND
 """A user's fault may make so many calls, and go on for so long after the load."""
 
+M = TypeVar("M", bound=Callable[..., Coroutine[Any, Any, Any]])
 Refusal = Callable[[PlannedFault], list[str]]
 """Returns the reasons why the subject or the backend rules out a fault."""
 
@@ -74,6 +76,18 @@ class Faults:
             await ended
 
 
+def _call(method: M) -> M:
+    """Count the calls of a method, and keep them, so that a call without `await` is found."""
+
+    @wraps(method)
+    def call(injection: Injection, *arguments: Any, **options: Any) -> Any:
+        injection._check_limits()
+        injection._calls.append(method(injection, *arguments, **options))
+        return injection._calls[-1]
+
+    return cast(M, call)
+
+
 class Injection:
     """One fault from its start to its end.  To the fault itself, this object is the `faults.fault.Nemesis`.
 
@@ -91,7 +105,7 @@ class Injection:
         self._due: Future[None] = Future()
         self._hits: Future[int] = Future()
         self._children: dict[str, Injection] = {}
-        self._calls = 0
+        self._calls: list[Coroutine[Any, Any, Any]] = []
 
     def begin(self) -> Injection:
         fault = self.planned.fault
@@ -106,7 +120,12 @@ class Injection:
     async def _live(self, fault: Fault) -> None:
         planned, backend = self.planned, self._backend
         # Recorded before the fault begins, so that every effect of the fault comes after this event.
-        self._record("injected", {}, planned.what, entry=None if self._in_plan else fault_entry(planned))
+        if self._in_plan:
+            self._record("injected", {}, planned.what)
+        else:
+            self._record(
+                "injected", {"needs": ",".join(planned.fault.needs())}, planned.what, entry=fault_entry(planned)
+            )
         try:
             first = await self._step(fault.start)
         except NotDone as error:
@@ -140,11 +159,18 @@ class Injection:
             if not isawaitable(called):
                 raise NotDone(f"{method.__qualname__} is to be defined by async def")
             proof = await called
+            if forgotten := [call for call in self._calls if getcoroutinestate(call) == CORO_CREATED]:
+                for call in forgotten:
+                    call.close()
+                raise NotDone(f"nemesis.{forgotten[0].__name__} was called without await")
             return proof if isinstance(proof, dict) else {} if proof is None else {"bites": int(proof)}
         except Exception as error:
-            if isinstance(error, NotDone) or not isinstance(self.planned.fault, Custom):
+            if not isinstance(self.planned.fault, Custom):
                 raise
-            raise NotDone(describe(error)) from None
+            problem = str(error) if isinstance(error, NotDone) else describe(error)
+            # A node or a backend may refuse the start.  After any other error, the state of the cluster is not known.
+            refused = isinstance(error, OperationFailed | Unsupported) and not self.started.done
+            raise NotDone(problem, {} if refused else {"fault_lost": f"{self.planned.what}: {problem}"}) from None
 
     async def _end_children(self) -> int:
         return sum([await ended for ended in [child.end() for child in self._children.values()]])
@@ -171,15 +197,15 @@ class Injection:
     def random(self) -> Random:
         return stream(self._faults.plan.seed, "nemesis", self.planned.id)
 
+    @_call
     async def inject(self, kind: str, **fields: Any) -> str:
-        self._count()
         table = {"required": self.planned.required, **fields, "fault": kind}
         name = f"{self.planned.id}/{len(self._children)}"
         planned = planned_fault(table, self._faults.plan, id=name, at_ns=self._backend.now())
         if isinstance(planned.fault, Byzantine | Custom):
             raise NotDone(f"a fault cannot inject {kind}: give that one its own [[faults]] table")
         if reasons := self._faults.refusal(planned):
-            raise NotDone("; ".join(reasons))
+            raise Unsupported("; ".join(reasons))
         child = self._children[name] = Injection(planned, self._faults, in_plan=False)
         if (problem := await child.begin().started) is not None:
             raise NotDone(f"{planned.what}: {problem}")
@@ -188,8 +214,8 @@ class Injection:
     def lift(self, fault: str) -> Future[int]:
         return self._children[fault].end()
 
+    @_call
     async def invoke(self, node: int, action: str, value: Any = None, *, object: str = "") -> Any:
-        self._count()
         clients = self._faults.clients
         fields = {"node": node, "object": object, "action": action, "value": value, "at_ns": self._backend.now()}
         operation = planned_operation(
@@ -197,14 +223,13 @@ class Injection:
         )
         return await clients.invoke(operation)
 
-    def sleep(self, seconds: float) -> Future[None]:
-        self._count()
+    @_call
+    async def sleep(self, seconds: float) -> None:
         if not 0 <= seconds * SECOND <= self._faults.plan.load_ns + OVERTIME_NS:
             raise ValueError(f"a sleep of {seconds} s is negative, or much longer than the load")
-        return sleep(self._backend, int(seconds * SECOND))
+        await sleep(self._backend, int(seconds * SECOND))
 
-    def _count(self) -> None:
-        self._calls += 1
+    def _check_limits(self) -> None:
         healed_at = self._faults.healed_at
-        if self._calls > CALLS_MAX or (healed_at is not None and self._backend.now() > healed_at + OVERTIME_NS):
+        if len(self._calls) >= CALLS_MAX or (healed_at is not None and self._backend.now() > healed_at + OVERTIME_NS):
             raise NotDone("start or stop does not return; `every_s` and `times` repeat a fault")

@@ -18,9 +18,9 @@ NAMES_SHOWN = 4
 
 
 class Coverage(msgspec.Struct):
-    """The runs of one subject.  It is plain data, because pytest's workers send it to their controller."""
+    """A set of runs.  It is plain data, because pytest's workers send it to their controller."""
 
-    subject: str = ""
+    subjects: set[str] = set()
     runs: dict[str, dict[str, int]] = {}
     """The number of runs, by backend and campaign."""
     unknown: int = 0
@@ -50,7 +50,7 @@ class Coverage(msgspec.Struct):
         self.skipped.setdefault(campaign, reason)
 
     def merge(self, other: Coverage) -> None:
-        self.subject = self.subject or other.subject
+        self.subjects |= other.subjects
         for backend, runs in other.runs.items():
             self.runs[backend] = dict(Counter(self.runs.get(backend)) + Counter(runs))
         self.unknown += other.unknown
@@ -68,7 +68,11 @@ class Coverage(msgspec.Struct):
             if runs
         ]
         unknown = f"; {self.unknown} unknown" if self.unknown else ""
-        lines = [f"tested: {self.subject}, {', '.join(places)}{unknown}" if places else "tested: nothing"]
+        lines = [
+            f"tested: {' and '.join(sorted(self.subjects))}, {', '.join(places)}{unknown}"
+            if places
+            else "tested: nothing"
+        ]
         lines.append(f"faults that took effect: {', '.join(sorted(self.kinds)) or 'none'}")
         untested = {kind: why or "no run showed their effect" for kind, why in self.impossible.items()}
         for reason, kinds in _by_reason(untested, but=self.kinds).items():
@@ -83,8 +87,8 @@ class Coverage(msgspec.Struct):
         return [*lines, *(f"repeated tries: {count}, because {RETRY_WORDS[reason]}" for reason, count in repeated)]
 
     def _use(self, where: Where) -> None:
+        self.subjects.add(where.subject.name)
         if where.backend not in self.runs:
-            self.subject = where.subject.name
             self.runs[where.backend] = {}
             self._allow(why_not(where))
 

@@ -6,12 +6,14 @@ from pathlib import Path
 
 import msgspec
 
+from checkers.history import FaultEvent
 from checkers.verdict import Validity, Verdict
 from harness.backends.registry import has_virtual_time
 from harness.errors import BadInput
 from harness.explain.render import causes, failing_anomalies, fitted_lines, outcome_line, verdict_lines
 from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
+from harness.run.abilities import kind_named
 from harness.run.execution import Result, execute, store_outcome, until_decided
 from harness.run.fit import Where, fault_kinds, lacking, plan_for
 from harness.run.header import subject_entry
@@ -136,11 +138,20 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         faults=(sum(count > 0 for count in hits.values()), len(hits)),
         figures=_figures(verdict),
         situations=_situations(verdict),
-        kinds=sorted({kind for fault, kinds in fault_kinds(outcome.plan).items() if hits.get(fault) for kind in kinds}),
+        kinds=sorted({kind for fault, kinds in _kinds(outcome).items() if hits.get(fault) for kind in kinds}),
         fitted=outcome.plan.fitted,
         retried=tries,
         causes=causes(verdict),
     )
+
+
+def _kinds(outcome: Result) -> dict[str, tuple[str, ...]]:
+    """Return the kinds of each fault, also of those that a user's fault has injected."""
+    kinds = fault_kinds(outcome.plan)
+    for event in outcome.history.events if outcome.plan.python_path else ():
+        if isinstance(event, FaultEvent) and event.entry is not None:
+            kinds[event.fault] = tuple(map(kind_named, str(event.evidence["needs"]).split(",")))
+    return kinds
 
 
 def _situations(verdict: Verdict) -> list[str]:

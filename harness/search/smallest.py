@@ -127,6 +127,8 @@ def smallest_lines(
     plan = found.outcome.plan
     lines = [f"smallest schedule that shows {found.target}, found in {found.runs} runs:", *schedule_lines(plan)]
     anomaly = anomaly_of(found)
+    if any(op.final and op.number in anomaly.events for op in found.outcome.evidence.operations):
+        lines.append("    then the heal and the final reads")
     lines += [f"    {anomaly.name}: {anomaly.message}"]
     return [*lines, f"repeat it: {knhk('replay', found.path)}"] if found.path is not None else lines
 

@@ -63,7 +63,7 @@ def test_the_example_is_short_and_finds_and_shrinks_its_bug(capsys):
 def test_the_manual_runs_on_the_pool_and_on_dask(capsys):
     mine(500)
     assert main(["sweep", "mine.toml", "--seeds", "0-1", "--jobs", "2"]) == 0
-    assert "faults that took effect: my_code:RollingRestart" in capsys.readouterr().out
+    assert "faults that took effect: kill, my_code:RollingRestart" in capsys.readouterr().out
     sys.path.remove(str(Path.cwd()))
     with pytest.importorskip("distributed").LocalCluster(n_workers=1, dashboard_address=None) as cluster:
         assert main(["sweep", "mine.toml", "--for", "0.1s", "--dask", cluster.scheduler_address]) == 0
@@ -126,6 +126,7 @@ async def endless(nemesis):
         (lambda nemesis: nemesis.sleep(0), "no visible effect"),
         (lambda nemesis: 1 / 0, "ZeroDivisionError: division by zero (test_extending.py:"),
         (lambda nemesis: nemesis.inject("link", corrupt=0.1), "no corruption faults"),
+        (lambda nemesis: nemesis.sleep(1) and nemesis.inject("pause", pick=1), "sleep was called without await"),
         (endless, "does not return"),
     ],
 )
@@ -138,7 +139,9 @@ def test_a_fault_without_proof_is_unknown(echo, step, note):
     assert verdict.validity == "unknown" and note in str(verdict)
 
 
-@pytest.mark.parametrize("checker", [lambda _: False, lambda _: None, lambda _: ["bad"], lambda _: 1 / 0])
+@pytest.mark.parametrize(
+    "checker", [lambda _: False, lambda _: None, lambda _: ["bad"], lambda evidence: evidence.ops(outcome="OK")]
+)
 def test_a_wrong_checker_is_unknown(echo, checker):
     assert run_with(echo, checker=checker).validity == "unknown"
 
@@ -188,3 +191,15 @@ def test_the_import_is_light_and_names_a_module_that_hides_ours():
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
     assert "checkers.py hides it" in done.stderr.splitlines()[-1]
     assert all(f"`{name}" in (ROOT / "docs/api.md").read_text() for name in knhk.__all__)
+
+
+def test_a_fault_that_cannot_stop_is_unknown_even_if_it_is_not_required(echo):
+    class Stuck(knhk.Fault):
+        async def start(self, nemesis):
+            return 1
+
+        async def stop(self, nemesis):
+            raise KeyError("gone")
+
+    with pytest.raises(knhk.CheckFailed, match="KeyError: 'gone'"), knhk.Cluster(subject=echo) as cluster:
+        cluster.fault(Stuck, required=False)
