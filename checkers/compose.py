@@ -73,7 +73,10 @@ def check(history: History, *, names: Sequence[str] | None = None, custom: Mappi
         for name in (names if names is not None else options)
     }
     evidence = Evidence(history)
-    results = [_result(_named(name, custom), evidence, chosen) for name, chosen in asked.items()]
+    results = [
+        _result(_named(name, custom), _copied(history) if name in custom else evidence, chosen)
+        for name, chosen in asked.items()
+    ]
     if any(one.figures.get("bypassed") for one in results):
         results = [_without_cuts(one) for one in results]
     problems: list[str | Doubt] = [*_problems(evidence, results)]
@@ -113,6 +116,11 @@ def read_options(
         if one not in judged:
             raise ValueError(f'checker {name}: objects: it judges {", ".join(judged) or "none"}, and not "{one}"')
     return options
+
+
+def _copied(history: History) -> Evidence:
+    """Evidence for one checker of a user.  What it changes there reaches neither the store nor other checkers."""
+    return Evidence(msgspec.json.decode(msgspec.json.encode(history), type=History))
 
 
 def _named(name: str, custom: Mapping[str, Checker]) -> Checker:

@@ -20,6 +20,7 @@ from harness.plan import limits
 from harness.plan.adapter import adapter_named
 from harness.plan.campaign import Campaign, Load, WorkloadSpec, workload_table
 from harness.plan.check import check_nodes, check_object
+from harness.plan.claim import check_claim
 from harness.plan.compiler import checks_of, load_of, objects_of
 from harness.plan.custom import fault_of, object_of, workload_named
 from harness.plan.limits import MILLISECOND, SECOND
@@ -93,7 +94,12 @@ class Script:
         if isinstance(planned.fault, Byzantine):
             message = f"are correct nodes; make the cluster with byzantine={list(planned.fault.nodes)}"
             require(set(planned.fault.nodes) <= set(seats_of(self._seats)), kind, "nodes", message)
+        check_claim(replace(self._runner.plan, faults=(*self._seats, *self._faults.values(), planned)), kind)
         others = [self._faults[name] for name in self._in_force]
+        if isinstance(planned.fault, Kill) and planned.required:
+            kills = [other.fault for other in others if isinstance(other.fault, Kill) and other.duration_ns is None]
+            dead = [node for kill in kills for node in kill.nodes if node in planned.fault.nodes]
+            require(not dead, kind, "nodes", f"{dead} are dead already; required=False allows this")
         require_possible(replace(self._runner.plan, faults=(*others, replace(planned, required=True))), self._where)
         self._faults[name] = planned
         injection = self._runner.faults.inject(planned)
@@ -146,6 +152,8 @@ class Script:
     async def end(self, gap_ns: int) -> None:
         """End the script.  The load ends `gap_ns` later."""
         await self.lift(None)
+        if (quorum := self._runner.recorder.history.header.quorum) is not None:  # members must be seen to recover
+            await sleep(self._backend, quorum.recovery_ns)
         await until(self._backend, MILLISECOND)
         self._load_ns = self._backend.now() + gap_ns
         self._update_plan()

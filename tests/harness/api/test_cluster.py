@@ -91,6 +91,10 @@ def test_a_roster_and_stable_writes():
         cluster.sleep(2)
         cluster[0].invoke("add", 1, type="gset", level="stable")
         assert cluster[3].invoke("read", type="gset", level="quorum") == [1]
+        with pytest.raises(knhk.BadInput, match="more than f"):
+            cluster.kill(0, 1, disk="wipe")
+        with cluster.partition([0, 1]):
+            cluster.sleep(2)
 
 
 def test_a_fault_without_an_effect_is_unknown():
@@ -112,6 +116,7 @@ def test_a_fault_without_an_effect_is_unknown():
         (lambda cluster: cluster.partition([0], [9]), "partition: groups: no node 9"),
         (lambda cluster: cluster.link(latency=1), "unknown field `latency`"),
         (lambda cluster: cluster.byzantine(1, strategy="forge"), "byzantine=[1]"),
+        (lambda cluster: (cluster.kill(0), cluster.kill(0)), "dead already"),
         (lambda cluster: cluster.sleep(float("inf")), "limit of 3600 s"),
     ],
 )

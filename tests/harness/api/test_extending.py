@@ -203,3 +203,12 @@ def test_a_fault_that_cannot_stop_is_unknown_even_if_it_is_not_required(echo):
 
     with pytest.raises(knhk.CheckFailed, match="KeyError: 'gone'"), knhk.Cluster(subject=echo) as cluster:
         cluster.fault(Stuck, required=False)
+
+
+def test_a_checker_cannot_change_the_history(echo):
+    def clears(evidence):
+        return [op for op in evidence.ops("put") if op.result.clear()]
+
+    with knhk.Cluster(subject=echo, checks=[clears]) as cluster:
+        answer = cluster[0].invoke("put", {"a": 1})
+    assert next(cluster.result.evidence.ops("put")).result == answer
