@@ -45,6 +45,7 @@ class Run(NamedTuple):
     observe: frozenset[str]
     """The optional events that the nodes report."""
     converges: bool = True
+    discovery: bool = False
     """Whether the nodes must become equal."""
 
     def judged_by(self, checker: str) -> bool:

@@ -38,7 +38,7 @@ accepted.
       node        the node that gets the request
       t, intended   the actual and the planned time of the request (ns)
       object      the object's name, "" for a digest
-      action      read, digest, certificate, or any action of the object's type
+      action      read, digest, members, certificate, or any action of the object's type
       level       local; stable: the write needs a certificate; quorum: the read first reconciles with a quorum
       value       the argument; for "certificate" a commit's id
       symbol      the plan's name for the value, if it depended on a read
@@ -310,9 +310,14 @@ class Invoke(msgspec.Struct, frozen=True, kw_only=True, tag="invoke", tag_field=
     request: int | None = None
 
     @property
+    def is_probe(self) -> bool:
+        """Whether the harness asks for the node's digest or members."""
+        return self.action == "digest" or (self.action == "members" and not self.object)
+
+    @property
     def by_client(self) -> bool:
         """Whether the operation is part of the load.  The others are those of the observer and the nemesis."""
-        return not (self.final or self.action == "digest" or self.process.startswith(("observer", "nemesis/")))
+        return not (self.final or self.is_probe or self.process.startswith(("observer", "nemesis/")))
 
 
 class Complete(msgspec.Struct, frozen=True, kw_only=True, tag="complete", tag_field="kind"):

@@ -35,11 +35,16 @@ def compile_faults(
     node.  A cut from table i has the id "cut-i", and its repeats have "cut-i.1", "cut-i.2" and so on.
     """
     planned: list[PlannedFault] = []
-    for index, spec in enumerate(specs):
+    for index, table in enumerate(specs):
         place = f"faults[{index}]"
         random = stream(seed, "fault", index)
-        _check_timing(spec, place, nodes, load_ns)
-        for repeat in range(spec.times):
+        try:
+            table.check_timing(load_ns / SECOND)
+        except FaultError as error:
+            raise FaultError(f"{place}.{error.place}", error.message) from None
+        repeats = table.repeats(nodes)
+        _check_timing(repeats[0], place, nodes, load_ns)
+        for repeat, spec in enumerate(repeats):
             fault, what = _draw(spec, place, regions, random)
             start = _start(spec, repeat, random)
             if isinstance(start, At) and start.at_ns >= load_ns:

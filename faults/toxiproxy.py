@@ -147,6 +147,11 @@ class ToxiproxyServer:
         _expect(seen["enabled"] is enabled, f"proxy {name} is not as asked: {seen}")
         return seen
 
+    def set_upstream(self, name: str, upstream: str) -> None:
+        """Let a proxy forward to another address.  Its connections close, and its toxics stay."""
+        seen = self._object(Proxy, "post", _path(name), {"upstream": upstream})
+        _expect(seen["upstream"] == upstream and seen["enabled"], f"proxy {name} is not as asked: {seen}")
+
     def destroy(self, name: str) -> None:
         self._call("delete", _path(name))
         _expect(name not in self.proxies(), f"proxy {name} is still there")

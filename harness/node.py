@@ -8,6 +8,12 @@
         def persisted(self, now, token): ...        # a record is on the disk, and survives a crash
         def submit(self, now, request): ...         # a client asks
 
+These are optional:
+
+        def persist_failed(self, now, token): ...   # a write has failed; without this call, the node is restarted
+        def leave(self, now): ...                   # the node is about to go for good
+        def members(self, now): ...                 # returns the names of the live members, its own too; no effects
+
 A node never acts.  Each call returns a list of effects, or yields them, or returns None.  docs/own-mesh.md explains it.
 """
 
@@ -34,6 +40,7 @@ class Config:
     A node must draw all its random numbers from `random`, so that a simulated run can be repeated.
 
     `frame_bytes_max` is the size of the largest frame that the node may send: the campaign's, or FRAME_BYTES_MAX.
+    `network` is the name of the cluster.  With `cluster.seeds`, `peers` has only the seeds.
     """
 
     name: str
@@ -42,6 +49,7 @@ class Config:
     fanout: int
     random: Random
     frame_bytes_max: int = FRAME_BYTES_MAX
+    network: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 from harness.errors import BadInput
-from harness.node import Answer, Config, Effect, Persist, Refuse, Request, Send, SetTimer
+from harness.node import Answer, Config, Effect, Instant, Persist, Refuse, Request, Send, SetTimer
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import as_json
 from harness.watchdog.detect import NOT_THEIRS, watch_calls_of
@@ -74,13 +74,24 @@ def _import(name: str) -> ModuleType:
 
 
 class CheckedNode:
-    """Calls a node of a user's own class.  Raises NodeFailed if the node raises an error or returns a wrong effect."""
+    """Calls a node of a user's own class.  Raises NodeFailed if the node raises an error or returns a wrong effect.
 
-    def __init__(self, node_class: type, config: Config, records: Sequence[bytes]) -> None:
+    `reachable` are the names that the node may discover.  With `link_drops`, a frame that is too large is no error.
+    """
+
+    def __init__(
+        self,
+        node_class: type,
+        config: Config,
+        records: Sequence[bytes],
+        *,
+        reachable: Iterable[str] = (),
+        link_drops: bool = False,
+    ) -> None:
         self._name = f"{node_class.__module__}:{node_class.__qualname__}"
         self._agent = config.name
-        self._peers = frozenset(config.peers)
-        self._frame_bytes_max = config.frame_bytes_max
+        self._peers = frozenset((*config.peers, *reachable)) - {config.name}
+        self._frame_bytes_max = sys.maxsize if link_drops else config.frame_bytes_max
         self._open: set[int] = set()
         try:
             self._node = node_class(config, list(records))
@@ -103,6 +114,22 @@ class CheckedNode:
             return [self._checked(effect) for effect in effects]
         except (Exception, SystemExit) as error:
             raise NodeFailed(f"{self._name}.{name}: {_said(error)}") from error
+
+    def has(self, name: str) -> bool:
+        """Whether the class has the optional call `name`."""
+        return callable(getattr(type(self._node), name, None))
+
+    def members(self, now: Instant) -> list[str]:
+        """Return the names that the node holds to be live members, sorted."""
+        try:
+            _need(self.has("members"), "the subject offers members, and the class has no such method")
+            returned = self._node.members(now)
+            several = isinstance(returned, Iterable) and not isinstance(returned, str)
+            names = list(islice(returned, EFFECTS_MAX)) if several else [None]
+            _need(all(isinstance(name, str) for name in names), f"returned {_kind(returned)}, and not a list of names")
+            return sorted(map(str, names))
+        except (Exception, SystemExit) as error:
+            raise NodeFailed(f"{self._name}.members: {_said(error)}") from error
 
     def describe(self, call: str) -> tuple[str, str]:
         """Return the node's name, and the name of `call` with its class."""
@@ -139,6 +166,7 @@ class CheckedNode:
 
 watch_calls_of(_import, lambda variables: ("", f"import {variables['name']}"))
 watch_calls_of(CheckedNode.__init__, lambda variables: variables["self"].describe("__init__"))
+watch_calls_of(CheckedNode.members, lambda variables: variables["self"].describe("members"))
 watch_calls_of(CheckedNode.call, lambda variables: variables["self"].describe(variables["name"]))
 
 

@@ -9,6 +9,8 @@
     image       the image in which the backend docker runs the command
     offers      what the mesh can do beyond the required part of the contract, see Offer
     deadline_s  the time that bundled campaigns give the mesh to converge, if it is longer than the computed deadline
+    previous    the version before this one, for upgrades: a subject's file, or a Python class as "my_mesh:Old"
+    tolerates   which of strangers, small-frames and byzantine the bundled campaigns may use; default: none
 
 Without a file, the subject is the reference mesh.
 """
@@ -33,8 +35,21 @@ from harness.plan.reading import decode, read_bytes
 from harness.plan.workloads import WORKLOADS
 
 Offer = Literal[
-    "events", "visibility", "clock", "peers", "ticks", "failpoints", "stable", "byzantine", "telemetry", "work"
+    "events",
+    "visibility",
+    "clock",
+    "peers",
+    "ticks",
+    "failpoints",
+    "stable",
+    "byzantine",
+    "telemetry",
+    "work",
+    "discovery",
+    "members",
 ]
+CLASS_OFFERS = ("discovery", "members")
+Tolerated = Literal["strangers", "small-frames", "byzantine"]
 CONFIG = "{config}"
 
 
@@ -52,6 +67,8 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     file: Path | None = None
     deadline_s: Annotated[float, limits.DEADLINE_S] = 0.0
     takes: tuple[Takes, ...] = TAKES
+    previous: str = ""
+    tolerates: tuple[Tolerated, ...] = ()
 
     @property
     def python_path(self) -> tuple[str, ...]:
@@ -77,7 +94,20 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
 REFERENCE = Subject(
     name="knhk_mesh",
     command=(sys.executable, "-m", "knhk_mesh", "run", "--config", CONFIG),
-    offers=("events", "visibility", "clock", "peers", "ticks", "stable", "byzantine", "telemetry", "work"),
+    offers=(
+        "events",
+        "visibility",
+        "clock",
+        "peers",
+        "ticks",
+        "stable",
+        "byzantine",
+        "telemetry",
+        "work",
+        "discovery",
+        "members",
+    ),
+    tolerates=("strangers", "byzantine"),
     directory=Path(__file__).resolve().parent.parent,
 )
 
@@ -108,11 +138,30 @@ def _as_process(subject: Subject) -> Subject:
     assert subject.file is not None
     if not subject.python:
         raise BadInput(subject.file.name, "", "names neither a command nor a Python class")
-    for name in ("image", "offers"):
-        if getattr(subject, name):
+    for name, value in (("image", subject.image), ("offers", set(subject.offers).difference(CLASS_OFFERS))):
+        if value:
             raise BadInput(subject.file.name, name, "is for a command, and there is none")
     command = (sys.executable, "-m", "harness.node_process", str(subject.directory), subject.python, CONFIG)
-    return msgspec.structs.replace(subject, command=command, offers=("peers", "clock"), directory=REFERENCE.directory)
+    return msgspec.structs.replace(
+        subject, command=command, offers=("peers", "clock", *subject.offers), directory=REFERENCE.directory
+    )
+
+
+def previous_of(subject: Subject) -> Subject:
+    """Return the subject that `subject.previous` names.  Raises BadInput."""
+    assert subject.file is not None and subject.previous
+    if ":" in subject.previous and not subject.previous.endswith(".toml"):
+        offers = tuple(offer for offer in subject.offers if offer in CLASS_OFFERS)
+        fields = {"python": subject.previous, "previous": "", "image": "", "directory": subject.file.parent}
+        return _as_process(msgspec.structs.replace(subject, offers=offers, **fields))
+    try:
+        return read_subject(subject.file.parent / subject.previous)
+    except BadInput as error:
+        raise BadInput(subject.file.name, "previous", str(error)) from None
+
+
+def no_previous(subject: Subject) -> str:
+    return f"{subject.name} names no previous version, which upgrades need"
 
 
 def why_no_roster(subject: Subject) -> str | None:
@@ -129,6 +178,12 @@ def lacks(plan: Plan, subject: Subject) -> list[str]:
     reasons = [f"{subject.name} has no {' or '.join(types)}"] if types else []
     if plan.cluster.roster and (reason := why_no_roster(subject)):
         reasons.append(reason)
+    if subject.is_reference and plan.cluster.frame_bytes_max < (limits.FRAME_BYTES.ge or 0):
+        reasons.append(f"{subject.name} needs frames of at least {limits.FRAME_BYTES.ge} bytes")
+    if plan.cluster.seeds and "discovery" not in subject.offers:
+        reasons.append(f"{subject.name} does not offer discovery")
+    if plan.cluster.start_as == "previous" and not subject.previous:
+        reasons.append(no_previous(subject))
     wanted = {checker.offers for checker in CHECKERS.values() if {*checker.anomalies} & {*plan.expect.anomalies}}
     return reasons + [f"{subject.name} does not offer {offer}" for offer in sorted(wanted - {"", *subject.offers})]
 

@@ -70,7 +70,7 @@ class Windows:
             self._end = event.t
         elif type(event) is NodeEvent and event.name == "ticks":
             self._look(event)
-        elif type(event) is Invoke and event.action != "digest" and not event.final:
+        elif type(event) is Invoke and not event.is_probe and not event.final:
             self._asked[event.op] = (event, bool(self._in_force))
         elif type(event) is Complete and event.op in self._asked:
             invoke, faulted = self._asked.pop(event.op)

@@ -75,7 +75,7 @@ class Operation(NamedTuple):
     @property
     def writes(self) -> bool:
         """Whether the operation asks for a change."""
-        return self.invoke.action not in QUESTIONS
+        return self.invoke.action not in QUESTIONS and not self.invoke.is_probe
 
     @property
     def ok(self) -> bool:

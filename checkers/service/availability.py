@@ -62,6 +62,7 @@ class _PlannedOperation(msgspec.Struct, frozen=True):
     at_ns: int
     node: int
     action: str
+    object: str | None = None
     seen: float | None = None
     level: Level = "local"
     request: int | None = None
@@ -152,7 +153,7 @@ def _due_early(header: Header) -> tuple[list[_PlannedOperation], int]:
     except msgspec.ValidationError:
         return [], 0
     patience = plan.operation_timeout_ns
-    clients = [one for one in plan.operations if one.seen is None and one.action != "digest"]
+    clients = [one for one in plan.operations if one.seen is None and one.action != "digest" and one.object != ""]
     return [one for one in clients if one.at_ns <= plan.load_ns - patience], patience
 
 

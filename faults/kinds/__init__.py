@@ -10,7 +10,23 @@ from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from faults.kinds import byzantine, custom, cut, disconnect, kill, link, pause, skew
+from faults.kinds import (
+    byzantine,
+    custom,
+    cut,
+    disconnect,
+    disk,
+    join,
+    kill,
+    leave,
+    link,
+    pause,
+    restore,
+    skew,
+    small_frames,
+    stranger,
+    upgrade,
+)
 from faults.kinds.kind import BaseFault, BaseSpec
 
 
@@ -30,6 +46,13 @@ KINDS = {
     "disconnect": Kind(disconnect.DisconnectSpec, disconnect.Disconnect, "network"),
     "skew": Kind(skew.SkewSpec, skew.Skew, "clocks"),
     "byzantine": Kind(byzantine.ByzantineSpec, byzantine.Byzantine, "byzantine"),
+    "join": Kind(join.JoinSpec, join.Join, "crashes"),
+    "leave": Kind(leave.LeaveSpec, leave.Leave, "crashes"),
+    "restore": Kind(restore.RestoreSpec, restore.Restore, "crashes"),
+    "upgrade": Kind(upgrade.UpgradeSpec, upgrade.Upgrade, "crashes"),
+    "disk": Kind(disk.DiskSpec, disk.Disk, "crashes"),
+    "stranger": Kind(stranger.StrangerSpec, stranger.Stranger, "network"),
+    "small-frames": Kind(small_frames.SmallFramesSpec, small_frames.SmallFrames, "network"),
 }
 """The fault kinds by their name in a campaign, `fault = "..."`."""
 ALIASES = {"partition": "cut"}

@@ -143,6 +143,19 @@ class BaseSpec(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
         last_start = (self.start_s or 0.0) + (self.every_s or 0.0) * (self.times - 1) + self.jitter_s
         return last_start + (self.duration_s or 0.0)
 
+    def check_timing(self, load_s: float) -> None:
+        """Raises FaultError if this kind cannot have the table's times."""
+
+    def refuse(self, reason: str, *fields: str) -> None:
+        """Raises FaultError if one of `fields` is set."""
+        for field in fields:
+            if getattr(self, field):
+                raise FaultError(field, f"is not possible: {reason}")
+
+    def repeats(self, nodes: int) -> Sequence[BaseSpec]:
+        """The table of each repeat, in a cluster of `nodes`.  All have the same fields for times."""
+        return [self] * self.times
+
     def draw(self, regions: Sequence[str], random: Random) -> tuple[BaseFault, str]:
         """Returns the planned fault, and a line that describes it.  `regions` has the region of each node.
 

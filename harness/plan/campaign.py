@@ -20,6 +20,7 @@ from msgspec.structs import replace
 
 from faults.kinds import FaultSpec, fault_table
 from faults.kinds.custom import CustomSpec
+from faults.kinds.upgrade import Version
 from harness.errors import BadInput
 from harness.named import is_reference, root_of
 from harness.plan import limits
@@ -72,6 +73,8 @@ class Cluster(_Table, frozen=True):
     `wiring` "direct", links do not go through a relay.
 
     `deadline_s` is for a mesh that converges later than ours by design: a deadline longer than the computed one.
+
+    With `seeds`, a node is given only the addresses of these nodes.  `start_as` is the first version that nodes run.
     """
 
     nodes: Annotated[int, limits.NODES] = 4
@@ -91,6 +94,8 @@ class Cluster(_Table, frozen=True):
     deadline_s: Annotated[float, limits.DEADLINE_S] = 0.0
     regions: tuple[str, ...] = ()
     limits: NodeLimits = NodeLimits()
+    seeds: tuple[int, ...] = ()
+    start_as: Version = "current"
 
 
 class Between(_Table, frozen=True):
@@ -225,7 +230,8 @@ class Campaign(_Table, frozen=True):
         """How long the load lasts: by default until a second after the last fault, but at least 8 and at most 60 s."""
         if self.load.duration_s is not None:
             return self.load.duration_s
-        return min(60.0, max(8.0, 1.0 + max((fault.last_end_s for fault in self.faults), default=0.0)))
+        ends = (fault.repeats(self.cluster.nodes)[0].last_end_s for fault in self.faults)
+        return min(60.0, max(8.0, 1.0 + max(ends, default=0.0)))
 
 
 class OpenCampaign(Campaign, frozen=True, kw_only=True):

@@ -6,13 +6,23 @@ The limits of a single field stand at the field, in `campaign` and `plan`.  `cla
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from math import inf
 
 from faults.planned import At, Trigger
 from harness.errors import BadInput, require
 from harness.plan import limits
 from harness.plan.adapter import ADAPTERS, adapter_named
 from harness.plan.claim import check_claim, check_required
-from harness.plan.plan import Plan, PlannedCluster, PlannedOperation, byzantine_seats, fault_nodes, requests_of
+from harness.plan.members import MEMBERS
+from harness.plan.plan import (
+    Plan,
+    PlannedCluster,
+    PlannedOperation,
+    byzantine_seats,
+    fault_nodes,
+    link_limit,
+    requests_of,
+)
 from harness.plan.workloads import WORKLOADS
 
 ASKS = ("read", "digest")
@@ -37,6 +47,8 @@ def check_plan(plan: Plan, source: str) -> None:
     check_nodes(plan.core, correct, source, "core")
     _check_operations(plan, correct, source)
     _check_faults(plan, source)
+    least = min(link_limit(plan.faults) or inf, limits.FRAME_BYTES.ge or 0)
+    require(plan.cluster.frame_bytes_max >= least, source, "cluster.frame_bytes_max", f"is at least {least}")
     check_required(plan.requires, source, "requires")
     check_claim(plan, source)
     adapter_named(plan.adapter).check(plan, source)
@@ -69,6 +81,8 @@ def check_cluster(cluster: PlannedCluster, source: str, *, network: str = "clust
     said = f"{cluster.faulty} of {nodes} nodes: two quorums of n - f share a correct node only if f <= {faulty}"
     require(cluster.faulty <= faulty, source, "cluster.faulty", said)
     require(cluster.fanout <= fanout, source, "cluster.fanout", f"{cluster.fanout} is not in 1 .. {fanout}")
+    if cluster.seeds:
+        check_nodes(cluster.seeds, range(nodes), source, "cluster.seeds")
     once = len(set(cluster.observe)) == len(cluster.observe)
     require(once, source, "cluster.observe", "names each at most once")
     named = sum(bool(region.strip()) for region in cluster.regions)
@@ -124,7 +138,7 @@ def wrong_field(operation: PlannedOperation, types: dict[str, str], plan: Plan) 
             None if plain else ("level", "seen and request are only for CRDT types, and so are other levels than local")
         )
     writes = WORKLOADS[operation.type].writes if name else {}
-    reads = ("read",) if name else adapter_named(plan.adapter).questions
+    reads = ("read",) if name else (*adapter_named(plan.adapter).questions, MEMBERS)
     if action not in reads and action not in writes:
         return "action", f'no action "{action}"; one of {", ".join([*writes, *reads])}'
     levels = ("local", "stable") if action in writes else ("local", "quorum") if name else ("local",)

@@ -10,6 +10,8 @@ from collections.abc import Collection, Sequence
 from itertools import chain
 from operator import attrgetter
 
+from msgspec.structs import replace
+
 from checkers.checker import Run
 from checkers.compose import CHECKERS, read_options
 from checkers.exposure.situations import SITUATIONS
@@ -17,6 +19,7 @@ from checkers.history import CheckEntry, ObjectEntry
 from faults.kinds.byzantine import ByzantineSpec
 from faults.kinds.custom import CustomSpec
 from faults.kinds.kind import FaultError
+from faults.kinds.leave import Leave
 from faults.planned import PlannedFault
 from faults.schedule import compile_faults
 from harness.errors import BadInput, require
@@ -29,7 +32,8 @@ from harness.plan.claim import check_required, wiped_by
 from harness.plan.custom import checkers_named, fault_of, object_of, workload_named
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.load import plan_workload
-from harness.plan.plan import Plan, PlannedCluster, PlannedOperation, seats_of
+from harness.plan.members import asks_members, plan_members
+from harness.plan.plan import Plan, PlannedCluster, PlannedOperation, link_limit, nodes_under, seats_of
 from harness.plan.requests import in_requests, plan_large_request
 from harness.plan.size import check_size
 from harness.plan.workloads import WORKLOADS
@@ -67,9 +71,14 @@ def compile_campaign(
         require(few, source, f"workloads[{index}].rate", f"plans more than {limits.OPERATIONS_MAX} operations")
     check_size(campaign, source)
     faults = _faults(campaign, cluster, seed, load_ns, source)
+    if (limit := link_limit(faults)) is not None:
+        cluster = replace(cluster, frame_bytes_max=min(limit, cluster.frame_bytes_max))
+        takes = [name for name in takes if name not in ("long-strings", "batches")]  # a write must fit into a frame
     liars = seats_of(faults)
     correct = tuple(node for node in range(cluster.nodes) if node not in liars)
-    core = _core(campaign, correct, source)
+    staying = tuple(sorted(set(correct).difference(nodes_under(Leave, faults))))
+    require(bool(staying), source, "faults", "every correct node leaves: at least one must stay")
+    core = _core(campaign, staying, source)
     objects = objects_of(campaign, correct, source, takes)
     entries = tuple(dict.fromkeys(chain.from_iterable(objects)))
     digests = "digests" in takes and any(entry.type in WORKLOADS for entry in entries)
@@ -79,6 +88,10 @@ def compile_campaign(
     operations += adapter_named(adapter).probes(
         correct, interval_ns=interval_ns, load_ns=load_ns, first_id=len(operations)
     )
+    deadline = adapter_named(adapter).deadline(cluster, core, operations)
+    checks = checks_of(campaign, entries, liars, source)
+    if asks_members(checks):
+        operations += plan_members(correct, interval_ns=interval_ns, load_ns=load_ns, first_id=len(operations))
     plan = Plan(
         campaign=campaign.name,
         shows=campaign.shows,
@@ -90,8 +103,8 @@ def compile_campaign(
         objects=entries,
         operations=tuple(sorted(operations, key=attrgetter("at_ns", "id"))),
         faults=faults,
-        deadline=adapter_named(adapter).deadline(cluster, core, operations),
-        checks=checks_of(campaign, entries, liars, source),
+        deadline=deadline,
+        checks=checks,
         expect=campaign.expect,
         requires=campaign.requires.capabilities,
         adapter=adapter,
@@ -127,6 +140,8 @@ def _cluster(campaign: Campaign, source: str, transport: Transport | None) -> Pl
         observe=asked.observe,
         deadline_ns=int(asked.deadline_s * SECOND),
         limits=asked.limits,
+        seeds=asked.seeds,
+        start_as=asked.start_as,
     )
 
 
@@ -243,6 +258,7 @@ def checks_of(
         stable=any(spec.stable for spec in campaign.workloads),
         observe=frozenset(campaign.cluster.observe),
         converges=any(entry.compared for entry in objects),
+        discovery=bool(campaign.cluster.seeds),
     )
     asked = tuple(CheckEntry(check.name, check.options) for check in campaign.checks)
     workloads = dict.fromkeys(entry.workload for entry in objects if entry.workload)

@@ -17,6 +17,9 @@ from msgspec import Meta
 
 from checkers.history import CheckEntry, Deadline, Level, ObjectEntry
 from faults.kinds.byzantine import Byzantine
+from faults.kinds.kind import NodesFault
+from faults.kinds.small_frames import BYTES_MIN, SmallFrames
+from faults.kinds.upgrade import Version
 from faults.planned import PlannedFault
 from harness.plan import limits
 from harness.plan.campaign import Expect, Network, NodeLimits, Observed, Strategy, Transport, Wiring
@@ -57,7 +60,7 @@ class PlannedCluster(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     fanout: Annotated[int, Meta(ge=1)]
     strategy: Strategy
     gossip_interval_ns: Annotated[int, in_ns(limits.GOSSIP_INTERVAL_MS)]
-    frame_bytes_max: Annotated[int, limits.FRAME_BYTES]
+    frame_bytes_max: Annotated[int, Meta(ge=BYTES_MIN, le=limits.FRAME_BYTES.le)]
     disk_sync_ns_max: Annotated[int, in_ns(limits.DISK_SYNC_MS)]
     regions: tuple[str, ...]
     network: Network
@@ -70,6 +73,8 @@ class PlannedCluster(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     observe: tuple[Observed, ...] = ()
     deadline_ns: Annotated[int, in_ns(limits.DEADLINE_S, limits.SECOND)] = 0
     limits: NodeLimits = NodeLimits()
+    seeds: tuple[int, ...] = ()
+    start_as: Version = "current"
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -107,7 +112,17 @@ def byzantine_seats(plan: Plan) -> tuple[int, ...]:
 
 def seats_of(faults: Iterable[PlannedFault]) -> tuple[int, ...]:
     """Return the nodes that these faults make Byzantine, ascending."""
-    return tuple(sorted({node for one in faults if isinstance(one.fault, Byzantine) for node in one.fault.nodes}))
+    return nodes_under(Byzantine, faults)
+
+
+def nodes_under(kind: type[NodesFault], faults: Iterable[PlannedFault]) -> tuple[int, ...]:
+    """Return the nodes of all faults of one kind, ascending."""
+    return tuple(sorted({node for one in faults if isinstance(one.fault, kind) for node in one.fault.nodes}))
+
+
+def link_limit(faults: Iterable[PlannedFault]) -> int | None:
+    """Return the size of the largest frame that links carry; None without the fault `small-frames`."""
+    return min((planned.fault.bytes for planned in faults if isinstance(planned.fault, SmallFrames)), default=None)
 
 
 def requests_of(operations: Iterable[PlannedOperation]) -> list[list[PlannedOperation]]:

@@ -28,7 +28,7 @@ def chart_data(evidence: Evidence, anomaly: Anomaly | None) -> dict[str, Any]:
     Of a long run, the data has only one in `every` ordinary operations.
     """
     numbers = set(anomaly.events) if anomaly is not None else set()
-    asked = [one for one in (*evidence.operations, *evidence.unfinished) if one.invoke.action != "digest"]
+    asked = [one for one in (*evidence.operations, *evidence.unfinished) if not one.invoke.is_probe]
     asked.sort(key=lambda one: one.invoke.t)
     every = max(1, -(-len(asked) // POINTS_MAX))
     drawn = [

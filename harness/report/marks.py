@@ -47,7 +47,7 @@ def marks_of(evidence: Evidence, anomaly: Anomaly | None) -> list[Mark]:
     """The events for the sequence diagram, in the order of their times.  Those that `anomaly` names have numbers."""
     numbers = set(anomaly.events) if anomaly is not None else set()
     data = anomaly.data if anomaly is not None else {}
-    asked = [one for one in (*evidence.operations, *evidence.unfinished) if one.invoke.action != "digest"]
+    asked = [one for one in (*evidence.operations, *evidence.unfinished) if not one.invoke.is_probe]
     named = [one for one in asked if not numbers.isdisjoint(_numbers(one))]
     small = sum(not one.invoke.final for one in asked) <= OPERATIONS_MAX
     if small:

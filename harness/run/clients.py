@@ -25,7 +25,7 @@ from harness.plan.workloads import WORKLOADS
 from harness.run.recorder import Recorder
 from harness.run.tasks import Future, sleep
 
-READ_ONLY = ("read", "digest", "status", "certificate")
+READ_ONLY = ("read", "digest", "status", "certificate", "members")
 """The actions that only read, unless the object says otherwise."""
 QUEUE_MAX = 100_000
 

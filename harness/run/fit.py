@@ -16,6 +16,7 @@ from harness.backends.registry import BACKENDS
 from harness.named import is_reference, search_in
 from harness.plan.campaign import TAKES, Campaign, OpenCampaign, Transport, read_campaign
 from harness.plan.compiler import compile_campaign
+from harness.plan.members import MEMBERS, asks_members
 from harness.plan.plan import Plan, byzantine_seats
 from harness.run.abilities import kind_named, probe, why_lacking
 from harness.run.fitting import Fitting
@@ -48,6 +49,8 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str) -> Pla
         plan = compile_campaign(campaign, seed, source=source, transport=where.transport, takes=subject.takes)
     if refused := [name for name in TAKES if name not in subject.takes]:
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
+    if "members" not in subject.offers and asks_members(plan.checks):
+        plan = replace(plan, operations=tuple(op for op in plan.operations if op.object or op.action != MEMBERS))
     return with_last_writes(plan, subject)
 
 

@@ -8,16 +8,20 @@ from msgspec.structs import replace
 
 from checkers.history import Complete, Invoke
 from checkers.values.equal_reads import canonical
+from faults.kinds.leave import Leave
 from harness.backends.backend import Answer, Backend, Op
 from harness.plan.bounds import deadline_on
-from harness.plan.limits import MILLISECOND
-from harness.plan.plan import Plan
+from harness.plan.limits import MILLISECOND, SECOND
+from harness.plan.members import CHECK, MEMBERS
+from harness.plan.plan import Plan, nodes_under
 from harness.run.clients import Number
 from harness.run.recorder import Recorder
 from harness.run.tasks import Future, sleep
 
 OBSERVER = "observer"
 POLL_NS = 100 * MILLISECOND
+MEMBERS_POLLS = 30
+MEMBERS_WAIT_S = 5
 DEADLINE_GRACE = 2
 """The observer waits for this many deadlines, so that the verdict can tell late convergence from none."""
 
@@ -80,6 +84,24 @@ class Observer:
         for entry, action in last:
             if action not in entry.reads:
                 await self.survey(self.plan.core, Op(entry.name, entry.type, action), final=True, writes=True)
+
+    async def final_members(self) -> None:
+        """Ask for the members until each core node lists the core and no node that has left, or the time is over."""
+        check = next((check for check in self.recorder.history.header.checks if check.name == CHECK), None)
+        if check is None:
+            return
+        backend, question = self._backend, Op("", "", MEMBERS)
+        agents = backend.agents()
+        live = {agents[node] for node in self.plan.core}
+        gone = {agents[node] for node in nodes_under(Leave, self.plan.faults)}
+        wait_ns = self.deadline_ns + int(check.options.get("within_s", MEMBERS_WAIT_S) * SECOND)
+        until = backend.now() + wait_ns
+        while backend.now() < until:
+            views = [answer.value or () for answer in (await self.survey(self.plan.core, question)).values()]
+            if all(live.issubset(view) and gone.isdisjoint(view) for view in views):
+                break
+            await sleep(backend, wait_ns // MEMBERS_POLLS)
+        await self.survey(self.plan.core, question, final=True)
 
     async def _unchanged(self) -> bool:
         """Wait until the nodes are equal.  Return whether they have the same state as before, or the time is over."""

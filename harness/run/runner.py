@@ -56,6 +56,7 @@ class Runner:
 
         self._begin("final", "" if converged else await observer.explain())
         await observer.final_reads()
+        await observer.final_members()
         await self._last_events()
 
         self._begin("done")  # a history without this event is incomplete

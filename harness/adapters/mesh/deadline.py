@@ -81,7 +81,7 @@ def deadline_for(cluster: PlannedCluster, *, core: tuple[int, ...], writes: int)
 
 def writes_in(operations: Iterable[PlannedOperation]) -> int:
     """Return how many of the operations are writes."""
-    return sum(one.action not in ("read", "digest") for one in operations)
+    return sum(bool(one.object) and one.action != "read" for one in operations)
 
 
 def _rounds(cluster: PlannedCluster, *, loss: float, silent: float) -> int:

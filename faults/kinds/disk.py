@@ -1,0 +1,37 @@
+"""Disk: writes fail for a while.  A node handles that, or it ends and is restarted, which is no crash.
+
+The fault took effect if a write failed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from random import Random
+from typing import Literal, get_args
+
+from faults.kinds.kind import NodesFault, NodesSpec
+
+DiskError = Literal["full", "io"]
+
+
+class Disk(NodesFault, frozen=True, tag="disk"):
+    """Each write of the fault's nodes fails.  With `full` it leaves nothing; with `io` it may still reach the disk."""
+
+    error: DiskError = "full"
+
+    @classmethod
+    def capabilities(cls) -> tuple[str, ...]:
+        return tuple(f"disk-{error}" for error in get_args(DiskError))
+
+    def needs(self) -> list[str]:
+        return [f"disk-{self.error}"]
+
+
+class DiskSpec(NodesSpec, frozen=True, tag="disk"):
+    error: DiskError = "full"
+
+    def draw(self, regions: Sequence[str], random: Random) -> tuple[Disk, str]:
+        nodes, where = self.draw_nodes(len(regions), random)
+        return Disk(
+            nodes=nodes, error=self.error
+        ), f"{'full disk' if self.error == 'full' else 'I/O errors'} on {where}"

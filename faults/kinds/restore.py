@@ -1,0 +1,30 @@
+"""Restore: nodes restart from an older copy of their disks.
+
+The fault took effect if a disk had changed since the copy.  Checkers excuse the writes that no other node had.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from random import Random
+
+from faults.kinds.kind import NodesFault, NodesSpec
+
+
+class Restore(NodesFault, frozen=True, tag="restore"):
+    """The disks are copied when the fault begins.  When it is lifted, the nodes die and restart from the copies."""
+
+    @classmethod
+    def capabilities(cls) -> tuple[str, ...]:
+        return ("restore",)
+
+    def needs(self) -> list[str]:
+        return ["restore"]
+
+
+class RestoreSpec(NodesSpec, frozen=True, tag="restore"):
+    """`duration_s` is the age of the copy."""
+
+    def draw(self, regions: Sequence[str], random: Random) -> tuple[Restore, str]:
+        nodes, where = self.draw_nodes(len(regions), random)
+        return Restore(nodes=nodes), f"back up {where}, and restore at the end"

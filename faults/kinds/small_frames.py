@@ -1,0 +1,46 @@
+"""Small frames: for the whole run, links drop each frame above a size.  The nodes are told that size.
+
+The fault took effect if the links measured frames.  A correct node sends none that they drop.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from random import Random
+from typing import Any
+
+from faults.kinds.kind import BaseFault, BaseSpec, require
+
+BYTES_MIN, BYTES_MAX = 1024, 60_000
+
+
+class SmallFrames(BaseFault, frozen=True, tag="small-frames"):
+    """The plan's `cluster.frame_bytes_max` is at most `bytes`.  The limit stays after the heal."""
+
+    bytes: int = 1400
+
+    def __post_init__(self) -> None:
+        require(BYTES_MIN <= self.bytes <= BYTES_MAX, f"bytes: is not in {BYTES_MIN} .. {BYTES_MAX}")
+
+    @classmethod
+    def capabilities(cls) -> tuple[str, ...]:
+        return ("small-frames",)
+
+    def needs(self) -> list[str]:
+        return ["small-frames"]
+
+    def touches(self) -> list[int]:
+        return []
+
+    def entry(self) -> dict[str, Any]:
+        return {}
+
+
+class SmallFramesSpec(BaseSpec, frozen=True, tag="small-frames"):
+    bytes: int = 1400
+
+    def check_timing(self, load_s: float) -> None:
+        self.refuse("the limit holds for the whole run", "start_s", "after", "duration_s", "every_s", "jitter_s")
+
+    def draw(self, regions: Sequence[str], random: Random) -> tuple[SmallFrames, str]:
+        return SmallFrames(bytes=self.bytes), f"frames of at most {self.bytes} bytes"

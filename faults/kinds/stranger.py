@@ -1,0 +1,28 @@
+"""Stranger: a node of another cluster takes over a member's address.
+
+The fault took effect if frames passed between the stranger and the members.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from random import Random
+
+from faults.kinds.kind import NodesFault, NodesSpec
+
+
+class Stranger(NodesFault, frozen=True, tag="stranger"):
+    """The fault's nodes are down.  At each address runs the same subject with another key, network name and data."""
+
+    @classmethod
+    def capabilities(cls) -> tuple[str, ...]:
+        return ("stranger",)
+
+    def needs(self) -> list[str]:
+        return ["stranger"]
+
+
+class StrangerSpec(NodesSpec, frozen=True, tag="stranger"):
+    def draw(self, regions: Sequence[str], random: Random) -> tuple[Stranger, str]:
+        nodes, where = self.draw_nodes(len(regions), random)
+        return Stranger(nodes=nodes), f"a stranger at the address of {where}"

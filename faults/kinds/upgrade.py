@@ -1,0 +1,44 @@
+"""Upgrade: nodes are replaced by another version of the subject, on the same disk.
+
+The fault took effect if a node that had run one version started as the other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from random import Random
+from typing import Literal
+
+from msgspec.structs import replace
+
+from faults.kinds.kind import NodesFault, NodesSpec
+
+Version = Literal["current", "previous"]
+
+
+class Upgrade(NodesFault, frozen=True, tag="upgrade"):
+    """The fault's nodes stop.  When it is lifted, they start as the subject itself, or as its `previous`."""
+
+    to: Version = "current"
+
+    @classmethod
+    def capabilities(cls) -> tuple[str, ...]:
+        return ("upgrade",)
+
+    def needs(self) -> list[str]:
+        return ["upgrade"]
+
+
+class UpgradeSpec(NodesSpec, frozen=True, tag="upgrade"):
+    """With `every_s`, and without `nodes`, `pick` and `times`, all nodes are replaced one by one."""
+
+    to: Version = "current"
+
+    def repeats(self, nodes: int) -> Sequence[UpgradeSpec]:
+        if self.every_s is not None and (self.nodes, self.pick, self.times) == (None, None, 1):
+            return [replace(self, nodes=(node,), times=nodes) for node in range(nodes)]
+        return [self] * self.times
+
+    def draw(self, regions: Sequence[str], random: Random) -> tuple[Upgrade, str]:
+        nodes, where = self.draw_nodes(len(regions), random)
+        return Upgrade(nodes=nodes, to=self.to), f"replace {where} by the {self.to} version"
