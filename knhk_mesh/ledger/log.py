@@ -62,6 +62,7 @@ class CommitLog:
         # branch heads: accepted commits that are not the `prev` of an accepted commit
         self.heads: dict[bytes, Commit] = {}
         self.chains: dict[tuple[AgentId, bytes], Chain] = {}
+        self.rivals: dict[bytes, None] = {}  # held commits that share their slot with another
         self._slots: dict[Slot, Commit] = {}
         self._accused_in_past: dict[bytes, frozenset[AgentId]] = {}  # only for commits whose set is not empty
         self._accusations = 0  # number of held commits with a proof; while it is 0, no past has to be searched
@@ -125,7 +126,9 @@ class CommitLog:
         """
         assert commit.id not in self.held
         self.held[commit.id] = commit
-        self._slots.setdefault(commit.slot, commit)
+        first = self._slots.setdefault(commit.slot, commit)
+        if first is not commit:
+            self.rivals[first.id] = self.rivals[commit.id] = None
         accused = self.accused_before(commit)
         if accused:
             self._accused_in_past[commit.id] = accused

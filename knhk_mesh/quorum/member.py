@@ -117,6 +117,7 @@ class Member:
             self.voter = Voter(roster, signer, replica.log, self.enrolment)
         self._recovering = False
         self._began = False
+        self._repeats = 0
         self._round_trip = round_trip
         self._pulled: dict[AgentId, int] = {}
 
@@ -232,7 +233,7 @@ class Member:
         out += self._answer(late, Indefinite("no certificate in time: it may yet be certified"))
         for one in self._config.peers if not stalled else ():
             out += self._propose(one.agent_id, self.ballots.lacking(one.agent_id))
-        return [*out, *self._spread()]
+        return [*out, *self._spread(), *(() if stalled else self._repeat_contested())]
 
     def _recover_with_quorum(self, monotonic: int) -> None:
         """Start to accept everything that a quorum has accepted.  After that, this recovering node is healthy."""
@@ -403,6 +404,24 @@ class Member:
                 frames.append(outbox.send(peer.agent_id, Certificates(outbox.session, sequence, part)))
         self._fresh = []
         return frames
+
+    def _repeat_contested(self) -> list[Send]:
+        """Send one frame with certificates of forked slots.  Peers and certificates take turns.
+
+        An author sends its certificate only once.  Two certificates for one slot, from two sides of a partition, would
+        otherwise never meet on one node, and no node would report the conflict.
+        """
+        assert self.ballots is not None
+        kept, peers = self.ballots.certificates, self._config.peers
+        contested = [kept[commit] for commit in self._replica.log.rivals if commit in kept]
+        if not contested or not peers:
+            return []
+        lap, place = divmod(self._repeats, len(peers))
+        self._repeats += 1
+        starts = range(0, len(contested), self._certificates_a_frame)
+        part = contested[starts[lap % len(starts)] :][: self._certificates_a_frame]
+        peer, outbox = peers[place].agent_id, self._outbox
+        return [outbox.send(peer, Certificates(outbox.session, outbox.next(peer), part))]
 
     def _keep(self, now: Instant, peer: AgentId, frame: Certificates) -> Changes:
         out: Changes = []
