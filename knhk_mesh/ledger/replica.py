@@ -6,6 +6,9 @@ state, and return journal records.  The node sends no effect that depends on a r
 The replica writes *fences*.  When a commit brings a proof, the node first signs a commit that contains the proof, and
 whose past is everything that it had accepted.  Only then it holds the other commit (see `log`).
 
+Each process writes a chain of its own.  A node cannot tell its newest disk from an older copy, so the next slot of an
+earlier chain may be used already.  Commits that the copy lacks come back from the peers.
+
 Only members write commits, so a later roster must keep former members.  Known limit: two Byzantine members can start
 chains for each other as fast as they can send commits.  An endorsement of each new chain by f + 1 members would limit
 that, and is not implemented.
@@ -54,6 +57,10 @@ author's commit depends on, is always accepted.  Otherwise its author could keep
 that others have.
 """
 INCARNATION_SECONDS = 10
+RESTARTS_PER_INCARNATION = 50
+"""So many chains from restarts with a known disk count as one new chain.  A crash loop must not delay writes."""
+DISK_BYTES = 8
+"""The names of all chains that were written with one disk end with so many equal bytes."""
 
 
 class Replica:
@@ -80,10 +87,12 @@ class Replica:
         self._signer = signer
         self._random = random
         self._open = opener
+        self.chain = b""  # the incarnation in the commits of this process
         self._next_seq = 0
         self._tip = NO_COMMIT
         self._members = members
         self._beginnings: dict[AgentId, TokenBucket] = {}
+        self._disks: set[tuple[AgentId, bytes]] = set()
         self.verified = 0
 
     def recover(self, records: Iterable[Record]) -> list[Event]:
@@ -117,22 +126,24 @@ class Replica:
         self._hold(commit)
         if not own:
             return []
-        if commit.incarnation == self.incarnation:
-            self._next_seq, self._tip = commit.seq + 1, commit.id
         if commit.proof is None or commit.accused is None:
             return [committed(commit)]
         self.log.learn(commit.accused, commit.proof)
         return [_proven(commit.accused, commit.proof), committed(commit)]
 
     def begin(self) -> list[Record]:
-        """If the journal has no incarnation, choose one at random and return its record.
+        """Name the chain of this process.  If the journal has no incarnation, choose one and return its record.
 
-        The incarnation names this node's chain.  So a node that lost its disk begins a new one and never reuses a slot.
+        `incarnation` names the disk, and its first chain.
         """
         if self.incarnation is not None:
+            self.chain = self._random_bytes(INCARNATION_BYTES - DISK_BYTES) + self.incarnation[-DISK_BYTES:]
             return []
-        self.incarnation = self._random.getrandbits(8 * INCARNATION_BYTES).to_bytes(INCARNATION_BYTES, "big")
+        self.chain = self.incarnation = self._random_bytes(INCARNATION_BYTES)
         return [Record("incarnation", self.incarnation)]
+
+    def _random_bytes(self, count: int) -> bytes:
+        return self._random.getrandbits(8 * count).to_bytes(count, "big")
 
     def write(
         self, now: Instant, operations: Sequence[Operation] = (), proof: Proof | None = None
@@ -151,13 +162,13 @@ class Replica:
             gathered += [_record(commit), committed(commit)]
 
     def _append(self, now: Instant, deps: list[bytes], operations: Sequence[Operation], proof: Proof | None) -> Commit:
-        assert self.incarnation is not None
+        assert self.chain
         floor = self.log.clock_of(deps if self._next_seq == 0 else [self._tip, *deps])
         wall = (now.wall // 1_000_000) << 16
         commit = make_commit(
             self._signer,
             network=self.network,
-            incarnation=self.incarnation,
+            incarnation=self.chain,
             seq=self._next_seq,
             prev=self._tip,
             deps=deps,
@@ -246,10 +257,11 @@ class Replica:
         if commit.seq or source not in (commit.author, b"") or self.pending.awaited_by_another(commit):
             return True
         bucket = self._beginnings.get(commit.author)
+        cost = INCARNATION_SECONDS * RESTARTS_PER_INCARNATION
         if bucket is None:
-            bucket = TokenBucket(rate=1, burst=INCARNATIONS_BURST * INCARNATION_SECONDS, now=now.monotonic)
+            bucket = TokenBucket(rate=RESTARTS_PER_INCARNATION, burst=INCARNATIONS_BURST * cost, now=now.monotonic)
             self._beginnings[commit.author] = bucket
-        return bucket.take(now.monotonic, INCARNATION_SECONDS)
+        return bucket.take(now.monotonic, INCARNATION_SECONDS if _disk(commit) in self._disks else cost)
 
     def _take_in(self, now: Instant, commit: Commit) -> tuple[list[Commit], Changes]:
         """Sign an own commit with each new proof that `commit` brings (a fence), then hold `commit`.
@@ -269,11 +281,17 @@ class Replica:
         return [*fences, *self._hold(commit)], [*out, _record(commit)]
 
     def _hold(self, commit: Commit) -> list[Commit]:
+        if not commit.seq:
+            self._disks.add(_disk(commit))
         newly = self.log.hold(commit)
         for one in newly:
             self.state.fold(one)
             self.heads.accepted(one)
         return newly
+
+
+def _disk(commit: Commit) -> tuple[AgentId, bytes]:
+    return commit.author, commit.incarnation[-DISK_BYTES:]
 
 
 def _record(commit: Commit) -> Record:

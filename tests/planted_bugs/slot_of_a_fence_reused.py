@@ -6,12 +6,13 @@ SHOWS = "campaign equivocators.toml"
 def plant():
     from knhk_mesh.ledger.replica import Replica
 
-    recover = Replica.recover
+    begin = Replica.begin
 
-    def forgets(self, records):
-        events = recover(self, records)
-        if self._next_seq and not self.log.held[self._tip].operations:
-            self._next_seq, self._tip = self._next_seq - 1, self.log.held[self._tip].prev
-        return events
+    def forgets(self):
+        records = begin(self)
+        own = [commit for commit in self.log.held.values() if commit.author == self._signer.agent_id]
+        if own and not own[-1].operations:
+            self.chain, self._next_seq, self._tip = own[-1].incarnation, own[-1].seq, own[-1].prev
+        return records
 
-    Replica.recover = forgets
+    Replica.begin = forgets
