@@ -3,6 +3,7 @@
     python -m knhk_mesh run --config node.toml
     python -m knhk_mesh keygen node.key
     python -m knhk_mesh init DIRECTORY --listen HOST:PORT --control HOST:PORT
+    python -m knhk_mesh admit --authority authority.key --seed AGENT@HOST:PORT AGENT
     python -m knhk_mesh roster --authority authority.key --network knhk --faulty 1 AGENT AGENT AGENT AGENT
 
 Exit codes: 0; 64 wrong usage or configuration; 65 the database cannot be used; 69 an address cannot be used; 74 the
@@ -16,6 +17,7 @@ import argparse
 import asyncio
 import json
 import os
+import re
 import secrets
 import sys
 import traceback
@@ -61,6 +63,13 @@ def _parser() -> argparse.ArgumentParser:
     roster.add_argument("--epoch", type=int, default=1)
     roster.add_argument("--faulty", type=int, required=True)
     roster.add_argument("members", nargs="+", metavar="AGENT", help="the ids of all members")
+    admit = commands.add_parser("admit", help="sign a node's admission, and print what goes into its configuration")
+    admit.add_argument("--authority", type=Path, required=True, help="the private key (keygen) of the authority")
+    admit.add_argument("--network", default="knhk")
+    admit.add_argument(
+        "--seed", action="append", default=[], metavar="AGENT@HOST:PORT", help="a member to greet first; repeatable"
+    )
+    admit.add_argument("agent", metavar="AGENT", help="the id of the new node, as init printed it")
     return parser
 
 
@@ -79,6 +88,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
             return 0
         if options.command == "roster":
             print(_roster(options), end="")
+            return 0
+        if options.command == "admit":
+            print(_admit(options), end="")
             return 0
         return run(options.config)
     except ConfigError as error:
@@ -151,6 +163,29 @@ def _roster(options: argparse.Namespace) -> str:
     )
 
 
+def _admit(options: argparse.Namespace) -> str:
+    """The [discovery] table for the configuration file of one node."""
+    from knhk_mesh.admission import admit
+    from knhk_mesh.formats.commits import network_id
+    from knhk_mesh.settings import check_address, read_seed
+
+    _check_network(options.network)
+    if not re.fullmatch("[0-9a-f]{64}", options.agent):
+        raise ConfigError(f'AGENT: "{options.agent}" is no id of 64 hexadecimal digits')
+    seeds = []
+    for seed in options.seed:
+        if not re.match("[0-9a-f]{64}@", seed):
+            raise ConfigError(f'--seed: "{seed}" is not AGENT@HOST:PORT, with the id that init printed for the seed')
+        agent, address = seed.split("@", 1)
+        check_address("--seed", address, port_min=1)
+        seeds.append(f'{{ agent = "{agent}", address = {json.dumps(address, ensure_ascii=False)} }}')
+    admission = admit(Signer(read_seed(options.authority)), network_id(options.network), bytes.fromhex(options.agent))
+    return (
+        f'\n[discovery]\nauthority = "{admission.authority.hex()}"\nadmission = "{admission.signature.hex()}"\n'
+        f"seeds = [{', '.join(seeds)}]\n"
+    )
+
+
 def _init(options: argparse.Namespace) -> str:
     directory: Path = options.directory
     _check_init(options)
@@ -166,7 +201,7 @@ def _init(options: argparse.Namespace) -> str:
         'key = "node.key"\ntoken = "node.token"\ndata = "data"\n'
         f'transport = "{options.transport}"\nlisten = {json.dumps(options.listen, ensure_ascii=False)}\n'
         f"control = {json.dumps(options.control, ensure_ascii=False)}\nfaulty = 0\n"
-        '\n# One table for every other member:\n# [[peers]]\n# agent = "<64 hexadecimal digits>"\n'
+        '\n# Without [discovery], one table for every other member:\n# [[peers]]\n# agent = "<64 hexadecimal digits>"\n'
         '# address = "host:port"\n',
     )
     return agent
@@ -176,10 +211,14 @@ def _check_init(options: argparse.Namespace) -> None:
     """Raise ConfigError for options that `run` would refuse in the configuration file."""
     from knhk_mesh.settings import check_address
 
-    if not 0 < len(options.network) <= 128 or not options.network.isprintable():
-        raise ConfigError("--network: has 1 to 128 printable characters")
+    _check_network(options.network)
     for name in ("listen", "control"):
         check_address(f"--{name}", getattr(options, name))
+
+
+def _check_network(name: str) -> None:
+    if not 0 < len(name) <= 128 or not name.isprintable():
+        raise ConfigError("--network: has 1 to 128 printable characters")
 
 
 def _write_secret(path: Path, text: str) -> None:

@@ -7,7 +7,8 @@
 A correct peer must not time out only because no round selected it.  In one round a given peer pushes to this node with
 probability k / (n - 1).  After r rounds it has not done so with probability (1 - k / (n - 1))^r.  This must be at most
 FALSE_DORMANCY, so r = ln(FALSE_DORMANCY) / ln(1 - k / (n - 1)).  The timeout is r rounds, at least TIMEOUT_ROUNDS_MIN.
-A false timeout only costs a dial, because any frame from the peer makes it selectable again.
+A false timeout only costs a dial, because any frame from the peer makes it selectable again.  With discovery
+the timeout is SILENT_ROUNDS, because every peer sends a hello once in HELLO_ROUNDS.
 
     probe_interval    P          the time between two rounds of probes; 0 for no probes
     probe_misses      m          an echo proves for P x m that its sender can be reached (`partition`)
@@ -16,17 +17,22 @@ A false timeout only costs a dial, because any frame from the peer makes it sele
 from __future__ import annotations
 
 import math
+import re
 
 import msgspec
 
+from knhk_mesh.admission import Admission
 from knhk_mesh.errors import ConfigError
 from knhk_mesh.formats.certificates import Roster, check_roster
 from knhk_mesh.formats.commits import network_id
 from knhk_mesh.formats.frames import FRAME_BYTES_MIN
+from knhk_mesh.formats.peer_records import ADDRESS, REGION_CHARACTERS_MAX
 from knhk_mesh.identity import AGENT_ID_BYTES
 
 FALSE_DORMANCY = 0.001
 TIMEOUT_ROUNDS_MIN = 10
+HELLO_ROUNDS = 10
+SILENT_ROUNDS = 3 * HELLO_ROUNDS
 MILLISECOND = 1_000_000
 STRATEGIES = ("random", "nearest", "hybrid", "region")
 OBSERVATIONS = ("selections", "resources")
@@ -42,6 +48,14 @@ class PeerConfig(msgspec.Struct, frozen=True):
     region: str = ""
 
 
+class DiscoveryConfig(msgspec.Struct, frozen=True):
+    """This node's admission, the address that it tells its peers, and the members that it greets first."""
+
+    admission: Admission
+    advertise: str
+    seeds: tuple[PeerConfig, ...] = ()
+
+
 class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     """The configuration of a node's core.  Raises ConfigError, with the field's name, for an invalid value.
 
@@ -50,6 +64,8 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     healthy: it reaches a quorum, and has caught up with it.  With `gate_local_writes` this holds for all writes.
     `observe` names additional events that the node reports at intervals.  `quota_share` multiplies what each peer may
     send and request in a second.
+
+    With `discovery` the node finds further peers, which never vote.  `peers` then need no address.
     """
 
     network: str
@@ -75,14 +91,20 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     stable_timeout_ns: int = 5_000 * MILLISECOND
     rebalance_interval_ns: int = 5_000 * MILLISECOND
     observe: tuple[str, ...] = ()
+    discovery: DiscoveryConfig | None = None
 
     def __post_init__(self) -> None:
         nodes = len(self.peers) + 1
         _require(0 < len(self.network) <= 128, "network", "has 1 to 128 characters")
-        _require(0 <= self.faulty <= (nodes - 1) // 3, "faulty", f"is at most (n - 1) // 3, n is {nodes}")
+        discovers = self.discovery is not None  # then only a roster knows n
+        _require(
+            self.faulty >= 0 and (discovers or 3 * self.faulty < nodes),
+            "faulty",
+            f"is at most (n - 1) // 3, n is {nodes}",
+        )
         _require(self.fanout >= 1, "fanout", "is at least 1")
         _require(self.strategy in STRATEGIES, "strategy", f"is one of {', '.join(STRATEGIES)}")
-        apart = self.strategy != "random" and self.fanout < 2 < nodes
+        apart = self.strategy != "random" and self.fanout < 2 and (discovers or nodes > 2)
         _require(
             not apart, "fanout", f'under "{self.strategy}" is at least 2: the one place is a near peer\'s, for ever'
         )
@@ -101,7 +123,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
         ids = [peer.agent_id for peer in self.peers]
         _require(all(len(one) == AGENT_ID_BYTES for one in ids), "peers", "have ids of 32 bytes")
         _require(len(set(ids)) == len(ids), "peers", "are distinct")
-        _require(all(peer.addr for peer in self.peers), "peers", "have an address")
+        _require(discovers or all(peer.addr for peer in self.peers), "peers", "have an address")
         _require(
             self.probe_misses >= 2, "probe_misses", "is at least 2: with 1 every round trip would be a false alarm"
         )
@@ -111,6 +133,13 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
         _require(self.roster is not None or not self.gate_local_writes, "gate_local_writes", "needs a roster")
         if self.roster is not None:
             self._check_roster(self.roster)
+        if self.discovery is not None:
+            self._check_discovery(self.discovery)
+
+    def _check_discovery(self, discovery: DiscoveryConfig) -> None:
+        _require(discovery.admission.network == network_id(self.network), "discovery.admission", "is of this network")
+        _require(bool(re.match(ADDRESS, discovery.advertise)), "discovery.advertise", "is host:port in ASCII")
+        _require(len(self.region) <= REGION_CHARACTERS_MAX, "region", f"has at most {REGION_CHARACTERS_MAX} characters")
 
     def _check_roster(self, roster: Roster) -> None:
         check_roster(roster)
@@ -125,6 +154,8 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def peer_timeout_ns(self) -> int:
         """The time after which a silent peer is no longer selected.  The module's docstring has the formula."""
+        if self.discovery is not None:
+            return SILENT_ROUNDS * self.gossip_interval_ns
         return peer_timeout_rounds(len(self.peers) + 1, self.fanout) * self.gossip_interval_ns
 
 

@@ -1,10 +1,11 @@
-"""The core of a node.  These five methods take the time and return effects.
+"""The core of a node.  These methods take the time and return effects.
 
     start(now)                   once, before anything else
     receive(now, peer, frame)    a frame from a peer; the connection has authenticated the peer
     timer(now, timer)            a timer that the node had set
     persisted(now, token)        a Persist effect, and all before it, is durable
     submit(now, request, what)   a client's request; the Reply effect has the same number
+    leave(now)                   the node is about to go for good
 
 An effect is released only when all records that it depends on are durable (`output_commit`).
 
@@ -20,10 +21,11 @@ from functools import partial
 
 from knhk_mesh.config import NodeConfig
 from knhk_mesh.crdt import InvalidOperation
-from knhk_mesh.effects import Changes, Effect, Event, Instant, RandomSource, Record, Reply, SetTimer
+from knhk_mesh.discovery.exchange import Discovery
+from knhk_mesh.effects import Changes, Effect, Event, Instant, RandomSource, Record, Reply, Send, SetTimer
 from knhk_mesh.errors import BadFrame, ConfigError
 from knhk_mesh.formats.commits import Verify, open_commit
-from knhk_mesh.formats.frames import Delta, Propose, Pull, Push, is_free
+from knhk_mesh.formats.frames import Delta, Hello, Known, Peers, Propose, Pull, Push, is_free
 from knhk_mesh.gossip.coordinator import GossipCoordinator
 from knhk_mesh.gossip.outbox import Outbox
 from knhk_mesh.identity import AgentId, Signer, verify
@@ -41,12 +43,14 @@ from knhk_mesh.requests import (
     Digests,
     Indefinite,
     Kept,
+    Members,
     Read,
     Refusal,
     Result,
     Status,
     StatusReport,
     Value,
+    View,
     Write,
     Written,
 )
@@ -60,7 +64,7 @@ TOLD_EVERY_ROUNDS = 10
 """The number of rounds between two reports of selections and resources."""
 EFFECTS_A_CALL_MAX = 4096
 """The most effects that one call can add before the node notices that its disk has stalled."""
-KNOWN_RECORDS = ("incarnation", "commit", "enrolled", "vote", "certificate")
+KNOWN_RECORDS = ("incarnation", "commit", "enrolled", "vote", "certificate", "peer")
 
 
 class Node:
@@ -90,7 +94,8 @@ class Node:
             random=random,
             dial_backoff_max_ns=config.dial_backoff_max_ns,
         )
-        members = frozenset((signer.agent_id, *(peer.agent_id for peer in config.peers)))
+        self._configured = frozenset(peer.agent_id for peer in config.peers)
+        members = {signer.agent_id, *self._configured}
         self.replica = Replica(config, signer, random=random, opener=opener, members=members)
         self._recovered = self.replica.recover(records)
         self.validator = ByzantineValidator(
@@ -131,6 +136,12 @@ class Node:
             verify=verify,
         )
         self.member.recover(records)
+        self.discovery: Discovery | None = None
+        if config.discovery is not None:
+            self.discovery = Discovery(
+                config, signer, self.registry, self.validator, outbox, authors=members, random=random, verify=verify
+            )
+            self.discovery.recover(records)
         self.outbox = outbox
         self._probing = bool(config.probe_interval_ns and (config.roster or config.strategy != "random"))
         self._next_probe = 0
@@ -143,7 +154,7 @@ class Node:
 
     def start(self, now: Instant) -> list[Effect]:
         """Call this first.  Registers the peers, sets the first timers, and chooses an incarnation on a new disk."""
-        for peer in self.config.peers:
+        for peer in self.config.peers if self.discovery is None else ():
             self.registry.register_peer(
                 PeerInfo(agent_id=peer.agent_id, addr=peer.addr, public_key=peer.agent_id, region=peer.region)
             )
@@ -155,6 +166,8 @@ class Node:
         started = Event("started", {"incarnation": self.replica.incarnation.hex(), "held": len(self.replica.log.held)})
         out: Changes = [*records, *self._recovered, started, SetTimer(GOSSIP_TIMER, self._next_round)]
         self._recovered = []
+        if self.discovery is not None:
+            out += self.discovery.start(now)
         for liar in self.replica.log.proofs:
             self.registry.prove_faulty(liar)
         if not self._probing:
@@ -165,11 +178,20 @@ class Node:
             out.append(SetTimer(PROBE_TIMER, self._next_probe))
         return self._release(out)
 
+    def leave(self, now: Instant) -> list[Effect]:
+        """Tell the peers that this node leaves, and refuse writes from now on.  Does nothing with static peers."""
+        return self._release(self.discovery.leave(now)) if self.discovery is not None else []
+
     def receive(self, now: Instant, peer: AgentId, frame: bytes) -> list[Effect]:
         """Process a frame from `peer`.
 
         An invalid frame is counted and dropped.  The peer loses reputation if it is responsible.
         """
+        if self.discovery is not None and (introduced := self.discovery.introduce(now, peer, frame)):
+            return [*self._release(introduced), *self._receive(now, peer, frame)]
+        return self._receive(now, peer, frame)
+
+    def _receive(self, now: Instant, peer: AgentId, frame: bytes) -> list[Effect]:
         start = self.phases.now()
         if self._stalled and not is_free(frame):
             self.validator.rejected["stalled"] += 1
@@ -188,6 +210,11 @@ class Node:
             return self._release(self.gossip.on_pull(now, peer, message))  # type: ignore[arg-type]
         if kind is Delta:
             return self._took_in(now, partial(self.gossip.merge_state, now, message.commits, source=peer))  # type: ignore[union-attr]
+        if isinstance(message, (Hello, Known, Peers)):
+            return self._release(self.discovery.on_frame(now, peer, message)) if self.discovery is not None else []
+        if peer not in self._configured:  # a discovered peer must not count towards a quorum
+            self.validator.rejected["no-voter"] += 1
+            return []
         frames = partial(self.member.on_frame, now, peer, message)  # type: ignore[arg-type]
         return self._took_in(now, frames) if kind is Propose else self._release(frames())
 
@@ -213,6 +240,8 @@ class Node:
             if not self._stalled:
                 out = [*self.gossip.check_convergence(), *self.gossip.gossip_round(now)]
                 out += self._observations()
+            if self.discovery is not None:
+                out += self.discovery.round(stalled=self._stalled)
             self._next_round = _following(self._next_round, self.config.gossip_interval_ns, now)
             return self._release([*out, SetTimer(GOSSIP_TIMER, self._next_round)])
         if timer == PROBE_TIMER:
@@ -275,12 +304,13 @@ class Node:
         verified even if the result was cached.
         """
         outbox, replica, ballots = self.outbox, self.replica, self.member.ballots
+        records = self.discovery.table.verified if self.discovery is not None else 0
         return {
             "frames_sent": outbox.sent.total(),
             "bytes_sent": outbox.sent_bytes,
             "bytes_encoded": outbox.sent_bytes + self._journal_bytes,
             "bytes_decoded": self.validator.decoded_bytes + self._read_bytes,
-            "signatures_verified": replica.verified + (ballots.verified if ballots is not None else 0),
+            "signatures_verified": replica.verified + records + (ballots.verified if ballots is not None else 0),
             "operations_folded": replica.state.folded,
         }
 
@@ -316,7 +346,7 @@ class Node:
             return self._release(self.member.after_quorum(now, request, partial(self._read, what)))
         return self._release([Reply(request, self._answer(now, what))])
 
-    def _answer(self, now: Instant, what: Read | Digest | CertificateOf | Status) -> Result:
+    def _answer(self, now: Instant, what: Read | Digest | CertificateOf | Status | Members) -> Result:
         if isinstance(what, Read):
             return self._read(what)
         if isinstance(what, Digest):
@@ -325,12 +355,17 @@ class Node:
         if isinstance(what, CertificateOf):
             kept = self.member.ballots.certificates if self.member.ballots is not None else {}
             return Kept(kept.get(what.commit))
+        if isinstance(what, Members):
+            heard = self.registry.heard_since(now.monotonic - self.config.peer_timeout_ns)
+            return View(tuple(sorted([self.agent_id, *heard])))
         return self._status(now)
 
     def _write(self, now: Instant, request: int, what: Write) -> Changes:
         if self.agent_id in self.replica.log.proofs:
             why = "this node's own key is proven to have forked: nobody would take in what it writes"
             return [Reply(request, Refusal(why))]
+        if self.discovery is not None and self.discovery.left:
+            return [Reply(request, Refusal("this node has left the mesh; restart it to join again"))]
         shut = self.member.gate(now, what.level)
         if shut is not None:
             return [Reply(request, shut)]
@@ -383,6 +418,8 @@ class Node:
         """
         records = [one for one in out if isinstance(one, Record)]
         effects = [one for one in out if not isinstance(one, Record)]
+        if self.discovery is not None:  # voters are known before their addresses are
+            effects = [one for one in effects if not isinstance(one, Send) or one.peer in self.discovery.routes]
         if self.registry.changes:
             effects = [*self._standing(), *effects]
         for record in records:

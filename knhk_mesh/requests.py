@@ -66,7 +66,11 @@ class Status(msgspec.Struct, frozen=True, tag_field="request", tag="status"):
     """Command the state of the node and its peers."""
 
 
-Command = Write | Read | Digest | CertificateOf | Status
+class Members(msgspec.Struct, frozen=True, tag_field="request", tag="members"):
+    """Asks for the members that the node holds to be live."""
+
+
+Command = Write | Read | Digest | CertificateOf | Status | Members
 
 
 class Written(msgspec.Struct, frozen=True):
@@ -105,6 +109,12 @@ class Kept(msgspec.Struct, frozen=True):
     certificate: Certificate | None
 
 
+class View(msgspec.Struct, frozen=True):
+    """The answer to `Members`: this node, and the peers that it has heard within the peer timeout, sorted."""
+
+    members: tuple[bytes, ...]
+
+
 class StatusReport(msgspec.Struct, frozen=True):
     """The state of the node.  `monotonic` and `wall` are its own clocks in nanoseconds."""
 
@@ -140,5 +150,5 @@ class Indefinite(msgspec.Struct, frozen=True):
     reason: str
 
 
-Result = Written | Value | Digests | Kept | StatusReport | Refusal | Indefinite
+Result = Written | Value | Digests | Kept | View | StatusReport | Refusal | Indefinite
 Request = Command  # the released name

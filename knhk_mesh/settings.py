@@ -14,7 +14,8 @@ from typing import Annotated, Literal
 
 import msgspec
 
-from knhk_mesh.config import MILLISECOND, NodeConfig, PeerConfig
+from knhk_mesh.admission import Admission
+from knhk_mesh.config import MILLISECOND, DiscoveryConfig, NodeConfig, PeerConfig
 from knhk_mesh.errors import ConfigError, one_line
 from knhk_mesh.formats.certificates import Roster
 from knhk_mesh.formats.commits import network_id
@@ -29,6 +30,7 @@ _DEEP_KEY = re.compile(rb"""(?:\.[ \t]*+(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*
 _PLACE = re.compile(r" - at `(?:key in )?\$\.?(.*)`$")
 
 Hex32 = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{64}\Z")]
+Hex64 = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{128}\Z")]
 Address = Annotated[str, msgspec.Meta(pattern=r"^.+:[0-9]{1,5}\Z")]
 
 
@@ -54,7 +56,7 @@ class RosterTable(_Table, frozen=True):
 
     epoch: int
     authority: Hex32
-    signature: Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{128}\Z")]
+    signature: Hex64
     gate_local_writes: bool = False
 
 
@@ -87,11 +89,21 @@ class TelemetryTable(_Table, frozen=True):
 
 
 class PeerTable(_Table, frozen=True):
-    """[[peers]]: one other member and its address."""
+    """[[peers]]: one other member and its address.  With [discovery] the address is optional."""
 
     agent: Hex32
-    address: Address
+    address: Address = ""
     region: str = ""
+
+
+class DiscoveryTable(_Table, frozen=True):
+    """[discovery]: this node's admission, and how it finds its peers.  docs/discovery.md explains the keys."""
+
+    authority: Hex32
+    admission: Hex64
+    advertise: Address = ""
+    seeds: tuple[PeerTable, ...] = ()
+    via: dict[str, Address] = {}
 
 
 class NodeFile(_Table, frozen=True):
@@ -114,6 +126,7 @@ class NodeFile(_Table, frozen=True):
     roster: RosterTable | None = None
     telemetry: TelemetryTable | None = None
     peers: tuple[PeerTable, ...] = ()
+    discovery: DiscoveryTable | None = None
 
 
 class Settings(msgspec.Struct, frozen=True):
@@ -128,6 +141,7 @@ class Settings(msgspec.Struct, frozen=True):
     control: str
     telemetry: TelemetryTable | None = None
     clock_file: Path | None = None
+    via: dict[str, str] = {}
 
 
 def read_settings(path: Path) -> Settings:
@@ -171,7 +185,8 @@ def _settings(file: NodeFile, base: Path) -> Settings:
     for place, address in [("listen", file.listen), ("control", file.control)]:
         check_address(place, address)
     for number, peer in enumerate(file.peers):
-        check_address(f"peers[{number}].address", peer.address, port_min=1)
+        if peer.address or file.discovery is None:
+            check_address(f"peers[{number}].address", peer.address, port_min=1)
     gossip = file.gossip
     if not 1 <= gossip.interval_ms <= 60_000:
         raise ConfigError("gossip.interval_ms: is not in 1 .. 60000")
@@ -196,6 +211,7 @@ def _settings(file: NodeFile, base: Path) -> Settings:
         probe_misses=file.probes.misses,
         observe=file.observe,
         roster=_roster(file),
+        discovery=_discovery(file),
         gate_local_writes=file.roster is not None and file.roster.gate_local_writes,
     )
     return Settings(
@@ -208,7 +224,30 @@ def _settings(file: NodeFile, base: Path) -> Settings:
         control=file.control,
         telemetry=file.telemetry,
         clock_file=base / "node.clock",
+        via=file.discovery.via if file.discovery is not None else {},
     )
+
+
+def _discovery(file: NodeFile) -> DiscoveryConfig | None:
+    table = file.discovery
+    if table is None:
+        return None
+    admission = Admission(network_id(file.network), bytes.fromhex(table.authority), bytes.fromhex(table.admission))
+    if not admission.admits(bytes.fromhex(file.agent), admission.signature):
+        raise ConfigError(
+            f'discovery.admission: is not the authority\'s signature for this agent and the network "{file.network}"'
+        )
+    advertise = table.advertise or file.listen
+    check_address("discovery.advertise", advertise, port_min=1)
+    if split_address(advertise)[0] in ("0.0.0.0", "::"):
+        raise ConfigError(f"discovery.advertise: peers cannot dial {advertise}; name an address of this machine")
+    for number, seed in enumerate(table.seeds):
+        check_address(f"discovery.seeds[{number}].address", seed.address, port_min=1)
+    for advertised, dialled in table.via.items():
+        check_address("discovery.via", advertised, port_min=1)
+        check_address(f'discovery.via."{advertised}"', dialled, port_min=1)
+    seeds = tuple(PeerConfig(bytes.fromhex(seed.agent), seed.address) for seed in table.seeds)
+    return DiscoveryConfig(admission, advertise, seeds)
 
 
 def _roster(file: NodeFile) -> Roster | None:
@@ -231,6 +270,8 @@ def _roster(file: NodeFile) -> Roster | None:
 
 def check_address(place: str, address: str, *, port_min: int = 0) -> None:
     """Raise ConfigError unless `address` is "host:port" with a valid host name."""
+    if not address:
+        raise ConfigError(f"{place}: is missing; write host:port")
     port = address.rpartition(":")[2]
     if not re.fullmatch("[0-9]{1,5}", port) or not port_min <= int(port) <= 65535:
         raise ConfigError(f"{place}: {address} has no port of {port_min} to 65535")

@@ -1,6 +1,6 @@
 """Byzantine nodes: a real node with a real key, whose frames are changed before they are sent.
 
-`Liar` wraps a node and has the same five methods, so every program that runs a node can run a Byzantine one.  While a
+`Liar` wraps a node and has the same methods, so every program that runs a node can run a Byzantine one.  While a
 Byzantine fault is in force, its strategy sees each received frame, each sent frame and each gossip round.  A strategy
 can change, drop or add frames.  Several strategies can be in force at once.  Each module explains its strategies, and
 how the mesh defends itself:
@@ -9,7 +9,8 @@ how the mesh defends itself:
     pasts        deep, wide, orphan, scatter
     frames       replay, inflate, behind, withhold, selective, garbage, flood, silent, lie-latency
     votes        double-vote, double-propose, late-propose, hollow-propose, short-certificate
-    strategies   mix: changes to another of these strategies every few rounds; vouch is left out
+    records      sybil
+    strategies   mix: changes to another of these strategies every few rounds; vouch and sybil are left out
 
 Strategies write only to the object `LIARS`, so they do not change the values that clients read.  They report to the
 harness every commit that a correct node may accept, because the checkers need this evidence.

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from knhk_mesh.effects import Effect, Event, Instant, RandomSource, Send
 from knhk_mesh.formats.commits import INCARNATION_BYTES, NO_COMMIT, Commit, Operation, Proof, WireCommit, make_commit
-from knhk_mesh.formats.frames import Delta, Echo, Frame, Probe
+from knhk_mesh.formats.frames import FREE_FRAMES, Delta, Frame
 from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.ledger.replica import committed
 from knhk_mesh.node import Node
@@ -30,10 +30,14 @@ class Attacker:
         self.signer = signer
         self.random = random
         self.network = node.replica.network
-        self.peers: list[AgentId] = [peer.agent_id for peer in node.config.peers]
         self.lies = 0
         self.told: list[Event] = []
         self._written = 0
+
+    @property
+    def peers(self) -> list[AgentId]:
+        """The peers that the node knows now."""
+        return [peer.agent_id for peer in self.node.registry.get_all_peers()]
 
     def some(self, count: int) -> list[AgentId]:
         """`count` different peers, chosen at random.  All peers if there are fewer."""
@@ -48,10 +52,10 @@ class Attacker:
     def frame(self, peer: AgentId, kind: type, *fields: object) -> Send:
         """A frame of type `kind` to `peer`, with the node's session and its next sequence number.
 
-        Probes and echoes are numbered separately from other frames, as on the node itself.  With a number of the wrong
+        FREE_FRAMES are numbered separately from other frames, as on the node itself.  With a number of the wrong
         sequence, the peer would reject the node's next frames as replays.
         """
-        outbox, free = self.node.outbox, kind in (Probe, Echo)
+        outbox, free = self.node.outbox, kind in FREE_FRAMES
         made: Frame = kind(outbox.session, outbox.next(peer, free=free), *fields)
         return outbox.send(peer, made, free=free)
 

@@ -52,6 +52,10 @@ class Liar:
         """Start the wrapped node.  The strategies may change, drop or add frames that it sends."""
         return self._rewritten(now, self.node.start(now))
 
+    def leave(self, now: Instant) -> list[Effect]:
+        """Let the wrapped node leave.  The strategies may change its notice."""
+        return self._rewritten(now, self.node.leave(now))
+
     def receive(self, now: Instant, peer: AgentId, frame: bytes) -> list[Effect]:
         """Show a peer's frame to the strategies, then pass it to the wrapped node unless a strategy drops it."""
         effects: list[Effect] = []

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from faults.byzantine import commits, frames, pasts, votes
+from faults.byzantine import commits, frames, pasts, records, votes
 from faults.byzantine.attacker import Attacker, Strategy
 from knhk_mesh.effects import Effect, Instant, Send
 from knhk_mesh.identity import AgentId
@@ -32,6 +32,7 @@ _SINGLE: dict[str, type[Strategy]] = {
     "double-vote": votes.DoubleVote,
     "double-propose": votes.DoublePropose,
     "late-propose": votes.LatePropose,
+    "sybil": records.Sybil,
 }
 SHUNNED = ("forge", "bad-signature", "clocks", "orphan", "slander", "garbage", "flood")
 """Strategies after which peers may suspect the node.  Peers ignore a suspected node for some time."""
@@ -39,8 +40,8 @@ SHUNNED = ("forge", "bad-signature", "clocks", "orphan", "slander", "garbage", "
 PROVEN = ("equivocate", "double-propose")
 """Strategies that let peers prove the node Byzantine from the first round on.  Peers ignore a proven node for ever."""
 
-NOT_ALONE = ("vouch",)
-"""Strategies that need another node that is already proven Byzantine.  `Mix` leaves them out."""
+NOT_ALONE = ("vouch", "sybil")
+"""Strategies that need another node that is already proven Byzantine, or discovery.  `Mix` leaves them out."""
 
 ROUNDS_EACH = 5
 

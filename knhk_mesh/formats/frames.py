@@ -14,6 +14,11 @@ A frame is one msgpack array.  Its first element names the kind:
     ["propose", session, sequence, commits]                  commits of my own: vote for them
     ["votes", session, sequence, votes]                      my votes for commits of yours
     ["certificates", session, sequence, certificates]        certificates that members have made
+    ["hello", session, sequence, record, digest]             my peer record, and a hash of my peer table
+    ["known", session, sequence, fingerprints]               my peer table: send me the records that I lack
+    ["peers", session, sequence, records]                    peer records
+
+Only nodes with discovery send the last three.
 
 `session` is a random 64-bit number, new at each start of a node.  `sequence` grows by one for each frame to that peer.
 
@@ -40,6 +45,7 @@ import msgspec
 from knhk_mesh.errors import BadFrame
 from knhk_mesh.formats.certificates import Certificate, Vote
 from knhk_mesh.formats.commits import DEPENDENCIES_MAX, ID_BYTES, INCARNATION_BYTES, WIRE_BYTES_MAX, Commit, WireCommit
+from knhk_mesh.formats.peer_records import PeerRecord
 
 FRAME_BYTES_MIN = WIRE_BYTES_MAX + 64
 """The least limit for a frame.  Every commit fits into such a frame, so commits are never split."""
@@ -51,6 +57,7 @@ PROBE_BYTES = 8
 FRONTIER_MAX = DEPENDENCIES_MAX + 1
 VOTES_MAX = 64
 CERTIFICATES_MAX = 16
+RECORDS_MAX = 64
 
 _HEAD = struct.Struct(">8sQ32s")
 
@@ -159,9 +166,34 @@ class Certificates(msgspec.Struct, array_like=True, forbid_unknown_fields=True, 
     certificates: list[Certificate]
 
 
-Frame = Push | Pull | Delta | Probe | Echo | Ask | Frontier | Propose | Votes | Certificates
+class Hello(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="hello", gc=False, frozen=True):
+    """The sender's own peer record, and a hash of its peer table.  It is the only frame that a newcomer may send."""
+
+    session: Counter64
+    sequence: Counter64
+    record: PeerRecord
+    digest: bytes
+
+
+class Known(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="known", gc=False, frozen=True):
+    """A request for all peer records except those with these fingerprints."""
+
+    session: Counter64
+    sequence: Counter64
+    fingerprints: bytes
+
+
+class Peers(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="peers", frozen=True):
+    """Peer records that the receiver probably lacks."""
+
+    session: Counter64
+    sequence: Counter64
+    records: Annotated[list[PeerRecord], msgspec.Meta(max_length=RECORDS_MAX)]
+
+
+Frame = Push | Pull | Delta | Probe | Echo | Ask | Frontier | Propose | Votes | Certificates | Hello | Known | Peers
 FRAME_NAMES: dict[type, str] = {kind: kind.__name__.lower() for kind in get_args(Frame)}
-FREE_FRAMES = (Probe, Echo)
+FREE_FRAMES = (Probe, Echo, Hello)
 """Frames that need not wait for the disk.  They can overtake other frames, and have their own sequence numbers."""
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -187,8 +219,13 @@ def decode_frame(data: bytes, *, bytes_max: int) -> Frame:
 
 
 def is_free(data: bytes) -> bool:
-    """Whether an encoded frame need not wait for the disk: a probe or an echo.  Reads only its first bytes."""
-    return data[1:7] == b"\xa5probe" or data[1:6] == b"\xa4echo"
+    """Whether an encoded frame need not wait for the disk (FREE_FRAMES).  Reads only its first bytes."""
+    return data[1:7] == b"\xa5probe" or data[1:6] == b"\xa4echo" or is_hello(data)
+
+
+def is_hello(data: bytes) -> bool:
+    """Whether an encoded frame is a hello.  Reads only its first bytes."""
+    return data.startswith(b"\x95\xa5hello")
 
 
 def _fits(frame: Frame) -> bool:

@@ -159,7 +159,11 @@ class GossipCoordinator:
         )
         self._phases.merge(self._phases.now() - start)
         for bringer, error in bad:
-            self._validator.charge_commit(now, bringer, error.reason)
+            if self._config.discovery is not None and error.reason in ("stranger", "proof"):
+                # A commit can arrive before the peer record of its author, or of the member that it accuses.
+                self._validator.rejected[f"commit-{error.reason}"] += 1
+            else:
+                self._validator.charge_commit(now, bringer, error.reason)
         return out
 
     def check_convergence(self) -> list[Event]:

@@ -80,6 +80,7 @@ class PeerRegistry:
         self._peers_max = peers_max
         self._peers: dict[AgentId, PeerInfo] = {}
         self._proven: set[AgentId] = set()
+        self._left: set[AgentId] = set()
         self.changes: list[
             tuple[AgentId, bool, int]
         ] = []  # (peer, whether it is suspected, its score); the node reads and clears the list
@@ -117,6 +118,15 @@ class PeerRegistry:
         self._lots[own.agent_id] = self._random.random()
         heapq.heappush(self._watched, (own.last_seen, own.agent_id))
         self._settle(own)
+
+    def set_left(self, agent_id: AgentId, left: bool) -> None:
+        """Store whether the peer has left.  Such a peer is not selected, dialled or heard.  Raises UnknownPeer.
+
+        Its reputation is kept, so that a peer gains nothing by leaving and joining again.
+        """
+        peer = self._known(agent_id)
+        (self._left.add if left else self._left.discard)(agent_id)
+        self._settle(peer)
 
     def get_peer(self, agent_id: AgentId) -> PeerInfo | None:
         """The record of a peer, or None if it is not registered."""
@@ -248,16 +258,20 @@ class PeerRegistry:
     # Counts
 
     def peer_count(self) -> int:
-        """The number of registered peers, without this node."""
-        return len(self._peers)
+        """The number of registered peers, without this node and without peers that have left."""
+        return len(self._peers) - len(self._left)
+
+    def heard_since(self, since: int) -> list[AgentId]:
+        """The peers that have sent a frame after the time `since`, and have not left."""
+        since = max(since, NEVER)
+        return [agent for agent, peer in self._peers.items() if peer.last_seen > since and agent not in self._left]
 
     def active_peer_count(self, now: int) -> int:
         """The number of members heard within `active_timeout_ns`, including this node.
 
         Takes O(peers), so do not call it for each frame.
         """
-        since = now - self._active_timeout_ns
-        return 1 + sum(peer.last_seen > since and peer.last_seen != NEVER for peer in self._peers.values())
+        return 1 + len(self.heard_since(now - self._active_timeout_ns))
 
     def is_selectable(self, agent_id: AgentId) -> bool:
         """Whether this peer can be selected: its reputation is good and it is not dormant."""
@@ -282,7 +296,8 @@ class PeerRegistry:
         return peer
 
     def _in_good_standing(self, peer: PeerInfo) -> bool:
-        return peer.reputation >= self._threshold and peer.agent_id not in self._proven
+        agent = peer.agent_id
+        return peer.reputation >= self._threshold and agent not in self._proven and agent not in self._left
 
     def _order(self, peer: PeerInfo) -> tuple[float, float, AgentId]:
         return (peer.latency_ms, self._lots[peer.agent_id], peer.agent_id)

@@ -29,9 +29,11 @@ from knhk_mesh.requests import (
     Digests,
     Indefinite,
     Kept,
+    Members,
     Read,
     Refusal,
     Value,
+    View,
     Write,
     Written,
 )
@@ -75,6 +77,8 @@ class ControlApi:
                 web.get("/certificates/{commit}", get_certificate),
                 web.get("/digest", get_digest),
                 web.get("/status", get_status),
+                web.get("/members", get_members),
+                web.post("/leave", post_leave),
                 web.get("/events", get_events),
                 web.get("/ticks", get_ticks),
                 web.get("/metrics", get_metrics),
@@ -230,6 +234,22 @@ async def get_digest(request: web.Request) -> web.Response:
     return answer(
         {"root": result.root.hex(), "digest": result.digest.hex(), "heads": [head.hex() for head in result.heads]}
     )
+
+
+async def get_members(request: web.Request) -> web.Response:
+    """The agent ids of the members that the node holds to be live, its own included."""
+    async with asyncio.timeout(ANSWER_SECONDS_MAX):
+        result = await request.app[SERVER].submit(Members())
+    if isinstance(result, Refusal):
+        return _refused(result)
+    assert isinstance(result, View)
+    return answer({"members": [agent.hex() for agent in result.members]})
+
+
+async def post_leave(request: web.Request) -> web.Response:
+    """Tell the peers that the node goes for good.  The process runs until SIGTERM."""
+    request.app[SERVER].leave()
+    return answer({})
 
 
 async def get_status(request: web.Request) -> web.Response:

@@ -61,9 +61,10 @@ def make_exporter(settings: Settings) -> Exporter | None:
 
 
 def make_transport(settings: Settings) -> Transport | None:
-    """The transport for these settings, or None for a node without peers."""
-    peers = [(peer.agent_id, peer.addr) for peer in settings.config.peers]
-    if not peers:
+    """The transport for these settings, or None for a node without peers and without discovery."""
+    discovery = settings.config.discovery
+    peers = [(peer.agent_id, peer.addr) for peer in settings.config.peers] if discovery is None else []
+    if not peers and discovery is None:
         return None
     if settings.transport == "quic":
         from knhk_mesh.transport.quic import QuicTransport as Chosen
@@ -74,5 +75,6 @@ def make_transport(settings: Settings) -> Transport | None:
         network=settings.config.network,
         listen=settings.listen,
         peers=peers,
+        admission=discovery.admission if discovery is not None else None,
         config=TransportConfig(frame_bytes_max=settings.config.frame_bytes_max),
     )

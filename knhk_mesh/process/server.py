@@ -91,6 +91,7 @@ class NodeServer:
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._requests: dict[int, asyncio.Future[Result]] = {}
         self._next_request = 0
+        self._routes_revision = 0
 
     @property
     def wall_offset_ns(self) -> int:
@@ -126,6 +127,10 @@ class NodeServer:
             return result
         finally:
             self._requests.pop(number, None)
+
+    def leave(self) -> None:
+        """Tell the peers that this node goes for good."""
+        self._call(self.node.leave)
 
     async def status(self) -> tuple[StatusReport | Refusal, list[LinkReport]]:
         """The node's status report, and the state of the transport's links."""
@@ -177,8 +182,16 @@ class NodeServer:
         self._tally.at = now.monotonic
         try:
             self._carry_out(call(now, *arguments))
+            self._follow_routes()
         except Exception as error:
             self._end(error)
+
+    def _follow_routes(self) -> None:
+        """Let the transport dial the peers that the node has discovered."""
+        discovery, via = self.node.discovery, self.settings.via
+        if discovery is not None and self._transport is not None and discovery.revision != self._routes_revision:
+            self._routes_revision = discovery.revision
+            self._transport.set_peers({peer: via.get(address, address) for peer, address in discovery.routes.items()})
 
     def _end(self, error: Exception) -> None:
         if not self.finished.done():

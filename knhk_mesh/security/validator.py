@@ -170,7 +170,7 @@ class ByzantineValidator:
         return allowance
 
     def may_open(self, now: int, peer: AgentId) -> bool:
-        """Whether one more commit from `peer` may be decoded now.  If not, gossip sends it again."""
+        """Whether one more commit or peer record from `peer` may be checked now.  If not, gossip sends it again."""
         if self._allowance(now, peer).commits.take(now):
             return True
         self.rejected["commit-throttled"] += 1
@@ -227,6 +227,12 @@ class ByzantineValidator:
         if reason == "epoch":
             return
         self._registry.update_reputation(peer, -CHARGE_BAD_COMMIT, now=now.monotonic)
+
+    def charge_record(self, now: Instant, peer: AgentId, reason: str) -> None:
+        """Count an invalid peer record, and reduce the score of its sender if that is a member."""
+        self.rejected[f"record-{reason}"] += 1
+        if self._registry.get_peer(peer) is not None:
+            self._registry.update_reputation(peer, -CHARGE_BAD_COMMIT, now=now.monotonic)
 
     def charge_commit(self, now: Instant, peer: AgentId, reason: str) -> None:
         """Reduce the score of `peer`, which sent an invalid commit.  A correct node never forwards one."""

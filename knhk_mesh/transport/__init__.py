@@ -14,6 +14,7 @@ The counters of a transport:
     silent, closed, unreachable     ended connections and attempts: nothing was received, the other end closed it,
      attempt-timeout                no program listens there, the attempt took too long
     wrong-certificate               the other end does not have the key of the dialled peer
+    bad-address                     a discovered peer has advertised an address that cannot exist
     handshake-failed                the TLS or QUIC handshake failed
     bad-magic, bad-total            an acceptor that violated the protocol
     oversized, bad-stream           a dialler that violated the protocol; bad-stream is also for an acceptor
@@ -26,7 +27,7 @@ The counters of a transport:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Protocol
 
 import msgspec
@@ -115,6 +116,9 @@ class Transport(Protocol):
 
     async def start(self) -> None:
         """Listen, and start to dial every peer.  Raises TransportError."""
+
+    def set_peers(self, addresses: Mapping[AgentId, str]) -> None:
+        """Dial exactly these peers from now on."""
 
     def send_message(self, peer: AgentId, frame: bytes) -> bool:
         """Queue `frame` for `peer`.  Returns False if it was dropped; `counters` then has the reason."""

@@ -13,6 +13,7 @@ import secrets
 import time
 from collections import Counter
 
+from knhk_mesh.admission import Admission
 from knhk_mesh.identity import AgentId
 from knhk_mesh.transport import Sink, TransportConfig
 from knhk_mesh.transport.carrier import Connection
@@ -63,7 +64,7 @@ class Accepted:
 
 
 class Acceptor:
-    """All accepted connections.  Only `members` may dial.  `counters` counts refused connections by reason."""
+    """All accepted connections.  `AcceptorChannel` says which agents may dial.  `counters` counts refusals by reason."""
 
     def __init__(
         self,
@@ -73,10 +74,12 @@ class Acceptor:
         members: frozenset[AgentId],
         config: TransportConfig,
         counters: Counter[str],
+        admission: Admission | None = None,
     ) -> None:
         self.sink: Sink = lambda peer, frame: None
         self._me = me
         self._network = network
+        self._admission = admission
         self._members = members
         self._config = config
         self._counters = counters
@@ -97,6 +100,7 @@ class Acceptor:
             network=self._network,
             nonce=secrets.token_bytes(NONCE_BYTES),
             members=self._members,
+            admission=self._admission,
             config=self._config,
         )
         accepted = Accepted(self, channel, connection)

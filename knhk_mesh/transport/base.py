@@ -6,9 +6,11 @@ import asyncio
 import time
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from functools import partial
 from random import Random, SystemRandom
 
+from knhk_mesh.admission import Admission
 from knhk_mesh.effects import RandomSource
 from knhk_mesh.errors import ConfigError
 from knhk_mesh.identity import AgentId, Signer
@@ -27,7 +29,8 @@ class BaseTransport(ABC):
     """Implements `knhk_mesh.transport.Transport` except for the sockets.
 
     `seed` is the private key's 32 bytes, for the authentication and the certificate.  `peers` are (agent id,
-    "host:port").  Only they may dial this node.  Raises ConfigError for an invalid address.
+    "host:port").  Only they may dial this node, or with an `admission` all agents that its authority has admitted.
+    Raises ConfigError for an invalid address.
     """
 
     def __init__(
@@ -39,6 +42,7 @@ class BaseTransport(ABC):
         peers: Sequence[tuple[AgentId, str]],
         config: TransportConfig | None = None,
         random: RandomSource | None = None,
+        admission: Admission | None = None,
     ) -> None:
         self.counters: Counter[str] = Counter()
         self._config = config or TransportConfig()
@@ -55,21 +59,20 @@ class BaseTransport(ABC):
             members=frozenset(agent for agent, _ in peers),
             config=self._config,
             counters=self.counters,
+            admission=admission,
         )
         random = random or Random(SystemRandom().getrandbits(256))
-        self._diallers = {
-            agent: Dialler(
-                agent,
-                address,
-                signer=signer,
-                network=network,
-                config=self._config,
-                random=random,
-                dial=self._dial,
-                counters=self.counters,
-            )
-            for agent, address in peers
-        }
+        self._make_dialler = partial(
+            Dialler,
+            signer=signer,
+            network=network,
+            config=self._config,
+            random=random,
+            dial=self._dial,
+            counters=self.counters,
+            admission=admission,
+        )
+        self._diallers = {agent: self._make_dialler(agent, address) for agent, address in peers}
         self._unflushed: dict[Dialler, None] = {}
         self._ticker: asyncio.TimerHandle | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -116,6 +119,21 @@ class BaseTransport(ABC):
         self._acceptor.tick(now)
         for dialler in self._diallers.values():
             dialler.tick(now, starved=starved)
+
+    def set_peers(self, addresses: Mapping[AgentId, str]) -> None:
+        """Dial exactly these peers from now on.  A connection stays if its peer's address is unchanged."""
+        for agent, dialler in list(self._diallers.items()):
+            if addresses.get(agent) != dialler.address:
+                self._diallers.pop(agent).end()
+        for agent, address in addresses.items():
+            if agent in self._diallers:
+                continue
+            try:
+                split_address(address)
+            except ValueError:
+                self.counters["bad-address"] += 1
+            else:
+                self._diallers[agent] = self._make_dialler(agent, address)
 
     def send_message(self, peer: AgentId, frame: bytes) -> bool:
         """Queue `frame` for `peer`.  Returns False if it was dropped."""

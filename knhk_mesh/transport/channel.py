@@ -12,6 +12,9 @@ new for each connection.  It cannot be relayed, because it names the acceptor, a
 can send the nonce over this connection.  A TLS exporter would do the same, but neither Python's `ssl` nor aioquic
 offers one.
 
+With discovery the acceptor cannot know every dialler.  It then sends MAGIC_ADMISSION, and the dialler appends its
+admission (64) to the proof.
+
 `total` is the acknowledgement: the number of bytes received after the proof.  A ping has returned when `total` includes
 it.  The acceptor sends `total` at once after a ping, after each ACKNOWLEDGE_BYTES, and on a slow link after
 ACKNOWLEDGE_INTERVAL_NS.
@@ -24,10 +27,12 @@ from __future__ import annotations
 
 from collections import deque
 
+from knhk_mesh.admission import Admission
 from knhk_mesh.identity import AGENT_ID_BYTES, SIGNATURE_BYTES, AgentId, Signer, verify
 from knhk_mesh.transport import LENGTH_BYTES, TransportConfig
 
 MAGIC = b"knhk\r\n\x001"
+MAGIC_ADMISSION = b"knhk\r\n\x002"
 NONCE_BYTES = 32
 HELLO_BYTES = len(MAGIC) + NONCE_BYTES
 PROOF_BYTES = AGENT_ID_BYTES + SIGNATURE_BYTES
@@ -51,7 +56,15 @@ class DiallerChannel:
     or fewer than before).
     """
 
-    def __init__(self, signer: Signer, *, network: str, peer: AgentId, config: TransportConfig) -> None:
+    def __init__(
+        self,
+        signer: Signer,
+        *,
+        network: str,
+        peer: AgentId,
+        config: TransportConfig,
+        admission: Admission | None = None,
+    ) -> None:
         self.connected = False
         self.failed: str | None = None
         self.queued_bytes = 0
@@ -61,6 +74,7 @@ class DiallerChannel:
         self._signer = signer
         self._network = network
         self._peer = peer
+        self._magic, self._admission = (MAGIC, b"") if admission is None else (MAGIC_ADMISSION, admission.signature)
         self._config = config
         self._buffer = b""
         self._greeted = False
@@ -76,7 +90,7 @@ class DiallerChannel:
         self._buffer += data
         out = b""
         if not self._greeted:
-            if not MAGIC.startswith(self._buffer[: len(MAGIC)]):
+            if not self._magic.startswith(self._buffer[: len(MAGIC)]):
                 self.failed = "bad-magic"
             if self.failed is not None or len(self._buffer) < HELLO_BYTES:
                 return b""
@@ -91,7 +105,7 @@ class DiallerChannel:
     def _prove(self, nonce: bytes) -> bytes:
         self._greeted = True
         me = self._signer.agent_id
-        return me + self._signer.sign(proof_message(self._network, self._peer, me, nonce))
+        return me + self._signer.sign(proof_message(self._network, self._peer, me, nonce)) + self._admission
 
     def _take_total(self, now: int, total: int) -> None:
         if self.failed is not None or not self._acknowledged <= total <= self._given:
@@ -150,25 +164,35 @@ class DiallerChannel:
 
 
 class AcceptorChannel:
-    """The end that receives frames.  `nonce` has 32 new random bytes.  Only `members` may dial.
+    """The end that receives frames.  `nonce` has 32 new random bytes.
+
+    Only `members` may dial, or with an `admission` all agents that its authority has admitted.
 
     `peer` is the dialler after its authentication.  `total` counts the bytes received since then.  `failed` is
     stranger, bad-proof or oversized.
     """
 
     def __init__(
-        self, me: AgentId, *, network: str, nonce: bytes, members: frozenset[AgentId], config: TransportConfig
+        self,
+        me: AgentId,
+        *,
+        network: str,
+        nonce: bytes,
+        members: frozenset[AgentId],
+        config: TransportConfig,
+        admission: Admission | None = None,
     ) -> None:
         assert len(nonce) == NONCE_BYTES
         self.peer: AgentId | None = None
         self.failed: str | None = None
         self.heard_at: int | None = None
-        self.hello = MAGIC + nonce
+        self.hello = (MAGIC if admission is None else MAGIC_ADMISSION) + nonce
         self.total = 0
         self._me = me
         self._network = network
         self._nonce = nonce
         self._members = members
+        self._admission = admission
         self._config = config
         self._buffer = bytearray()
         self._acknowledged = -1
@@ -181,13 +205,14 @@ class AcceptorChannel:
             return []
         self._buffer += data
         if self.peer is None:
-            if len(self._buffer) < PROOF_BYTES:
+            size = PROOF_BYTES if self._admission is None else PROOF_BYTES + SIGNATURE_BYTES
+            if len(self._buffer) < size:
                 return []
-            self._check_proof(bytes(self._buffer[:PROOF_BYTES]))
+            self._check_proof(bytes(self._buffer[:size]))
             if self.failed is not None:
                 self._buffer.clear()
                 return []
-            del self._buffer[:PROOF_BYTES]
+            del self._buffer[:size]
             self.total += len(self._buffer)
         else:
             self.total += len(data)
@@ -195,8 +220,9 @@ class AcceptorChannel:
         return self._split()
 
     def _check_proof(self, proof: bytes) -> None:
-        dialler, signature = proof[:AGENT_ID_BYTES], proof[AGENT_ID_BYTES:]
-        if dialler not in self._members:
+        dialler, signature = proof[:AGENT_ID_BYTES], proof[AGENT_ID_BYTES:PROOF_BYTES]
+        admission = self._admission
+        if not (dialler in self._members if admission is None else admission.admits(dialler, proof[PROOF_BYTES:])):
             self.failed = "stranger"
         elif not verify(dialler, proof_message(self._network, self._me, dialler, self._nonce), signature):
             self.failed = "bad-proof"

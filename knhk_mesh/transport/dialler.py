@@ -13,6 +13,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 
+from knhk_mesh.admission import Admission
 from knhk_mesh.effects import RandomSource
 from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.transport import LinkReport, TransportConfig
@@ -70,11 +71,13 @@ class Dialler:
         random: RandomSource,
         dial: Dial,
         counters: Counter[str],
+        admission: Admission | None = None,
     ) -> None:
         self.peer = peer
-        self._address = address
+        self.address = address
         self._signer = signer
         self._network = network
+        self._admission = admission
         self._config = config
         self._random = random
         self._dial = dial
@@ -114,13 +117,15 @@ class Dialler:
         if len(self._attempts) >= self._config.attempts_max:
             # Keep the newest attempts: they find a repaired link first.  The oldest had the most time and failed.
             self._give_up(self._attempts[0], "attempt-timeout")
-        channel = DiallerChannel(self._signer, network=self._network, peer=self.peer, config=self._config)
+        channel = DiallerChannel(
+            self._signer, network=self._network, peer=self.peer, config=self._config, admission=self._admission
+        )
         attempt = Attempt(self, channel, now)
         self._attempts.append(attempt)
         self._next_attempt = now + int(self._backoff * (0.8 + 0.2 * self._random.random()))
         self._backoff = min(2 * self._backoff, self._config.backoff_max_ns)
         self._counters["dialled"] += 1
-        attempt.connection = self._dial(self.peer, self._address, attempt)
+        attempt.connection = self._dial(self.peer, self.address, attempt)
 
     def _give_up(self, attempt: Attempt, reason: str) -> None:
         assert attempt.connection is not None

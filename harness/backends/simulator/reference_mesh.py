@@ -27,12 +27,14 @@ from knhk_mesh.requests import (
     Digests,
     Indefinite,
     Kept,
+    Members,
     Read,
     Refusal,
     Result,
     Status,
     StatusReport,
     Value,
+    View,
     Write,
     Written,
 )
@@ -75,6 +77,8 @@ class ReferenceMesh:
         """Turn a request of the harness into a request of the mesh."""
         if ask.action == "digest":
             return Digest()
+        if ask.action == "members":
+            return Members()
         if ask.action == "status":
             return Status()
         if ask.action == "certificate":
@@ -103,6 +107,8 @@ class ReferenceMesh:
                 return Answer(
                     "ok", value={"accepted": result.accepted, "pending": result.pending, "active": result.active}
                 )
+            case View():
+                return Answer("ok", value=[agent.hex() for agent in result.members])
             case Indefinite():
                 return Answer("info", error=result.reason)
             case Refusal():

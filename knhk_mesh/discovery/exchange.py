@@ -1,0 +1,201 @@
+"""Spreads peer records, and keeps the peer registry in step with them.
+
+    A                                          B
+    hello(A's record, digest of A's table) --> stores the record; equal digests: the exchange ends
+                        <--------------------- known(fingerprints of B's table), to one such peer per round
+    peers(the records that B lacks) ---------> stores the records, and greets each new peer
+
+A node greets its seeds and its stored peers at its start.  Afterwards it greets them in turn, each at least once in
+HELLO_ROUNDS gossip rounds.  Silent peers are greeted for ever, because a dead peer looks like a partitioned one.
+
+A record says where a member is, and not that the member is alive.  Only a frame from the member itself shows that.  So
+gossip cannot revive a dead node, and a Byzantine node cannot declare a correct one dead.  The price is n / HELLO_ROUNDS
+hellos per node and round.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable
+
+import msgspec
+
+from knhk_mesh.config import HELLO_ROUNDS, NodeConfig
+from knhk_mesh.discovery.table import PeerTable
+from knhk_mesh.effects import Changes, Instant, RandomSource, Record, Send
+from knhk_mesh.errors import BadFrame, ConfigError
+from knhk_mesh.formats.commits import Verify
+from knhk_mesh.formats.frames import RECORDS_MAX, Hello, Known, Peers, decode_frame, is_hello
+from knhk_mesh.formats.peer_records import VERSION_MAX, PeerRecord, sign_record
+from knhk_mesh.gossip.outbox import Outbox
+from knhk_mesh.identity import AgentId, Signer
+from knhk_mesh.peer_registry.registry import PeerRegistry
+from knhk_mesh.peer_registry.selection import PeerInfo
+from knhk_mesh.security.validator import ByzantineValidator
+
+HELLOS_MIN = 2
+
+
+class Discovery:
+    """The discovery of one node.  It adds each admitted member to `authors`, whose commits the replica accepts.
+
+    `routes` has the address of each peer that the transport must dial.  `revision` grows when the routes change.
+    """
+
+    def __init__(
+        self,
+        config: NodeConfig,
+        signer: Signer,
+        registry: PeerRegistry,
+        validator: ByzantineValidator,
+        outbox: Outbox,
+        *,
+        authors: set[AgentId],
+        random: RandomSource,
+        verify: Verify,
+    ) -> None:
+        assert config.discovery is not None
+        self.table = PeerTable(config.discovery.admission, verify)
+        self.routes: dict[AgentId, str] = {}
+        self.revision = 0
+        self.left = False
+        self._config = config
+        self._own = config.discovery
+        self._signer = signer
+        self._me = signer.agent_id
+        self._registry = registry
+        self._validator = validator
+        self._outbox = outbox
+        self._authors = authors
+        self._random = random
+        self._turns: deque[AgentId] = deque()
+        self._differing: dict[AgentId, None] = {}
+
+    def recover(self, records: Iterable[Record]) -> None:
+        """Load the peers from the journal, except those of a former authority.  Raises ConfigError."""
+        newest: dict[AgentId, PeerRecord] = {}
+        for place, entry in enumerate(records):
+            if entry.kind == "peer":
+                try:
+                    record = msgspec.msgpack.decode(entry.data, type=PeerRecord)
+                except (msgspec.DecodeError, UnicodeDecodeError) as error:
+                    raise ConfigError(f"journal record {place} is no peer record: {error}") from None
+                newest[record.agent] = record
+        for record in newest.values():
+            if self.table.defect(record) is None:
+                self._store(record)
+
+    def start(self, now: Instant) -> Changes:
+        """Greet the seeds and the stored peers.  A configured address is used until the peer's record arrives."""
+        for seed in (*self._config.peers, *self._own.seeds):
+            if seed.addr and seed.agent_id != self._me:
+                self._route(seed.agent_id, seed.addr)
+        return self._announce(now)
+
+    def leave(self, now: Instant) -> Changes:
+        """Send this node's tombstone to all peers.  The node joins again at its next start."""
+        if self.left:
+            return []
+        self.left = True
+        return self._announce(now)
+
+    def round(self, *, stalled: bool) -> list[Send]:
+        """Greet the peers whose turn has come, and ask one peer with another table for its records."""
+        count = min(len(self._turns), max(HELLOS_MIN, -(-len(self._turns) // HELLO_ROUNDS)))
+        frames = [self._hello(self._turns[place]) for place in range(count)]
+        self._turns.rotate(-count)
+        differing, self._differing = list(self._differing), {}
+        if differing and not stalled:
+            # The choice is uniform, so a Byzantine node gains nothing by greeting first or often.
+            peer, outbox = differing[int(self._random.random() * len(differing))], self._outbox
+            frames.append(outbox.send(peer, Known(outbox.session, outbox.next(peer), self.table.fingerprints())))
+        return frames
+
+    def introduce(self, now: Instant, peer: AgentId, data: bytes) -> Changes:
+        """If `data` is the hello of a peer that is unknown or has left, take its record.
+
+        This comes before the validator, which refuses all frames of such a peer.
+        """
+        known = self.table.records.get(peer)
+        if (known is not None and not known.left) or not is_hello(data):
+            return []
+        try:
+            hello = decode_frame(data, bytes_max=self._config.frame_bytes_max)
+        except BadFrame:
+            return []
+        assert isinstance(hello, Hello)
+        return self._merge(now, peer, [hello.record]) if hello.record.agent == peer else []
+
+    def on_frame(self, now: Instant, peer: AgentId, frame: Hello | Known | Peers) -> Changes:
+        """Process a frame that the validator has passed."""
+        if isinstance(frame, Peers):
+            return self._merge(now, peer, frame.records)
+        if isinstance(frame, Known):
+            if not self._validator.may_pull(now.monotonic, peer):
+                return []
+            records, outbox = self.table.missing_from(frame.fingerprints)[:RECORDS_MAX], self._outbox
+            return [outbox.send(peer, Peers(outbox.session, outbox.next(peer), records))] if records else []
+        out = self._merge(now, peer, [frame.record])
+        if peer in self.routes:
+            self._route(peer, self.table.records[peer].address)
+            if frame.digest != self.table.digest():
+                self._differing[peer] = None
+        return out
+
+    def _merge(self, now: Instant, source: AgentId, records: Iterable[PeerRecord]) -> Changes:
+        out: Changes = []
+        for record in filter(self.table.is_new, records):
+            if source in self.table.records and not self._validator.may_open(now.monotonic, source):
+                break
+            if defect := self.table.defect(record):
+                self._validator.charge_record(now, source, defect)
+                break
+            if not self.table.has_room(now.monotonic, record.agent):
+                self._validator.rejected["record-limit"] += 1
+            elif record.agent == self._me:  # signed before this node lost its disk
+                self.table.put(record)
+                out += self._announce(now)
+            else:
+                out.append(self._store(record))
+                if not record.left:
+                    out.append(self._hello(record.agent))
+        return out
+
+    def _announce(self, now: Instant) -> Changes:
+        """Sign a new record and send it to all peers.  The wall clock lets versions grow after the disk was lost."""
+        former = self.table.records.get(self._me)
+        version = min(VERSION_MAX, max(former.version + 1 if former else 0, now.wall // 1_000_000))
+        own, region = self._own, self._config.region
+        record = sign_record(
+            self._signer, own.admission, version=version, address=own.advertise, region=region, left=self.left
+        )
+        return [self._store(record), *map(self._hello, self.routes)]
+
+    def _store(self, record: PeerRecord) -> Record:
+        agent = record.agent
+        self.table.put(record)
+        self._authors.add(agent)
+        if agent != self._me:
+            peer = PeerInfo(agent_id=agent, addr=record.address, public_key=agent, region=record.region)
+            self._registry.register_peer(peer)
+            self._registry.set_left(agent, record.left)
+            self._route(agent, None if record.left else record.address)
+        return Record("peer", msgspec.msgpack.encode(record))
+
+    def _route(self, peer: AgentId, address: str | None) -> None:
+        if self.routes.get(peer) == address:
+            return
+        self.revision += 1
+        if address is None:
+            del self.routes[peer]
+            self._turns.remove(peer)
+            return
+        if peer not in self.routes:
+            # Nodes learn their peers in a similar order.  A random place keeps them from greeting one peer together.
+            self._turns.insert(int(self._random.random() * (len(self._turns) + 1)), peer)
+        self.routes[peer] = address
+
+    def _hello(self, peer: AgentId) -> Send:
+        outbox = self._outbox
+        hello = Hello(outbox.session, outbox.next(peer, free=True), self.table.records[self._me], self.table.digest())
+        return outbox.send(peer, hello, free=True)

@@ -1,0 +1,76 @@
+"""The peer table: the newest valid record of each member, this node's included.
+
+A record replaces only an older record of the same member, so replayed gossip changes nothing.  The record of a member
+that has left stays as a tombstone.  The tombstone refuses older records, and shows that the member's commits are valid.
+"""
+
+from __future__ import annotations
+
+from hashlib import blake2b
+
+from knhk_mesh.admission import Admission
+from knhk_mesh.formats.commits import Verify
+from knhk_mesh.formats.peer_records import FINGERPRINT_BYTES, PeerRecord
+from knhk_mesh.identity import AgentId
+from knhk_mesh.security.quotas import TokenBucket
+
+MEMBERS_MAX = 4096
+"""The fingerprints of a full table fit into the smallest frame."""
+VERSIONS_A_SECOND, VERSIONS_BURST = 1, 16
+"""How fast one member's record may change.  Each version costs every node a journal record."""
+
+
+class PeerTable:
+    """The records of the members that the authority of `admission` has admitted."""
+
+    def __init__(self, admission: Admission, verify: Verify) -> None:
+        self.records: dict[AgentId, PeerRecord] = {}
+        self.verified = 0
+        self._admission = admission
+        self._verify = verify
+        self._fingerprints: dict[AgentId, bytes] = {}
+        self._quotas: dict[AgentId, TokenBucket] = {}
+        self._digest: bytes | None = None
+
+    def is_new(self, record: PeerRecord) -> bool:
+        """Whether `record` is newer than the table's.  The signature breaks ties, so all nodes keep the same record."""
+        known = self.records.get(record.agent)
+        return known is None or (record.version, record.signature) > (known.version, known.signature)
+
+    def defect(self, record: PeerRecord) -> str | None:
+        """Why every node refuses `record`: "unadmitted" or "forged".  None if the record is valid."""
+        self.verified += 1
+        if not self._admission.admits(record.agent, record.admission, self._verify):
+            return "unadmitted"
+        self.verified += 1
+        if not self._verify(record.agent, record.statement(self._admission.network), record.signature):
+            return "forged"
+        return None
+
+    def has_room(self, now: int, agent: AgentId) -> bool:
+        """Whether the limits allow another record of `agent` now.  A true answer uses the agent's quota."""
+        if agent not in self.records:
+            return len(self.records) < MEMBERS_MAX
+        quota = self._quotas.setdefault(agent, TokenBucket(rate=VERSIONS_A_SECOND, burst=VERSIONS_BURST, now=now))
+        return quota.take(now)
+
+    def put(self, record: PeerRecord) -> None:
+        """Store a record that the caller has checked."""
+        self.records[record.agent] = record
+        self._fingerprints[record.agent] = record.fingerprint()
+        self._digest = None
+
+    def fingerprints(self) -> bytes:
+        """The fingerprints of all records, sorted and joined."""
+        return b"".join(sorted(self._fingerprints.values()))
+
+    def digest(self) -> bytes:
+        """A hash that is equal for equal tables."""
+        if self._digest is None:
+            self._digest = blake2b(self.fingerprints(), digest_size=16, person=b"knhk.peers").digest()
+        return self._digest
+
+    def missing_from(self, fingerprints: bytes) -> list[PeerRecord]:
+        """The records that a table with these fingerprints does not have."""
+        held = {fingerprints[at : at + FINGERPRINT_BYTES] for at in range(0, len(fingerprints), FINGERPRINT_BYTES)}
+        return [self.records[agent] for agent, fingerprint in self._fingerprints.items() if fingerprint not in held]
