@@ -69,7 +69,7 @@ class Liar:
     def timer(self, now: Instant, timer: str) -> list[Effect]:
         """Pass the timer to the wrapped node.  At the gossip timer, each strategy in force also does its own round."""
         effects = self._rewritten(now, self.node.timer(now, timer))
-        if timer == GOSSIP_TIMER:
+        if timer == GOSSIP_TIMER and self.node.registry.peer_count():
             for strategy in self._strategies.values():
                 effects += strategy.round(now)
         return self._with_told(effects)

@@ -64,7 +64,7 @@ class Accepted:
 
 
 class Acceptor:
-    """All accepted connections.  `AcceptorChannel` says which agents may dial.  `counters` counts refusals by reason."""
+    """All accepted connections.  `AcceptorChannel` says which agents may dial.  `counters` counts refusals."""
 
     def __init__(
         self,

@@ -12,7 +12,8 @@ from harness.backends.backend import Answer, Op
 from harness.backends.simulator.signatures import Signatures, SimulatedSigner
 from harness.plan.bounds import EPOCH
 from harness.plan.plan import Plan, PlannedCluster, byzantine_seats
-from knhk_mesh.config import NodeConfig, PeerConfig
+from knhk_mesh.admission import Admission, admit
+from knhk_mesh.config import DiscoveryConfig, NodeConfig, PeerConfig
 from knhk_mesh.effects import Record
 from knhk_mesh.errors import BadCommit
 from knhk_mesh.formats.certificates import Certificate, Roster, sign_roster
@@ -55,6 +56,7 @@ class ReferenceMesh:
         self.agents = [signer.agent_id for signer in self._signers]
         self._cluster = plan.cluster
         self._roster = make_roster(plan, self.agents)
+        self._authority = node_signer(plan.seed, AUTHORITY, signatures)
         self._liars = byzantine_seats(plan)
         self._opener = memoised_opener(signatures.verify)
         self._verify = signatures.verify
@@ -62,8 +64,9 @@ class ReferenceMesh:
     def make_node(self, number: int, random: Random, records: list[Record]) -> Node | Liar:
         """Return node `number`, made from the records on its disk.  If the plan says so, it is a Byzantine node."""
         signer = self._signers[number]
+        admission = admit(self._authority, network_id(NETWORK), signer.agent_id) if self._cluster.seeds else None
         node = Node(
-            node_config(self._cluster, self.agents, number, self._roster),
+            node_config(self._cluster, self.agents, number, self._roster, admission),
             signer,
             random=random,
             opener=self._opener,
@@ -132,8 +135,22 @@ def make_roster(plan: Plan, agents: list[bytes]) -> Roster | None:
     return sign_roster(authority, network=network_id(NETWORK), epoch=EPOCH, faulty=faulty, members=agents)
 
 
-def node_config(cluster: PlannedCluster, agents: list[bytes], number: int, roster: Roster | None = None) -> NodeConfig:
-    """Return the configuration of node `number` of a simulated cluster."""
+def node_config(
+    cluster: PlannedCluster,
+    agents: list[bytes],
+    number: int,
+    roster: Roster | None = None,
+    admission: Admission | None = None,
+) -> NodeConfig:
+    """Return the configuration of node `number` of a simulated cluster.
+
+    With an `admission` the node discovers its peers.  It then knows only the seeds, and the ids in the roster.
+    """
+    nodes = [PeerConfig(agent, f"node{other}:7000", cluster.regions[other]) for other, agent in enumerate(agents)]
+    peers, discovery = [*nodes[:number], *nodes[number + 1 :]], None
+    if admission is not None:
+        discovery = DiscoveryConfig(admission, nodes[number].addr, tuple(nodes[seed] for seed in cluster.seeds))
+        peers = [PeerConfig(peer.agent_id, "") for peer in peers] if roster is not None else []
     return NodeConfig(
         network=NETWORK,
         roster=roster,
@@ -142,11 +159,8 @@ def node_config(cluster: PlannedCluster, agents: list[bytes], number: int, roste
         probe_misses=cluster.probe_misses,
         observe=cluster.observe,
         region=cluster.regions[number],
-        peers=tuple(
-            PeerConfig(agent_id=agent, addr=f"node{other}", region=cluster.regions[other])
-            for other, agent in enumerate(agents)
-            if other != number
-        ),
+        peers=tuple(peers),
+        discovery=discovery,
         faulty=cluster.faulty,
         fanout=cluster.fanout,
         strategy=cluster.strategy,
