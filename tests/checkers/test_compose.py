@@ -6,7 +6,6 @@ from checkers import compose
 from checkers.checker import Checker
 from checkers.compose import CHECKERS, check
 from checkers.history import CheckEntry
-from checkers.types import TYPES
 from checkers.verdict import ANOMALIES_A_NAME_MAX, Anomaly, CheckResult, result, worst
 from tests.checkers.histories import Book, header
 
@@ -172,6 +171,6 @@ def test_the_name_of_an_anomaly_says_which_checker_it_is_from():
     assert len(set(names)) == len(names)
 
 
-def test_a_type_that_the_checkers_do_not_know_is_refused():
-    with pytest.raises(ValueError, match=f's: unknown type "queue"; one of {", ".join(TYPES)}'):
-        check(Book(header(s="queue", checks=["convergence"])).history)
+def test_a_type_that_the_checkers_do_not_know_is_unknown():
+    verdict = check(Book(header(s="queue", checks=["convergence"])).history)
+    assert verdict.validity == "unknown" and 's: no checker knows the type "queue"' in verdict.results[-1].notes

@@ -41,7 +41,7 @@ def test_what_a_subject_has_not_is_a_skip_by_name(tmp_path: Path, capsys) -> Non
     assert run(tmp_path, 'name = "odd"\ncommand = ["{config}"]\ntypes = ["orset"]\n') == 2
     assert "odd has no gset" in capsys.readouterr().out
     assert run(tmp_path, 'name = "odd"\ncommand = ["{config}"]\ntransports = ["tcp"]\n') == 2
-    assert "quic (odd)" in capsys.readouterr().out
+    assert "odd has no quic links" in capsys.readouterr().out
 
 
 def test_an_unknown_backend_and_a_subject_that_is_not_there(tmp_path: Path, capsys) -> None:

@@ -17,7 +17,7 @@ from harness.diagnose.check_subject.rules import Rule
 
 ROOT = Path(__file__).resolve().parents[3]
 NAIVE = ROOT / "docs" / "examples" / "naive-gset" / "subject.toml"
-BYPASSING = [ROOT / "tests" / "backends" / "bypassing.py", "{config}"]
+BYPASSING = [ROOT / "tests" / "harness" / "backends" / "bypassing.py", "{config}"]
 WRONG = [ROOT / "tests" / "wrong_node.py", "{config}"]
 
 TOGETHER = [

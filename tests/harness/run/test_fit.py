@@ -96,7 +96,11 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
     written = compile_campaign(read_campaign(bundled()["baseline"]), 0, source="baseline")
     assert fitted("baseline", SIMULATOR) == written
     assert fitted("baseline", Where("local", planted("leak", tmp_path, "local"))) == written
-    assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {"fitted"}
+    assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {
+        "fitted",
+        "adapter",
+        "python_path",
+    }
 
 
 def test_a_copy_stays_as_written_unless_it_asks_to_fit(tmp_path):

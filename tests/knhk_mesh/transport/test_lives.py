@@ -243,11 +243,13 @@ def test_strangers_without_number_hinder_no_member_that_is_connected_and_are_all
         async with started(one, two):
             await until(lambda: one.link(1).connected and two.connected())
             await asyncio.sleep(0.1)
+            one.transport._acceptor.tick = lambda now: None  # no stranger times out before the last one has come
             async with silent_strangers(kind, STRANGERS, one.transport.address):
                 for number in range(20):
                     await exchange(one, two, b"%d" % number)
                 assert len(one.transport._acceptor._strangers) <= one.transport._config.strangers_max
                 await until(lambda: one.counters["crowded"] > 0)
+                del one.transport._acceptor.tick
                 async with started(late):
                     await until(late.connected, 1.0 + 0.5 + SLACK_S)
                     await until(lambda: one.counters["proof-timeout"] >= 64)
