@@ -3,51 +3,41 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
 import sys
-import tarfile
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from functools import cache
-from itertools import combinations
 from pathlib import Path
 from typing import IO, Any
 
 import aiohttp
 from docker.errors import DockerException
-from nacl.signing import SigningKey
 
-from faults.kinds import kind_of
-from faults.kinds.cut import Cut
-from faults.kinds.disconnect import Disconnect
-from faults.kinds.kill import Kill
-from faults.planned import At, PlannedFault, capabilities_needed
 from faults.toxiproxy import ToxiproxyError, ToxiproxyServer
+from harness.backends.docker import disks
 from harness.backends.docker.addresses import CONTROL_PORT, MESH_PORT, RELAY_API_PORT, Subnet, proxy_port
+from harness.backends.docker.disks import NODE_DATA, NODE_VOLUME
 from harness.backends.docker.engine import (
     LIAR_IMAGE,
     NODE_IMAGE,
     RELAY_IMAGE,
     connect,
     engine_errors,
-    problem_here,
-    reason,
 )
-from harness.backends.docker.filter import PacketFilter, try_filter
+from harness.backends.docker.filter import PacketFilter
 from harness.backends.docker.leftovers import remove_leftovers
+from harness.backends.docker.requirements import missing_here as missing_here
 from harness.backends.docker.watcher import ContainerWatcher, Life, life_of
 from harness.backends.docker.workshop import Workshop, archive_of, last_words, own_directory
-from harness.backends.real.configuration import CONFIG, DATA, make_node_files, write_clock, write_configuration
-from harness.backends.real.hosts import Hosts, node_directory, proxy_name
-from harness.backends.real.links import traffic_of
+from harness.backends.real.configuration import CONFIG, DATA, write_clock
+from harness.backends.real.instances import Instances
 from harness.backends.real.readiness import READY_EVERY_S, READY_SECONDS, answers
 from harness.backends.real.shortage import Shortage
-from harness.errors import BadInput, HostError
+from harness.errors import HostError
 from harness.output import say
-from harness.plan.plan import Plan, byzantine_seats, fault_nodes
+from harness.plan.plan import Plan
 from harness.subject import Subject
 
 STOP_SECONDS = 10
@@ -59,37 +49,20 @@ RELAY_SYSCTLS = {"net.ipv4.tcp_syn_retries": "1"}
 
 With the kernel's usual backoff, the link would stay blocked for up to a minute after the fault has ended.
 """
-LOG_BYTES_MAX = 20_000_000
-DATA_BYTES_MAX = 1_000_000_000
-"""If a node leaves more data than this, its data is not kept."""
-CAPABILITIES = ("disconnect", "filter")
-SETTLE_NS = 1_500_000_000
-"""Faults on containers take at most this long to begin or to end."""
 NODE_HOME = "/node"
-NODE_VOLUME = "/data"
-NODE_DATA = f"{NODE_VOLUME}/{DATA}"
 
 
-class DockerHosts(Hosts):
+class DockerHosts(Instances):
     """The containers of one run of `plan`.  `harness.backends.real.hosts.Hosts` documents the methods."""
 
     name = "docker"
 
     def __init__(self, plan: Plan, subject: Subject) -> None:
-        self._cluster = plan.cluster
-        self._seed = plan.seed
-        self._subject = subject
-        self._image = subject.image or NODE_IMAGE
-        self._nodes = [make_node_files() for _ in range(plan.cluster.nodes)]
-        self._liars = byzantine_seats(plan)
-        self._authority = SigningKey.generate()
-        self.network_name = f"run-{secrets.token_hex(8)}"
+        super().__init__(plan, subject)
         self._workshop: Workshop | None = None
         self._containers: dict[int, Any] = {}
-        self._killed: set[int] = set()
         self._wiped: set[int] = set()
         self._network_faults: defaultdict[int, set[str]] = defaultdict(set)
-        self._relay: ToxiproxyServer | None = None
         self._up = False
         self._lives: dict[int, Life] = {}
         self._vigil: ContainerWatcher | None = None
@@ -97,17 +70,15 @@ class DockerHosts(Hosts):
         self._filter: PacketFilter | None = None
         self._shortage = Shortage()
         self._disk: Path | None = None  # the engine's disk, if the engine runs on this machine
-        self._traffic: dict[int, int] = {}
-
-    def agents(self) -> list[str]:
-        return [files.agent for files in self._nodes]
 
     def control(self, node: int) -> tuple[str, str]:
-        return f"{self._made.subnets['control'].node(node)}:{CONTROL_PORT}", self._nodes[node].token
+        return f"{self._made.subnets['control'].node(node)}:{CONTROL_PORT}", self._token(node)
 
-    def relay(self) -> ToxiproxyServer:
-        assert self._relay is not None
-        return self._relay
+    def _listen(self, instance: int) -> str:
+        return f"{self._mesh.node(instance)}:{MESH_PORT}"
+
+    def _entrance(self, source: int, target: int) -> str:
+        return f"{self._mesh.relay}:{proxy_port(source, target)}"
 
     @property
     def _made(self) -> Workshop:
@@ -147,10 +118,10 @@ class DockerHosts(Hosts):
         await asyncio.to_thread(self._vigil.begin)
         if self._cluster.wiring == "relayed":
             self._relay = await self._start_relay()
-            await asyncio.to_thread(self._make_proxies)
-        await self._all(lambda node: asyncio.to_thread(self._create, node))
-        await self._all(lambda node: asyncio.to_thread(self._start, node))
-        await self._all(self._ready)
+            await self._make_proxies()
+        await self._all(lambda node: asyncio.to_thread(self._create, node), range(self._cluster.nodes))
+        await self._all(lambda node: asyncio.to_thread(self._start, node), self._present())
+        await self._all(self._ready, self._present())
 
     def _find_disk(self) -> Path | None:
         with engine_errors("docker info"):
@@ -187,64 +158,30 @@ class DockerHosts(Hosts):
             container.start()
             return container
 
-    def _make_proxies(self) -> None:
-        nodes, mesh = range(self._cluster.nodes), self._mesh
-        proxies = [
-            {
-                "name": proxy_name(source, target),
-                "listen": f"{mesh.relay}:{proxy_port(source, target)}",
-                "upstream": f"{mesh.node(target)}:{MESH_PORT}",
-            }
-            for source in nodes
-            for target in nodes
-            if source != target
-        ]
-        try:
-            self.relay().populate(proxies)
-        except ToxiproxyError as error:
-            raise HostError(f"the relay takes no proxies: {error}") from None
+    def _create(self, instance: int) -> None:
+        """Make a container with its volumes and its configuration.  It replaces an earlier one on the same volumes."""
+        subject, made = self._subjects[instance], self._made
+        image = subject.image or NODE_IMAGE
+        command = subject.command_for(Path(NODE_HOME) / CONFIG) if subject.image else None
+        if instance in self._liars:
+            image, command = LIAR_IMAGE, None  # the image has its own command
+        mounts = {made.name(f"data{instance}"): NODE_VOLUME, made.name(f"home{instance}"): NODE_HOME}
 
-    def _create(self, node: int) -> None:
-        """Make a node's container with its volumes and its configuration, but do not start it."""
-        command = self._subject.command_for(Path(NODE_HOME) / CONFIG) if self._subject.image else None
-        made = self._made
-        mounts = {made.name(f"data{node}"): NODE_VOLUME, made.name(f"home{node}"): NODE_HOME}
-        with engine_errors(f"node {node}"):
+        def address(subnet: Subnet) -> str:
+            return subnet.node(self._seat(instance) if subnet == self._mesh else instance)
+
+        self._killed.add(instance)
+        with tempfile.TemporaryDirectory() as directory, engine_errors(f"node {instance}"):
+            if instance in self._containers and instance not in self._wiped:
+                self._containers[instance].remove(force=True, v=True)
             for volume in mounts:
                 made.make_volume(volume)
-            image = LIAR_IMAGE if node in self._liars else self._image
-            if node in self._liars:
-                command = None  # the image has its own command
-            container = made.make_container(
-                f"node{node}", image, command, lambda subnet: subnet.node(node), NODE_MEMORY, mounts
-            )
-            self._containers[node] = container
+            container = made.make_container(f"node{instance}", image, command, address, NODE_MEMORY, mounts)
+            self._containers[instance] = container
+            self._wiped.discard(instance)
+            self._configure(Path(directory), instance, control=f"0.0.0.0:{CONTROL_PORT}", data=NODE_DATA)
             container.put_archive(NODE_VOLUME, own_directory(DATA))
-            container.put_archive(NODE_HOME, self._configuration(node))
-
-    def _configuration(self, node: int) -> bytes:
-        """Return the node's configuration, key and token as a tar archive."""
-        mesh = self._mesh
-        peers = [peer for peer in range(self._cluster.nodes) if peer != node]
-        relayed = self._cluster.wiring == "relayed"
-        addresses = {
-            peer: f"{mesh.relay}:{proxy_port(node, peer)}" if relayed else f"{mesh.node(peer)}:{MESH_PORT}"
-            for peer in peers
-        }
-        with tempfile.TemporaryDirectory() as directory:
-            write_configuration(
-                Path(directory),
-                self._cluster,
-                node,
-                self._nodes,
-                network=self.network_name,
-                authority=self._authority,
-                listen=f"{mesh.node(node)}:{MESH_PORT}",
-                control=f"0.0.0.0:{CONTROL_PORT}",
-                peer_addresses=addresses,
-                data=NODE_DATA,
-            )
-            return archive_of(Path(directory))
+            container.put_archive(NODE_HOME, archive_of(Path(directory)))
 
     def _start(self, node: int) -> None:
         self._killed.discard(node)
@@ -255,8 +192,8 @@ class DockerHosts(Hosts):
             container.reload()
         self._lives[node] = life_of(container)
 
-    async def _all(self, what: Callable[[int], Any]) -> None:
-        results = await asyncio.gather(*map(what, range(self._cluster.nodes)), return_exceptions=True)
+    async def _all(self, what: Callable[[int], Any], nodes: Iterable[int]) -> None:
+        results = await asyncio.gather(*map(what, nodes), return_exceptions=True)
         for result in results:
             if isinstance(result, BaseException):
                 raise result
@@ -289,16 +226,37 @@ class DockerHosts(Hosts):
         await asyncio.to_thread(self._kill, node, wipe)
 
     def _kill(self, node: int, wipe: bool) -> None:
+        if node in self._wiped:
+            return
         container = self._containers[node]
         with engine_errors(f"node {node}"):
             container.reload()
-            if container.status != "exited":  # another fault may have killed it already
+            if container.status not in ("exited", "created"):  # another fault may have killed it already
                 container.kill()  # the engine unfreezes a paused container after the signal, so the node never runs
                 container.wait(timeout=STOP_SECONDS)
             if wipe:
                 container.remove(force=True, v=True)  # v=True removes the volumes that its image declares
                 self._made.client.volumes.get(self._made.name(f"data{node}")).remove(force=True)
                 self._wiped.add(node)
+
+    async def terminate(self, node: int) -> str | None:
+        self._killed.add(node)
+        with engine_errors(f"node {node}"):
+            return await asyncio.to_thread(self._ask_to_end, node)
+
+    def _read_disk(self, instance: int, archive: IO[bytes]) -> None:
+        self._replace_wiped(instance)
+        with engine_errors(f"node {instance}"):
+            disks.pack(self._containers[instance], archive)
+
+    def _write_disk(self, instance: int, archive: IO[bytes]) -> None:
+        self._replace_wiped(instance)
+        with engine_errors(f"node {instance}"):
+            self._containers[instance].put_archive(NODE_VOLUME, archive)
+
+    async def fail_writes(self, node: int, *, failing: bool) -> None:
+        with engine_errors(f"the disk of node {node}"):
+            await asyncio.to_thread(disks.limit_files, self._made, self._containers[node], failing=failing)
 
     async def restart(self, node: int) -> None:
         """Start the node's container again.  After a wipe, first make a new container with an empty volume."""
@@ -311,7 +269,6 @@ class DockerHosts(Hosts):
     def _replace_wiped(self, node: int) -> None:
         if node in self._wiped:
             self._create(node)
-            self._wiped.discard(node)
 
     async def preset_clock(self, node: int, offset_ns: int) -> None:
         await asyncio.to_thread(self._preset_clock, node, offset_ns)
@@ -414,14 +371,12 @@ class DockerHosts(Hosts):
         The numbers come from the engine's `ps`, because its own statistics take a second for each node.
         """
         found = {}
-        for node, container in self._containers.copy().items():
+        for node in self._members(self._containers.copy()):
+            container = self._containers[node]
             with suppress(DockerException, OSError):
                 processes = container.top(ps_args="-o pid,rss")["Processes"] or ()  # none if it is just ending
                 found[node] = sum(int(kilobytes) * 1024 for _, kilobytes in processes)
         return found
-
-    def traffic(self) -> dict[int, int]:
-        return self._traffic
 
     async def stop(self, artifacts: Path | None) -> dict[int, str]:
         """End all nodes, copy their logs and data to `artifacts`, and remove all that the run has made in Docker.
@@ -436,10 +391,9 @@ class DockerHosts(Hosts):
             if self._up:  # nodes that never came up need no orderly end
                 await asyncio.to_thread(self._watch.end)
                 await self._gather(lambda node: self._end(node, bad))
-                if self._relay is not None:
-                    self._traffic = await asyncio.to_thread(traffic_of, self._relay)
+                await self._count_traffic()
             if artifacts is not None:
-                await self._gather(lambda node: self._keep(node, artifacts))
+                await self._gather(lambda node: disks.keep(self._containers[node], artifacts / self._folder(node)))
         finally:
             self._shortage.look(self._disk)  # a last time, because the removal frees disk space
             workshop, self._workshop = self._workshop, None
@@ -468,7 +422,7 @@ class DockerHosts(Hosts):
         except HostError as error:
             self._unasked = str(error)
             return
-        if how is not None:
+        if how is not None and node < self._cluster.nodes:
             bad[node] = how
 
     def _ask_to_end(self, node: int) -> str | None:
@@ -487,82 +441,3 @@ class DockerHosts(Hosts):
         container.stop(timeout=STOP_SECONDS)
         code = container.wait(timeout=STOP_SECONDS)["StatusCode"]
         return f"exit {code} after SIGTERM: {last_words(container)}" if code != 0 else None
-
-    def _keep(self, node: int, artifacts: Path) -> None:
-        """Copy the node's log and data to `artifacts`, but no keys and tokens."""
-        kept, container = node_directory(artifacts, node), self._containers[node]
-        with suppress(DockerException, OSError):
-            (kept / "node.log").write_bytes(container.logs(tail=100_000)[-LOG_BYTES_MAX:])
-        try:
-            with tempfile.TemporaryFile() as archive:
-                self._fetch_data(node, archive)
-                with tarfile.open(fileobj=archive) as tar:
-                    tar.extractall(kept, filter="data")
-        except (DockerException, tarfile.TarError, OSError) as error:
-            say(f"node {node}: its data is not kept: {reason(error)}", file=sys.stderr)
-
-    def _fetch_data(self, node: int, archive: IO[bytes]) -> None:
-        chunks, _ = self._containers[node].get_archive(NODE_DATA)
-        for chunk in chunks:
-            if archive.tell() + len(chunk) > DATA_BYTES_MAX:
-                raise OSError(f"it is more than {DATA_BYTES_MAX} bytes")
-            archive.write(chunk)
-        archive.seek(0)
-
-
-def missing_here(plan: Plan, subject: Subject) -> list[str]:
-    """Return what this machine lacks for the plan, with how to get it.
-
-    Raises BadInput if the subject names an image that is missing.
-    """
-    liars = (LIAR_IMAGE,) if byzantine_seats(plan) else ()
-    ours = () if subject.image else (NODE_IMAGE,)
-    problem = problem_here((*ours, RELAY_IMAGE, *liars))
-    if problem is not None:
-        return [f"containers ({problem})"]
-    problem = problem_here((subject.image,)) if subject.image else None
-    if problem is not None:  # the user named this image, so this is wrong input
-        raise BadInput(subject.name, "image", problem)
-    if any("filter" in capabilities_needed(one) for one in plan.faults):
-        problem = filter_problem_here()
-    return [f"packet filter ({problem})"] if problem is not None else []
-
-
-def overlaps(plan: Plan) -> list[str]:
-    """Return a text for each pair of planned faults that overlap on one container but exclude each other.
-
-    For example, a kill excludes a packet filter cut, because a restart of the container removes the filter's rules.
-    """
-    alone: list[tuple[str, PlannedFault, set[int]]] = []
-    for one in plan.faults:
-        if isinstance(one.fault, Disconnect | Kill) or (isinstance(one.fault, Cut) and one.fault.by == "filter"):
-            alone.append((kind_of(one.fault), one, set(fault_nodes(one))))
-    found = []
-    for (name, one, nodes), (other_name, other, others) in combinations(alone, 2):
-        both_cut = isinstance(one.fault, Cut) and isinstance(other.fault, Cut)
-        if nodes & others and not both_cut and (name, other_name) != ("kill", "kill") and _overlap(one, other):
-            found.append(f"{name} and {other_name} of node {min(nodes & others)} at one time")
-    return found
-
-
-def _overlap(one: PlannedFault, other: PlannedFault) -> bool:
-    """Return whether both faults may be in force at the same time.  This is assumed if one of them has a trigger."""
-    if not isinstance(one.start, At) or not isinstance(other.start, At):
-        return True
-    first, second = sorted((one, other), key=lambda fault: fault.start.at_ns)  # type: ignore[union-attr]
-    assert isinstance(first.start, At) and isinstance(second.start, At)
-    end = None if first.duration_ns is None else first.start.at_ns + first.duration_ns + SETTLE_NS
-    return end is None or second.start.at_ns < end
-
-
-@cache
-def filter_problem_here() -> str | None:
-    """Return one line if packet filter rules cannot be set in containers here, else None.
-
-    This is tried only once in a process.
-    """
-    client = connect()
-    try:
-        return try_filter(client)
-    finally:
-        client.close()

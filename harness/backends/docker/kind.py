@@ -19,7 +19,7 @@ def _make(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
 
 
 def _capabilities(plan: Plan, subject: Subject) -> tuple[str, ...]:
-    from harness.backends.docker.hosts import CAPABILITIES
+    from harness.backends.docker.requirements import CAPABILITIES
     from harness.backends.real.capabilities import capabilities
 
     own = [one for one in CAPABILITIES if one != "filter" or plan.cluster.wiring == "direct"]
@@ -27,7 +27,7 @@ def _capabilities(plan: Plan, subject: Subject) -> tuple[str, ...]:
 
 
 def _cannot(plan: Plan, subject: Subject) -> list[str]:
-    from harness.backends.docker.hosts import missing_here, overlaps
+    from harness.backends.docker.requirements import missing_here, overlaps
     from harness.backends.real.capabilities import subject_lacks
 
     no_image = [] if subject.image or subject == REFERENCE else [f"{subject.name} names no image for containers"]

@@ -3,29 +3,28 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
 import shutil
 import signal
 import sys
 import time
 from collections.abc import Callable, Coroutine
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import aiohttp
-from nacl.signing import SigningKey
 
 from faults.toxiproxy import ToxiproxyError, ToxiproxyServer, find_server, install_command
+from harness.backends.local import disks
 from harness.backends.local.leftovers import make_run_directory, remove_leftovers
 from harness.backends.local.ports import free_ports
 from harness.backends.local.processes import Process, missing_for_all, resident_bytes, started_at, stop_or_continue
-from harness.backends.real.configuration import CONFIG, DATA, make_node_files, write_clock, write_configuration
-from harness.backends.real.hosts import LIAR, Hosts, keep_file, node_directory, proxy_name
-from harness.backends.real.links import traffic_of
+from harness.backends.real.configuration import CONFIG, DATA, write_clock
+from harness.backends.real.hosts import LIAR, keep_file, node_directory
+from harness.backends.real.instances import Instances
 from harness.backends.real.readiness import READY_EVERY_S, READY_SECONDS, answers
 from harness.backends.real.shortage import Shortage, too_few_files
 from harness.errors import HostError, NotReady, RunBroken
-from harness.plan.plan import Plan, byzantine_seats
+from harness.plan.plan import Plan
 from harness.subject import Subject
 
 STOP_SECONDS = 10.0
@@ -42,39 +41,33 @@ LOG = "node.log"
 REPOSITORY = Path(__file__).resolve().parents[3]
 
 
-class LocalHosts(Hosts):
+class LocalHosts(Instances):
     """The processes of one run of `plan`.  `harness.backends.real.hosts.Hosts` documents the methods."""
 
     name = "local"
 
     def __init__(self, plan: Plan, subject: Subject) -> None:
-        self._cluster = plan.cluster
-        self._seed = plan.seed
-        self._subject = subject
-        self._nodes = [make_node_files() for _ in range(plan.cluster.nodes)]
-        self._liars = byzantine_seats(plan)
-        self._authority = SigningKey.generate()
-        self.network_name = f"run-{secrets.token_hex(8)}"
+        super().__init__(plan, subject)
         self._processes: dict[int, Process] = {}
-        self._killed: set[int] = set()
         self._relay_process: Process | None = None
-        self._relay: ToxiproxyServer | None = None
         self._directory: Path | None = None
-        self._controls: list[int] = []
+        self._ports: dict[int, list[int]] = {}  # instance -> its ports for the mesh and for the control API
         self._failpoints: dict[int, list[str]] = {}
         self._shortage = Shortage()
-        self._traffic: dict[int, int] = {}
         self._unending: str | None = None
 
-    def agents(self) -> list[str]:
-        return [files.agent for files in self._nodes]
-
     def control(self, node: int) -> tuple[str, str]:
-        return f"{LOCALHOST}:{self._controls[node]}", self._nodes[node].token
+        return f"{LOCALHOST}:{self._ports[node][1]}", self._token(node)
 
-    def relay(self) -> ToxiproxyServer:
-        assert self._relay is not None
-        return self._relay
+    def _listen(self, instance: int) -> str:
+        return f"{LOCALHOST}:{self._ports[instance][0]}"
+
+    def _entrance(self, source: int, target: int) -> str:
+        return f"{LOCALHOST}:0"
+
+    def _home(self, instance: int) -> Path:
+        assert self._directory is not None
+        return self._directory / self._folder(instance)
 
     async def start(self, failpoints: dict[int, list[str]]) -> None:
         """Remove what killed harnesses have left.  Then start the relay and all nodes.
@@ -110,26 +103,21 @@ class LocalHosts(Hosts):
             ports = free_ports(2 * count + 1)
         except OSError as error:
             raise HostError(str(error)) from None
-        listens, self._controls, relay_port = ports[:count], ports[count : 2 * count], ports[-1]
-        self._relay = await self._start_relay(directory, relay_port)
-        addresses = await asyncio.to_thread(self._make_proxies, listens)
-        for number in range(count):
-            home = directory / f"node{number}"
-            home.mkdir()
-            write_configuration(
-                home,
-                self._cluster,
-                number,
-                self._nodes,
-                network=self.network_name,
-                authority=self._authority,
-                listen=f"{LOCALHOST}:{listens[number]}",
-                control=f"{LOCALHOST}:{self._controls[number]}",
-                peer_addresses=addresses[number],
-                collector=self.collector,
-            )
-            self._spawn(number)
+        self._ports = {node: [ports[node], ports[count + node]] for node in range(count)}
+        self._relay = await self._start_relay(directory, ports[-1])
+        await self._make_proxies()
+        for node in range(count):
+            self._create(node)
+        for node in self._present():
+            self._spawn(node)
         await self._all(self._ready)
+
+    def _create(self, instance: int) -> None:
+        if instance not in self._ports:
+            self._ports[instance] = free_ports(2)
+        self._killed.add(instance)
+        self._home(instance).mkdir(exist_ok=True)
+        self._configure(self._home(instance), instance, control=self.control(instance)[0], data=DATA)
 
     async def _start_relay(self, directory: Path, port: int) -> ToxiproxyServer:
         if self._cluster.transport == "quic":
@@ -155,47 +143,25 @@ class LocalHosts(Hosts):
                     raise HostError(f"the relay does not start: {said}") from None
                 await asyncio.sleep(READY_EVERY_S)
 
-    def _make_proxies(self, listens: list[int]) -> list[dict[int, str]]:
-        """Make a proxy for each link.  Return, for each node, the address that it uses for each peer."""
-        nodes = range(self._cluster.nodes)
-        links = [(source, target) for source in nodes for target in nodes if source != target]
-        proxies = [
-            {
-                "name": proxy_name(source, target),
-                "listen": f"{LOCALHOST}:0",
-                "upstream": f"{LOCALHOST}:{listens[target]}",
-            }
-            for source, target in links
-        ]
-        try:
-            made = self.relay().populate(proxies)
-        except ToxiproxyError as error:
-            raise HostError(f"the relay takes no proxies: {error}") from None
-        addresses: list[dict[int, str]] = [{} for _ in nodes]
-        for (source, target), proxy in zip(links, made, strict=True):
-            addresses[source][target] = proxy["listen"]
-        return addresses
-
     def _spawn(self, node: int) -> None:
-        assert self._directory is not None
-        home = self._directory / f"node{node}"
+        home, subject = self._home(node), self._subjects[node]
         environment = {}
         if node in self._failpoints:
             environment[FAILPOINTS] = ",".join(self._failpoints.pop(node))
         self._killed.discard(node)
-        command = self._subject.command_for(home / CONFIG)
+        command = subject.command_for(home / CONFIG)
         if node in self._liars:
             command = [sys.executable, "-P", "-m", LIAR, "run", "--config", str(home / CONFIG)]
         try:
             self._processes[node] = Process(
-                command, log=home / LOG, directory=self._subject.directory, environment=environment
+                command, log=home / LOG, directory=subject.directory, environment=environment
             )
         except OSError as error:
             self._shortage.blame(error)
-            raise HostError(f"{self._subject.name}: {command[0]} cannot be started: {error.strerror}") from None
+            raise HostError(f"{subject.name}: {command[0]} cannot be started: {error.strerror}") from None
 
     async def _all(self, what: Callable[[int], Coroutine[Any, Any, None]]) -> None:
-        tasks = [asyncio.ensure_future(what(node)) for node in range(self._cluster.nodes)]
+        tasks = [asyncio.ensure_future(what(node)) for node in self._present()]
         try:
             await asyncio.gather(*tasks)
         finally:
@@ -241,19 +207,33 @@ class LocalHosts(Hosts):
     async def kill(self, node: int, *, wipe: bool) -> None:
         """Send SIGKILL.  With `wipe`, remove the data directory."""
         self._killed.add(node)
-        await asyncio.to_thread(self._processes[node].kill)
-        assert self._directory is not None
-        data = self._directory / f"node{node}" / DATA
+        if node in self._processes:
+            await asyncio.to_thread(self._processes[node].kill)
+        data = self._home(node) / DATA
         if wipe and data.exists():
             await asyncio.to_thread(shutil.rmtree, data)
+
+    async def terminate(self, node: int) -> str | None:
+        self._killed.add(node)
+        process = self._processes[node]
+        (code,) = await self._end(process)
+        return f"exit {code} after SIGTERM: {process.last_words()}" if code else None
+
+    def _read_disk(self, instance: int, archive: IO[bytes]) -> None:
+        disks.pack(self._home(instance) / DATA, archive)
+
+    def _write_disk(self, instance: int, archive: IO[bytes]) -> None:
+        disks.unpack(archive, self._home(instance))
+
+    async def fail_writes(self, node: int, *, failing: bool) -> None:
+        disks.limit_files(await asyncio.to_thread(self._processes[node].members), failing=failing)
 
     async def restart(self, node: int) -> None:
         self._spawn(node)
         await self._ready(node)
 
     async def preset_clock(self, node: int, offset_ns: int) -> None:
-        assert self._directory is not None
-        write_clock(self._directory / f"node{node}", offset_ns)
+        write_clock(self._home(node), offset_ns)
 
     def life(self, node: int) -> str:
         """Return a text that is different after each start of the node: the process id and its start time."""
@@ -261,14 +241,14 @@ class LocalHosts(Hosts):
         return f"{pid}:{started_at(pid)}"
 
     def is_empty(self, node: int) -> bool:
-        assert self._directory is not None
-        data = self._directory / f"node{node}" / DATA
+        data = self._home(node) / DATA
         return not data.exists() or not any(data.iterdir())
 
     def memory(self) -> dict[int, int]:
         """Return the resident bytes of each node, with its child processes, because its command may be a wrapper."""
         resident = resident_bytes()
-        return {node: resident[one.pid] for node, one in self._processes.copy().items() if one.pid in resident}
+        pids = {node: process.pid for node, process in self._processes.copy().items()}
+        return {node: resident[pids[node]] for node in self._members(pids) if pids[node] in resident}
 
     async def pause(self, node: int) -> None:
         """Send SIGSTOP."""
@@ -284,17 +264,16 @@ class LocalHosts(Hosts):
             raise HostError(f"node {node} does not {'stand still' if stopped else 'go on'} after {number.name}")
 
     def paused(self, node: int) -> bool:
-        return self._processes[node].stopped()
+        return node in self._processes and self._processes[node].stopped()
 
     def failpoint(self, node: int) -> str | None:
         """Return the failpoint at which the node has stopped itself, else None.
 
         The node wrote the failpoint's name to a file, which is removed here.
         """
-        assert self._directory is not None
         if not self.paused(node):
             return None
-        file = self._directory / f"node{node}" / FAILPOINT_FILE
+        file = self._home(node) / FAILPOINT_FILE
         try:
             with file.open("rb") as opened:  # the subject may have written anything
                 reached = opened.read(FAILPOINT_BYTES_MAX).decode(errors="replace").strip()
@@ -302,9 +281,6 @@ class LocalHosts(Hosts):
         except OSError:
             return None
         return reached
-
-    def traffic(self) -> dict[int, int]:
-        return self._traffic
 
     async def stop(self, artifacts: Path | None) -> dict[int, str]:
         """End the nodes by SIGTERM, then the relay.  Copy logs and data to `artifacts`, and remove the run's directory.
@@ -317,14 +293,13 @@ class LocalHosts(Hosts):
         bad = {
             node: f"exit {code} after SIGTERM: {running[node].last_words()}"
             for node, code in zip(running, codes, strict=True)
-            if code != 0
+            if code != 0 and node < self._cluster.nodes
         }
         for node in bad:
             self._shortage.ended(f"node {node}", running[node].exit_code() or 0)
         self._shortage.look(self._directory)  # a last time, before the directory is removed
         if self._relay_process is not None:
-            if self._relay is not None:
-                self._traffic = await asyncio.to_thread(traffic_of, self._relay)
+            await self._count_traffic()
             await self._end(self._relay_process)
             self._relay_process = None
         directory, self._directory = self._directory, None
@@ -351,8 +326,10 @@ class LocalHosts(Hosts):
     def _keep(self, directory: Path, artifacts: Path) -> None:
         """Copy logs and databases to `artifacts`, but no keys and tokens."""
         keep_file(directory / "relay.log", artifacts / "relay.log")
-        for number in range(self._cluster.nodes):
-            kept, home = node_directory(artifacts, number), directory / f"node{number}"
+        for node in range(self._cluster.nodes):
+            node_directory(artifacts, node)
+        for folder in map(self._folder, self._subjects):
+            kept, home = artifacts / folder, directory / folder
             keep_file(home / LOG, kept / LOG)
             for path in sorted((home / DATA).rglob("*")):
                 keep_file(path, kept / DATA / path.relative_to(home / DATA))

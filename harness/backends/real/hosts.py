@@ -3,16 +3,27 @@
 from __future__ import annotations
 
 import shutil
+from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from faults.toxiproxy import ToxiproxyServer
+from harness.backends.real.disk_copy import DiskCopy
 from harness.errors import HostError
+from harness.subject import Subject
 
 LIAR = "faults.byzantine"
 """The program that runs as a Byzantine node, whatever the subject is."""
 NO_NETWORK = "these nodes have no network of their own"
+NO_INSTANCES = "these hosts run each node only as it was started"
+
+
+class Traffic(NamedTuple):
+    """The bytes that the relay has forwarded from an instance to its peers, and back on the same connections."""
+
+    sent: int
+    answered: int
 
 
 class Hosts(Protocol):
@@ -22,6 +33,8 @@ class Hosts(Protocol):
     network_name: str
     collector: str = ""
     """The URL to which nodes export their telemetry.  It is set before `start`."""
+    absent: frozenset[int] = frozenset()
+    """The nodes that `start` prepares but does not start.  `restart` starts them.  It is set before `start`."""
 
     async def start(self, failpoints: dict[int, list[str]]) -> None:
         """Start all nodes, and return when every node answers.
@@ -62,6 +75,55 @@ class Hosts(Protocol):
 
     async def restart(self, node: int) -> None:
         """Start the node again on its disk, and return when it answers."""
+
+    async def terminate(self, node: int) -> str | None:
+        """End the node by SIGTERM.  Return one line if it did not end as the contract says."""
+        raise HostError(NO_INSTANCES)
+
+    def subject(self, node: int) -> Subject:
+        """Return the subject that the node runs."""
+        raise HostError(NO_INSTANCES)
+
+    async def install(self, node: int, subject: Subject) -> None:
+        """Let a dead node run `subject` from its next start, on the same disk."""
+        raise HostError(NO_INSTANCES)
+
+    async def copy_disk(self, node: int) -> DiskCopy:
+        """Return the node's disk as a kill would leave it now.  The caller closes the copy."""
+        raise HostError(NO_INSTANCES)
+
+    async def restore_disk(self, node: int, copy: DiskCopy) -> None:
+        """Replace the disk of a dead node by `copy`, and confirm this."""
+        raise HostError(NO_INSTANCES)
+
+    async def fail_writes(self, node: int, *, failing: bool) -> None:
+        """Make all writes of the running node to files fail, or work again.  A restart ends the failures."""
+        raise HostError(NO_INSTANCES)
+
+    async def start_twin(self, node: int, side: Collection[int]) -> int:
+        """Start a second instance of the node, with the same key and a copy of its disk.
+
+        The twin talks only with the nodes in `side` and with other twins.  The original talks only with the other
+        nodes, and with the originals of other twins.  Link faults do not act on the connections that a twin dials.
+
+        Return the twin's number for `control` and `ended`.  Call `stop_twin` even after an error.
+        """
+        raise HostError(NO_INSTANCES)
+
+    async def stop_twin(self, node: int) -> Traffic:
+        """Kill the node's twin, and give the original all its links back.  Return the twin's traffic."""
+        raise HostError(NO_INSTANCES)
+
+    async def start_stranger(self, node: int) -> int:
+        """Start a node of another cluster at the address of a dead node.  Return its number for `control`.
+
+        The stranger looks for its own peers at the members' addresses.  Call `stop_stranger` even after an error.
+        """
+        raise HostError(NO_INSTANCES)
+
+    async def stop_stranger(self, node: int) -> Traffic:
+        """Kill the stranger at the node's address, and return its traffic."""
+        raise HostError(NO_INSTANCES)
 
     async def preset_clock(self, node: int, offset_ns: int) -> None:
         """Write the clock file of a dead or paused node, just before `restart` or `resume`."""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.backends.docker.hosts import overlaps
+from harness.backends.docker.requirements import overlaps
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 
