@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import resource
 import signal
 import sys
 import tomllib
@@ -73,6 +74,8 @@ class Control:
                 web.post("/clock", self._clock),
                 web.get("/objects/{name}", self._object),
                 web.get("/digest", self._digest),
+                web.get("/members", self._members),
+                web.post("/leave", self._leave),
                 web.get("/status", self._status),
             ]
         )
@@ -120,10 +123,18 @@ class Control:
     async def _digest(self, request: web.Request) -> web.Response:
         return _told(await self._server.ask("digest"), "root", "digest")
 
+    async def _members(self, request: web.Request) -> web.Response:
+        return web.json_response({"members": self._server.members()})
+
+    async def _leave(self, request: web.Request) -> web.Response:
+        self.state = "draining"
+        self._server.leave()
+        return web.json_response({})
+
     async def _status(self, request: web.Request) -> web.Response:
         assert self._server.links is not None
         told = {"agent": self._agent, "state": self.state, "peers": self._server.links.status()}
-        return web.json_response({**told, **self._server.now()._asdict()})
+        return web.json_response({**told, "frames": self._server.frames, **self._server.now()._asdict()})
 
     async def _clock(self, request: web.Request) -> web.Response:
         offset = msgspec.json.decode(await request.read(), type=dict[str, int])["offset_ns"]
@@ -153,23 +164,37 @@ async def serve(node_class: type, table: dict[str, Any], home: Path) -> None:
     loop = asyncio.get_running_loop()
     ended = asyncio.Event()
     loop.add_signal_handler(signal.SIGTERM, ended.set)
-    peers = {peer["agent"]: _address(peer["address"]) for peer in table.get("peers", [])}
+    if "discovery" in table:  # the address that a class advertises is its name
+        peers = {name: _address(address) for name, address in table["discovery"]["via"].items()}
+        known = tuple(seed["agent"] for seed in table["discovery"]["seeds"])
+    else:
+        peers = {peer["agent"]: _address(peer["address"]) for peer in table.get("peers", [])}
+        known = tuple(peers)
     gossip = table.get("gossip", {})
     config = Config(
         name=table["agent"],
-        peers=tuple(peers),
+        peers=known,
         interval_ns=int(gossip.get("interval_ms", 100.0) * 1e6),
         fanout=min(gossip.get("fanout", 3), len(peers)),
         random=SystemRandom(),
         frame_bytes_max=min(gossip.get("frame_bytes_max", FRAME_BYTES_MAX), FRAME_BYTES_MAX),
+        network=table["network"],
     )
     data = home / table["data"]
     data.mkdir(parents=True, exist_ok=True)
-    server = NodeServer(node_class, config, data / "journal", fail, clock_file=home / "node.clock")
+    server = NodeServer(
+        node_class,
+        config,
+        data / "journal",
+        fail,
+        clock_file=home / "node.clock",
+        reachable=peers,
+        link_bytes_max=table.get("link_bytes_max"),
+    )
     server.links = await open_links(
         table["transport"],
         _address(table["listen"]),
-        network=table["network"],
+        network="",  # the class, not its link, must refuse the frames of another network
         agent=config.name,
         peers=peers,
         receive=lambda peer, frame: server.call("receive", peer, frame),
@@ -189,6 +214,8 @@ def fail(why: str, code: int) -> NoReturn:
 
     The harness reports the last line of the output.  After an exception, asyncio would print more lines.
     """
+    _, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (hard, hard))  # a disk fault must not swallow the reason
     say(f"node: {why}", file=sys.stderr)
     os._exit(code)
 

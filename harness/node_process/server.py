@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, NoReturn
 from zlib import crc32
@@ -21,7 +21,8 @@ HEAD_BYTES = 8
 class NodeServer:
     """One node, made from the records in its journal.  `fail` gets a reason and an exit code, and ends the process.
 
-    `clock_file` has the offset of the wall clock after a restart or a pause.
+    `clock_file` has the offset of the wall clock after a restart or a pause.  `reachable` are the names that the
+    node may discover.  Frames above `link_bytes_max` are dropped, and counted in `frames`.
     """
 
     def __init__(
@@ -32,10 +33,17 @@ class NodeServer:
         fail: Callable[[str, int], NoReturn],
         *,
         clock_file: Path | None = None,
+        reachable: Iterable[str] = (),
+        link_bytes_max: int | None = None,
     ) -> None:
         records = read_journal(journal)
-        self._node = CheckedNode(node_class, config, records)
-        self._journal = journal.open("ab")
+        self._node = CheckedNode(
+            node_class, config, records, reachable=reachable, link_drops=link_bytes_max is not None
+        )
+        self._link_bytes_max = link_bytes_max or config.frame_bytes_max
+        self.frames = {"measured": 0, "dropped": 0}
+        self._journal = journal.open("ab", buffering=0)
+        self._unwritten = bytearray()
         self._fail = fail
         self._unsynced: list[Any] = []
         self._timers: dict[str, asyncio.TimerHandle] = {}
@@ -87,8 +95,7 @@ class NodeServer:
         for effect in effects:
             match effect:
                 case Send(peer, frame):
-                    assert self.links is not None
-                    self.links.send(peer, frame)
+                    self._send(peer, frame)
                 case SetTimer(timer, after_ns):
                     if timer in self._timers:
                         self._timers[timer].cancel()
@@ -100,22 +107,55 @@ class NodeServer:
                     if request.number in self._waiting:  # else its client has gone
                         self._waiting[request.number].set_result(effect)
 
+    def members(self) -> list[str]:
+        try:
+            return self._node.members(self.now())
+        except NodeFailed as error:
+            self._fail(str(error), EXIT_NODE)
+
+    def leave(self) -> None:
+        if self._node.has("leave"):
+            self.call("leave")
+
+    def _send(self, peer: str, frame: bytes) -> None:
+        assert self.links is not None
+        self.frames["measured"] += 1
+        if len(frame) > self._link_bytes_max:
+            self.frames["dropped"] += 1
+        else:
+            self.links.send(peer, frame)
+
     def _write(self, record: bytes, token: Any) -> None:
         """Append a record to the journal.  `_sync` runs soon, once for all records written until then."""
-        self._journal.write(len(record).to_bytes(4, "big") + crc32(record).to_bytes(4, "big") + record)
+        self._unwritten += len(record).to_bytes(4, "big") + crc32(record).to_bytes(4, "big") + record
         if not self._unsynced:
             asyncio.get_running_loop().call_soon(self._sync)
         self._unsynced.append(token)
 
     def _sync(self) -> None:
+        tokens, self._unsynced = self._unsynced, []
         try:
-            self._journal.flush()
-            os.fsync(self._journal.fileno())
+            outcome = self._append()
         except OSError as error:
             self._fail(f"{self._journal.name}: {error.strerror}", EXIT_DISK)
-        tokens, self._unsynced = self._unsynced, []
         for token in tokens:
-            self.call("persisted", token)
+            self.call(outcome, token)
+
+    def _append(self) -> str:
+        """Make the waiting records durable.  Return the call that tells the node the outcome, or raise OSError."""
+        data, self._unwritten = self._unwritten, bytearray()
+        size = self._journal.seek(0, os.SEEK_END)
+        try:
+            while data:
+                del data[: self._journal.write(data)]
+            os.fsync(self._journal.fileno())
+        except OSError:
+            if not self._node.has("persist_failed"):
+                raise
+            if self._journal.tell() > size:  # a part of a record would hide all later records
+                self._journal.truncate(size)
+            return "persist_failed"
+        return "persisted"
 
 
 def read_journal(path: Path) -> list[bytes]:

@@ -18,7 +18,7 @@ from docker.errors import DockerException
 from faults.toxiproxy import ToxiproxyError, ToxiproxyServer
 from harness.backends.docker import disks
 from harness.backends.docker.addresses import CONTROL_PORT, MESH_PORT, RELAY_API_PORT, Subnet, proxy_port
-from harness.backends.docker.disks import NODE_DATA, NODE_VOLUME
+from harness.backends.docker.disks import LOG_BYTES_MAX, NODE_DATA, NODE_VOLUME
 from harness.backends.docker.engine import (
     LIAR_IMAGE,
     NODE_IMAGE,
@@ -28,10 +28,11 @@ from harness.backends.docker.engine import (
 )
 from harness.backends.docker.filter import PacketFilter
 from harness.backends.docker.leftovers import remove_leftovers
-from harness.backends.docker.requirements import missing_here as missing_here
+from harness.backends.docker.requirements import CAPABILITIES, SETTLE_NS, filter_problem_here, missing_here, overlaps
 from harness.backends.docker.watcher import ContainerWatcher, Life, life_of
 from harness.backends.docker.workshop import Workshop, archive_of, last_words, own_directory
 from harness.backends.real.configuration import CONFIG, DATA, write_clock
+from harness.backends.real.disk_copy import DATA_BYTES_MAX
 from harness.backends.real.instances import Instances
 from harness.backends.real.readiness import READY_EVERY_S, READY_SECONDS, answers
 from harness.backends.real.shortage import Shortage
@@ -39,6 +40,17 @@ from harness.errors import HostError
 from harness.output import say
 from harness.plan.plan import Plan
 from harness.subject import Subject
+
+__all__ = [
+    "CAPABILITIES",
+    "DATA_BYTES_MAX",
+    "LOG_BYTES_MAX",
+    "SETTLE_NS",
+    "DockerHosts",
+    "filter_problem_here",
+    "missing_here",
+    "overlaps",
+]
 
 STOP_SECONDS = 10
 """The node contract allows a node this long to end after SIGTERM."""

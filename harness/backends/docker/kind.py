@@ -28,11 +28,16 @@ def _capabilities(plan: Plan, subject: Subject) -> tuple[str, ...]:
 
 def _cannot(plan: Plan, subject: Subject) -> list[str]:
     from harness.backends.docker.requirements import missing_here, overlaps
-    from harness.backends.real.capabilities import subject_lacks
+    from harness.backends.real.capabilities import subject_lacks, versions
 
-    no_image = [] if subject.image or subject == REFERENCE else [f"{subject.name} names no image for containers"]
+    subjects = versions(plan, subject)
+    no_image = [
+        f"{version.name} names no image for containers"
+        for version in subjects
+        if not version.image and version != REFERENCE
+    ]
     telemetry = ["the docker backend collects no telemetry"] if "telemetry" in plan.cluster.observe else []
-    here = [f"the docker backend lacks {what}" for what in missing_here(plan, subject)]
+    here = [f"the docker backend lacks {what}" for version in subjects for what in missing_here(plan, version)]
     together = [f"the docker backend cannot do {pair}" for pair in overlaps(plan)]
     return [*subject_lacks(plan, subject), *here, *no_image, *together, *telemetry]
 

@@ -30,6 +30,7 @@ _WORDS = {
 }
 Count = Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
 _Text = Annotated[str, Meta(max_length=1000)]
+_Members = Annotated[list[_Text], Meta(max_length=10_000)]
 _STATUS = {"state": _Text, **dict.fromkeys(("accepted", "pending", "active", "rounds"), Integer | None)}
 
 
@@ -85,7 +86,7 @@ def _is_deep(told: Any) -> bool:
 
 def is_custom(op: Op) -> bool:
     """Whether the operation is one of a user's workload or fault, and so goes to POST /invoke."""
-    return op.type not in WORKLOADS if op.type else op.action not in ("digest", "status", "certificate")
+    return op.type not in WORKLOADS if op.type else op.action not in ("digest", "status", "certificate", "members")
 
 
 def answer_to(ask: Op, told: Any) -> Answer:
@@ -97,6 +98,8 @@ def answer_to(ask: Op, told: Any) -> Answer:
     if ask.action == "digest":
         rule = '"root" and "digest" are any text'
         return Answer("ok", value={name: _field(told, name, str, rule) for name in ("root", "digest")})
+    if ask.action == "members":
+        return Answer("ok", value=sorted(_field(told, "members", _Members, '"members" is a list of agent ids')))
     if ask.action == "status":
         rule = '"state" is a text, what is counted an integer'
         found = {name: _field(told, name, shape, rule) for name, shape in _STATUS.items()}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import signal
 import time
+from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -12,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from faults.fault import Proof
+from faults.kinds.join import Join
 from faults.planned import At, PlannedFault, Trigger
 from faults.toxiproxy import ToxiproxyError
 from harness.backends.backend import Answer, Drift, FaultDone, NodeObserver, Op
@@ -19,6 +21,7 @@ from harness.backends.real.answers import NoAnswer
 from harness.backends.real.control import Control
 from harness.backends.real.event_poller import EventPoller, ToldEvent
 from harness.backends.real.faults import RealFaults
+from harness.backends.real.handler import Run
 from harness.backends.real.hosts import Hosts
 from harness.backends.real.links import LinkFaults
 from harness.backends.real.looks import Looks
@@ -30,6 +33,7 @@ from harness.ending import ending_signals
 from harness.errors import HostError, RunBroken
 from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan
+from harness.plan.workloads import WORKLOADS
 from harness.subject import Subject
 
 EVENTS_EVERY_S = 0.2
@@ -88,6 +92,8 @@ class RealBackend:
         )
         self._triggers: list[tuple[Trigger, Callable[[], None]]] = []
         self._problem: BaseException | None = None
+        objects = {entry.name: entry.type for entry in plan.objects}
+        self._run = Run(plan, subject, self._post, self._ask, self._tell, objects, Counter())
         self._faults = RealFaults(
             hosts,
             transport=plan.cluster.transport,
@@ -97,7 +103,13 @@ class RealBackend:
             before_kill=self._last_words,
             before_restart=lambda node: self._tell(node, "started", {}),
             broke=lambda what: self._fail(RunBroken(what)),
+            run=self._run,
         )
+        for planned in plan.faults:
+            if isinstance(planned.fault, Join):
+                hosts.absent |= {*planned.fault.nodes}
+                for node in planned.fault.nodes:
+                    self._faults.states.hold_absent(planned.id, node)
 
     def agents(self) -> list[str]:
         return self._hosts.agents()
@@ -141,7 +153,8 @@ class RealBackend:
                 raise HostError(f"the relay does not take the links' ordinary state: {error}") from None
         self._up = True
         for node in range(self._plan.cluster.nodes):
-            self._tell(node, "started", {})
+            if not self._faults.states.dead(node):
+                self._tell(node, "started", {})
         if self._judges_ticks:
             await self._look()
         self._spawn(self._watch())
@@ -183,10 +196,15 @@ class RealBackend:
             return
         self._spawn(self._invoke(node, ask, done))
 
-    async def _invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
+    async def _ask(self, node: int, ask: Op) -> Answer:
         assert self._control is not None
-        address, token = self._hosts.control(node)
-        answer = await self._control.ask(address, token, ask)
+        return await self._control.ask(*self._hosts.control(node), ask)
+
+    async def _invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
+        if ask.type in WORKLOADS and ask.action != "read":
+            self._run.objects[ask.object] = ask.type
+            self._run.writes[node] += not self._faults.states.stopped(node)
+        answer = await self._ask(node, ask)
         if not self._stopped:
             if answer.breaks_contract:
                 self._breaks_contract(node, str(answer.error))
@@ -343,6 +361,10 @@ class RealBackend:
         address, token = self._hosts.control(node)
         return await self._control.get(address, token, path, timeout_s, **query)
 
+    async def _post(self, node: int, path: str) -> None:
+        assert self._control is not None
+        await self._control.post(*self._hosts.control(node), path, ASK_SECONDS)
+
     async def _set_clock(self, node: int, offset_ns: int) -> None:
         assert self._control is not None
         address, token = self._hosts.control(node)
@@ -465,7 +487,7 @@ class RealBackend:
     def _look_for_crashes(self) -> None:
         for node in range(self._plan.cluster.nodes):
             reason = self._hosts.ended(node) if node not in self._crashed else None
-            if reason is not None:
+            if reason is not None and not self._faults.states.is_excused(node, reason):
                 self._crashed.add(node)
                 self._tell(node, "crashed", {"error": reason})
 

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from faults.kinds.upgrade import Upgrade
 from harness.backends.real.handlers import HANDLERS
+from harness.backends.real.hosts import is_class
 from harness.backends.real.links import CAPABILITIES as LINK_CAPABILITIES
 from harness.backends.real.links import is_shaped
 from harness.node import FRAME_BYTES_MAX
 from harness.plan.network import ordinary_link
-from harness.plan.plan import Plan
-from harness.subject import Subject, frame_limit, lacks
+from harness.plan.plan import Plan, link_limit, nodes_under
+from harness.subject import Subject, frame_limit, lacks, previous_of
 
 NODES_MAX = 16
 """Real nodes share the cores of one machine, so there cannot be many."""
+OFFERS_OF_ALL_VERSIONS = ("events", "visibility", "stable")
+"""If the subject offers these, checkers expect them of every node."""
 
 
 def capabilities(plan: Plan, subject: Subject) -> tuple[str, ...]:
@@ -21,16 +25,32 @@ def capabilities(plan: Plan, subject: Subject) -> tuple[str, ...]:
     """
     found = [one for kind in HANDLERS.values() for one in kind.capabilities(plan.cluster.transport, subject.offers)]
     found += ["trigger"] if "failpoints" in subject.offers else []
-    return tuple(dict.fromkeys(found))
+    possible = {
+        "upgrade": bool(subject.previous),
+        "stranger": plan.cluster.wiring == "relayed",
+        "small-frames": is_class(subject),
+    }
+    return tuple(name for name in dict.fromkeys(found) if possible.get(name, True))
+
+
+def versions(plan: Plan, subject: Subject) -> list[Subject]:
+    """Return the subject, and its previous version if the plan runs that."""
+    both = subject.previous and (plan.cluster.start_as == "previous" or nodes_under(Upgrade, plan.faults))
+    return [subject, previous_of(subject)] if both else [subject]
 
 
 def subject_lacks(plan: Plan, subject: Subject) -> list[str]:
     """Return what keeps the plan from running on real nodes of this subject."""
     cluster = plan.cluster
     missing = lacks(plan, subject)
-    if cluster.transport not in subject.transports:
-        missing.append(f"{subject.name} has no {cluster.transport} links")
-    if "harness.node_process" in subject.command and frame_limit(cluster) > FRAME_BYTES_MAX:
+    for version in versions(plan, subject):
+        if cluster.transport not in version.transports:
+            missing.append(f"{version.name} has no {cluster.transport} links")
+        if link_limit(fault for fault in plan.faults if fault.required) and not is_class(version):
+            missing.append(f"small frames need a class: the relay cannot tell the frames of {version.name} apart")
+        needed = {*OFFERS_OF_ALL_VERSIONS, *(["discovery"] if cluster.seeds else [])}.intersection(subject.offers)
+        missing += [f"the previous version does not offer {offer}" for offer in needed.difference(version.offers)]
+    if is_class(subject) and frame_limit(cluster) > FRAME_BYTES_MAX:
         missing.append(f"as a process, a class has a frame_bytes_max of at most {FRAME_BYTES_MAX}")
     if cluster.nodes > NODES_MAX:
         missing.append(f"a backend with real nodes runs at most {NODES_MAX}, not {cluster.nodes}")

@@ -18,6 +18,7 @@ from harness.plan.campaign import NodeLimits
 from harness.plan.plan import PlannedCluster
 
 ROSTER_DOMAIN = b"knhk.roster.v1"
+ADMISSION_DOMAIN = b"knhk.admit.v1"
 CONFIG = "node.toml"
 CLOCK = "node.clock"
 DATA = "data"
@@ -51,10 +52,13 @@ def write_configuration(
     authority: SigningKey,
     data: str = DATA,
     collector: str = "",
+    advertised: Sequence[str] = (),
+    link_bytes_max: int | None = None,
 ) -> Path:
     """Write the files of node `number` into `directory`, and return the path of its configuration.
 
     `authority` signs the roster, if the campaign has one.  `collector` is the URL for telemetry, if nodes export it.
+    With seeds, `advertised` has the address that each node tells its peers.  `link_bytes_max` is only for a class.
     """
     own = nodes[number]
     write_secret(directory / "node.key", own.seed)
@@ -81,6 +85,21 @@ def write_configuration(
             for peer, address in sorted(peer_addresses.items())
         ],
     }
+    if cluster.seeds:
+        admission = struct.pack(">16s32s32s", ADMISSION_DOMAIN, _network_id(network), bytes.fromhex(own.agent))
+        table["discovery"] = {
+            "authority": bytes(authority.verify_key).hex(),
+            "admission": authority.sign(admission).signature.hex(),
+            "advertise": advertised[number],
+            "seeds": [
+                {"agent": nodes[seed].agent, "address": advertised[seed]} for seed in cluster.seeds if seed != number
+            ],
+            "via": {advertised[peer]: address for peer, address in sorted(peer_addresses.items())},
+        }
+        voters = table["peers"] if cluster.roster else []
+        table["peers"] = [{"agent": voter["agent"], "region": voter["region"]} for voter in voters]
+    if link_bytes_max is not None:
+        table["link_bytes_max"] = link_bytes_max
     observe = [one for one in cluster.observe if one != "telemetry"]
     if observe:
         table["observe"] = observe
@@ -106,11 +125,14 @@ def write_clock(directory: Path, offset_ns: int) -> None:
 
 def signed_roster(authority: SigningKey, network: str, faulty: int, members: Sequence[str]) -> dict[str, Any]:
     """Sign the roster of `members` (hex).  Return its epoch, its authority's public key and the signature."""
-    identity = blake2b(network.encode(), digest_size=32, person=b"knhk.network").digest()
     ordered = sorted(bytes.fromhex(member) for member in members)
-    head = struct.pack(">16s32sQII", ROSTER_DOMAIN, identity, EPOCH, faulty, len(ordered))
+    head = struct.pack(">16s32sQII", ROSTER_DOMAIN, _network_id(network), EPOCH, faulty, len(ordered))
     signature = authority.sign(head + b"".join(ordered)).signature
     return {"epoch": EPOCH, "authority": bytes(authority.verify_key).hex(), "signature": signature.hex()}
+
+
+def _network_id(network: str) -> bytes:
+    return blake2b(network.encode(), digest_size=32, person=b"knhk.network").digest()
 
 
 def write_secret(path: Path, text: str) -> None:

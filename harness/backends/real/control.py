@@ -71,8 +71,17 @@ class Control:
 
     async def get(self, node: str, token: str, path: str, timeout_s: float, **query: str) -> Any:
         """Return the JSON that GET `path` gives.  Raises NoAnswer, also for any status but 200."""
+        return await self._fetch("GET", node, token, path, timeout_s, query)
+
+    async def post(self, node: str, token: str, path: str, timeout_s: float) -> None:
+        """Send POST `path` without a body.  Raises NoAnswer, also for any status but 200."""
+        await self._fetch("POST", node, token, path, timeout_s, {})
+
+    async def _fetch(
+        self, method: str, node: str, token: str, path: str, timeout_s: float, query: dict[str, str]
+    ) -> Any:
         try:
-            status, told = await self.exchange("GET", f"http://{node}{path}", token, query, None, timeout_s)
+            status, told = await self.exchange(method, f"http://{node}{path}", token, query, None, timeout_s)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise NoAnswer(f"{node}{path}: {type(error).__name__} {error}".strip()) from None
         if status != 200:
@@ -138,7 +147,7 @@ def _request(ask: Op) -> tuple[str, str, dict[str, str], bytes | None]:
     if is_custom(ask):
         fields = {name: getattr(ask, name) for name in ("client", "object", "type", "action", "value")}
         return "POST", "/invoke", {}, msgspec.json.encode(fields)
-    if ask.action in ("digest", "status"):
+    if ask.action in ("digest", "status", "members"):
         return "GET", f"/{ask.action}", {}, None
     if ask.action == "certificate":
         return "GET", f"/certificates/{quote(str(ask.value), safe='')}", {}, None

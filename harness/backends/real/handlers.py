@@ -10,87 +10,38 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
 from faults.fault import Proof
 from faults.grudges import Links
 from faults.kinds.byzantine import Byzantine
 from faults.kinds.cut import Cut
 from faults.kinds.disconnect import Disconnect
+from faults.kinds.disk import Disk
+from faults.kinds.join import Join
 from faults.kinds.kill import Kill
 from faults.kinds.kind import BaseFault
+from faults.kinds.leave import Leave
 from faults.kinds.link import Link
 from faults.kinds.pause import Pause
+from faults.kinds.restore import Restore
 from faults.kinds.skew import Skew
+from faults.kinds.small_frames import SmallFrames
+from faults.kinds.stranger import Stranger
+from faults.kinds.upgrade import Upgrade
 from harness.backends.real.answers import NoAnswer
-from harness.backends.real.hosts import Hosts
-from harness.backends.real.interference import Interference
+from harness.backends.real.churn import OnJoins, OnLeaves, OnStrangers, OnUpgrades
+from harness.backends.real.disk_faults import OnDisks, OnRestores
+from harness.backends.real.frame_limit import OnSmallFrames
+from harness.backends.real.handler import Handler, Means, seen_on
 from harness.backends.real.links import CAPABILITIES as LINK_CAPABILITIES
 from harness.backends.real.links import LinkFaults
-from harness.backends.real.node_states import ASK_SECONDS, NodeStates
+from harness.backends.real.node_states import ASK_SECONDS
 from harness.backends.real.proof import CountedProof, LinkProof, ObservedProof
 from harness.errors import HostError
-
-
-class Means(NamedTuple):
-    """What handlers use.  `ask` fetches a route of a node's control API.
-
-    `lie` starts a Byzantine strategy, or ends it if the strategy is None.  It returns how often the node has lied.
-    """
-
-    hosts: Hosts
-    states: NodeStates
-    transport: str
-    ask: Callable[[int, str, float], Any]
-    lie: Callable[[int, str, str | None], Any]
-    interference: Interference
-
-
-class Handler:
-    """Handles one kind of fault.  `name` is the id of a fault.
-
-    Each method may raise HostError, NoAnswer and ToxiproxyError.
-    """
-
-    def __init__(self, means: Means) -> None:
-        self.means = means
-        self.states = means.states
-        self._tasks: dict[str, asyncio.Task[None]] = {}  # fault -> the task that runs while the fault is in force
-
-    @staticmethod
-    def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
-        """Return which faults of this kind are possible with this transport and with what the subject offers."""
-        raise NotImplementedError
-
-    async def inject(self, name: str, fault: Any) -> Proof:
-        """Start the fault, and confirm that it is in force."""
-        raise NotImplementedError
-
-    async def lift(self, name: str, fault: Any) -> Proof:
-        """Observe the fault's effect, end the fault, and confirm its end.  Return the evidence."""
-        raise NotImplementedError
-
-    async def take_back(self, name: str, fault: Any) -> None:
-        """End a fault whose start has failed, so that perhaps only a part of it is in force."""
-        raise NotImplementedError
-
-    async def close(self) -> None:
-        """Cancel the tasks of this handler."""
-        for task in self._tasks.values():
-            task.cancel()
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
-
-    async def _cancel(self, name: str) -> None:
-        """End the task of a fault, if there is one.  Raise its error, if the task has failed."""
-        task = self._tasks.pop(name, None)
-        if task is not None:
-            task.cancel()
-            await asyncio.wait([task])
-            if not task.cancelled():
-                task.result()
 
 
 class OnLinks(Handler):
@@ -185,7 +136,7 @@ class OnDisconnects(Handler):
         without = [not await self.means.hosts.is_connected(node) for node in fault.nodes]
         await self.states.undo_each(fault.nodes, self.means.hosts.reconnect)
         del self.means.interference.in_force[name]
-        return _seen_on(fault.nodes, sum(without))
+        return seen_on(fault.nodes, sum(without))
 
     async def take_back(self, name: str, fault: Disconnect) -> None:
         await self.states.undo_each(fault.nodes, self._connect)
@@ -216,7 +167,7 @@ class OnPauses(Handler):
         still = sum(await asyncio.gather(*map(self.states.stands_still, fault.nodes)))
         await self.take_back(name, fault)
         always_dead = sum(map(self.states.held, self._found_dead.pop(name)))
-        return {**_seen_on(fault.nodes, still), "bites": still - always_dead}
+        return {**seen_on(fault.nodes, still), "bites": still - always_dead}
 
     async def take_back(self, name: str, fault: Pause) -> None:
         await self.states.undo_each(fault.nodes, partial(self.states.let_go, name))
@@ -239,7 +190,7 @@ class OnKills(Handler):
     async def lift(self, name: str, fault: Kill) -> Proof:
         await self._let_go(name, fault)
         bit = sum(map(self.states.was_dead, fault.nodes))
-        return {"bites": bit, "bit": bit, "of": len(fault.nodes), "disk": fault.disk, "nodes": _names(fault.nodes)}
+        return {**seen_on(fault.nodes, bit), "disk": fault.disk}
 
     async def take_back(self, name: str, fault: Kill) -> None:
         if fault.disk == "wipe":  # no evidence would excuse the writes that were only on this disk
@@ -307,7 +258,7 @@ class OnSkews(Handler):
 
         await self.states.undo_each(fault.nodes, end)
         flips = min(counts.values(), default=0)
-        return {**_seen_on(fault.nodes, sum(seen)), "bites": flips or sum(seen), "flips": flips}
+        return {**seen_on(fault.nodes, sum(seen)), "bites": flips or sum(seen), "flips": flips}
 
     async def take_back(self, name: str, fault: Skew) -> None:
         turned = [node for node in fault.nodes if self.states.clocks.turned_by(name, node)]
@@ -359,6 +310,13 @@ HANDLERS: dict[type[BaseFault], type[Handler]] = {
     Kill: OnKills,
     Skew: OnSkews,
     Byzantine: OnLies,
+    Join: OnJoins,
+    Leave: OnLeaves,
+    Upgrade: OnUpgrades,
+    Stranger: OnStrangers,
+    Restore: OnRestores,
+    Disk: OnDisks,
+    SmallFrames: OnSmallFrames,
 }
 
 
@@ -372,11 +330,3 @@ def _peers(links: Links) -> dict[int, list[int]]:
     for source, target in links:
         found.setdefault(target, []).append(source)
     return found
-
-
-def _seen_on(nodes: tuple[int, ...], bit: int) -> Proof:
-    return {"bites": bit, "bit": bit, "of": len(nodes), "nodes": _names(nodes)}
-
-
-def _names(nodes: tuple[int, ...]) -> str:
-    return ",".join(map(str, nodes))

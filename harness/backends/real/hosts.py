@@ -193,6 +193,11 @@ class Hosts(Protocol):
         ...
 
 
+def is_class(subject: Subject) -> bool:
+    """Return whether the subject is a class that `harness.node_process` runs."""
+    return "harness.node_process" in subject.command
+
+
 def proxy_name(source: int, target: int) -> str:
     """Return the name of the proxy that `source` dials to reach `target`."""
     return f"{source}-{target}"

@@ -15,17 +15,18 @@ from functools import partial
 from pathlib import Path
 from typing import IO, Any, NamedTuple, TypeVar
 
+from msgspec.structs import replace
 from nacl.signing import SigningKey
 
 from faults.toxiproxy import ToxiproxyError, ToxiproxyServer
 from harness.backends.real.configuration import NodeFiles, make_node_files, write_configuration
 from harness.backends.real.disk_copy import DiskCopy
-from harness.backends.real.hosts import Hosts, Traffic
+from harness.backends.real.hosts import Hosts, Traffic, is_class
 from harness.backends.real.links import traffic_of
 from harness.backends.real.wiring import Wiring
 from harness.errors import HostError
-from harness.plan.plan import Plan, byzantine_seats
-from harness.subject import Subject
+from harness.plan.plan import Plan, byzantine_seats, link_limit
+from harness.subject import Subject, previous_of
 
 ROLES = ("node", "twin", "stranger")
 T = TypeVar("T")
@@ -49,8 +50,9 @@ class Instances(Hosts):
     def __init__(self, plan: Plan, subject: Subject) -> None:
         self._cluster = plan.cluster
         self._seed = plan.seed
-        self._subject = subject
-        self._subjects = dict.fromkeys(range(plan.cluster.nodes), subject)
+        self._link_limit = link_limit(plan.faults)
+        first = previous_of(subject) if plan.cluster.start_as == "previous" else subject
+        self._subjects = dict.fromkeys(range(plan.cluster.nodes), first)
         self._liars = byzantine_seats(plan)
         self._keys, self._foreign_keys = make_keys(plan.cluster.nodes), make_keys(plan.cluster.nodes)
         self.network_name = self._keys.network
@@ -130,12 +132,16 @@ class Instances(Hosts):
         node, seat = instance % self._cluster.nodes, self._seat(instance)
         keys = self._keys if seat == instance else self._foreign_keys
         # The agent id of a class stands for its address, so a stranger has that of the member.
-        files = list(self._keys.nodes if is_class(self._subjects[instance]) else keys.nodes)
+        by_name = is_class(self._subjects[instance])
+        files = list(self._keys.nodes if by_name else keys.nodes)
         files[node] = NodeFiles(files[node].agent, files[node].seed, self._token(instance))
         direct = {peer: self._listen(peer) for peer in range(self._cluster.nodes) if peer != node}
+        cluster = self._cluster
+        if cluster.seeds and seat != instance:  # a stranger at the only seed's address would dial no member
+            cluster = replace(cluster, seeds=tuple(direct))
         write_configuration(
             directory,
-            self._cluster,
+            cluster,
             node,
             files,
             network=keys.network,
@@ -145,6 +151,8 @@ class Instances(Hosts):
             peer_addresses=direct if self._wiring is None else self._wiring.addresses[seat],
             data=data,
             collector=self.collector if instance == node else "",
+            advertised=self.agents() if by_name else [self._listen(peer) for peer in range(self._cluster.nodes)],
+            link_bytes_max=self._link_limit if by_name else None,
         )
 
     def subject(self, node: int) -> Subject:
@@ -218,8 +226,3 @@ class Instances(Hosts):
 
     def _members(self, instances: Iterable[int]) -> list[int]:
         return [instance for instance in instances if instance < self._cluster.nodes]
-
-
-def is_class(subject: Subject) -> bool:
-    """Return whether the subject is a class that `harness.node_process` runs."""
-    return "harness.node_process" in subject.command

@@ -9,6 +9,7 @@ If a node has ended by itself, there is nothing to undo.  The run continues, bec
 from __future__ import annotations
 
 import asyncio
+import re
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
@@ -24,6 +25,8 @@ ENDED_SECONDS = 1.0
 """A node's host knows that the node has ended within this time."""
 PAUSED_ASK_SECONDS = 0.2
 """A node that answers within this time is not paused."""
+BUG = re.compile(r"(ended \()?exit 70\b")
+"""How `Hosts.ended` begins for a node that reports a bug of its own."""
 
 OnNode = Callable[[int], Awaitable[object]]
 
@@ -63,6 +66,10 @@ class NodeStates:
         self._seen_dead: dict[int, bool] = {}  # node -> whether its last death and restart were observed
         self._lost: dict[str, str] = {}
         self._locks: dict[int, asyncio.Condition] = {}
+        self.gone: set[int] = set()
+        """The nodes that have left for good."""
+        self.failing_disks: dict[int, set[str]] = {}
+        """The faults that make the writes of each node fail."""
 
     def dead(self, node: int) -> bool:
         """Return whether a fault holds the node dead."""
@@ -71,6 +78,25 @@ class NodeStates:
     def held(self, node: int) -> bool:
         """Return whether a fault holds the node dead or paused."""
         return bool(self._held.get(node))
+
+    def holds(self, fault: str, node: int) -> bool:
+        return fault in self._held.get(node, ())
+
+    def hold_absent(self, fault: str, node: int) -> None:
+        """Note that the node does not start until `fault` lets it go."""
+        self._held.setdefault(node, set()).add(fault)
+        self._dead.add(node)
+        self._deaths[node] = Death("", silent=True, wiped=False)
+
+    def is_excused(self, node: int, reason: str) -> bool:
+        """Return whether a failing disk explains why the node has ended by itself."""
+        return bool(self.failing_disks.get(node)) and not BUG.match(reason)
+
+    async def hold_ended(self, fault: str, node: int) -> None:
+        """Treat a node that has ended by itself as one that `fault` has killed."""
+        await self._hosts.kill(node, wipe=False)
+        self.hold_absent(fault, node)
+        await self._before_kill(node)
 
     def stopped(self, node: int) -> bool:
         """Return whether the node is dead, paused or still starting."""
@@ -89,7 +115,7 @@ class NodeStates:
         async def one(node: int) -> None:
             lock = self._locks.setdefault(node, asyncio.Condition())
             async with lock:
-                await lock.wait_for(lambda: not (running and self.held(node)))
+                await lock.wait_for(lambda: not (running and self.held(node)) or node in self.gone)
                 try:
                     await what(node)
                 finally:
@@ -138,12 +164,16 @@ class NodeStates:
             return True
         return await self._is_silent(node) if self._hosts.paused(node) else False
 
-    async def kill(self, fault: str, node: int, *, wipe: bool) -> None:
+    async def kill(self, fault: str, node: int, *, wipe: bool, gently: OnNode | None = None) -> None:
         """Kill the node, and keep it dead until `fault` lets it go.  Call `let_go` even after an error.
 
         If another fault has already killed the node, only wipe its disk.  A node that has ended by itself stays as it
-        is.
+        is.  `gently` gets the chance to end the node first, unless the node is paused or its disk fails.
         """
+        reason = await asyncio.to_thread(self._hosts.ended, node) if self.failing_disks.get(node) else None
+        if reason is not None and self.is_excused(node, reason):
+            await self.hold_ended(fault, node)
+        unhindered = not self.held(node) and not self.failing_disks.get(node)
         self._held.setdefault(node, set()).add(fault)
         death = self._deaths.get(node)
         if death is not None:
@@ -154,6 +184,8 @@ class NodeStates:
             life = await asyncio.to_thread(self._hosts.life, node)
             self._dead.add(node)
             await self._before_kill(node)
+            if gently is not None and unhindered:
+                await gently(node)
             await self._hosts.kill(node, wipe=wipe)
             self._deaths[node] = Death(life, await self._is_silent(node), wipe)
 
@@ -190,6 +222,8 @@ class NodeStates:
         await self.clocks.send(node)
         if not restarts and (skews := await self.clocks.observe(node)):
             self._lost[fault] = f"node {node} continued, and its clock did not show {', '.join(skews)}"
+        if restarts and self.failing_disks.get(node):
+            await self._hosts.fail_writes(node, failing=True)
 
     async def _resume(self, node: int) -> None:
         await self.clocks.preset(node)

@@ -175,18 +175,23 @@ class ObservedProof:
         """
         nodes = sorted({node for link in self._fault.links for node in link})
         peers = dict(zip(nodes, await asyncio.gather(*map(self._peers, nodes)), strict=True))
-        return {
-            (source, target): peers[source].get(self._agents[target], {}) if peers[target] else {}
-            for source, target in self._fault.links
-        }
+        reports: dict[Edge, dict[str, Any]] = {}
+        for source, target in self._fault.links:
+            listed = peers[source]
+            if listed is None or peers[target] is None:
+                reports[source, target] = {}
+            else:  # with discovery, a node may forget a peer that it cannot reach
+                forgotten = {"connected": False} if self._before.get((source, target)) else {}
+                reports[source, target] = listed.get(self._agents[target], forgotten)
+        return reports
 
-    async def _peers(self, node: int) -> dict[str, Any]:
+    async def _peers(self, node: int) -> dict[str, Any] | None:
         if self._others.is_stopped(node):
-            return {}
+            return None
         try:
             return {peer["agent"]: peer for peer in (await self._status(node))["peers"]}
         except (NoAnswer, KeyError, TypeError):
-            return {}
+            return None
 
     def _carried(self, before: dict[str, Any], lasted_ns: int) -> bool:
         """Return whether the link carried data just before the fault, in a time as long as the fault lasted.

@@ -1,0 +1,157 @@
+"""Handlers of the faults that change which program runs at a node's address: join, leave, upgrade and stranger."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+
+from faults.fault import Proof
+from faults.kinds.join import Join
+from faults.kinds.kind import NodesFault
+from faults.kinds.leave import Leave
+from faults.kinds.stranger import Stranger
+from faults.kinds.upgrade import Upgrade
+from harness.backends.backend import Op
+from harness.backends.real.answers import NoAnswer
+from harness.backends.real.handler import Handler, Means, seen_on
+from harness.backends.real.hosts import is_class
+from harness.errors import HostError
+from harness.plan.workloads import WORKLOADS
+from harness.subject import previous_of
+
+FOREIGN_VALUE = 987_654_321_000
+FOREIGN_OBJECTS_MAX = 16
+
+
+class Holds(Handler):
+    """The base of handlers that hold nodes dead."""
+
+    async def take_back(self, name: str, fault: NodesFault) -> None:
+        await self.states.undo_each(fault.nodes, partial(self.states.let_go, name))
+
+    async def _terminate(self, node: int) -> None:
+        if (problem := await self.means.hosts.terminate(node)) is not None:
+            self.run.tell(node, "bad-exit", {"error": problem})
+
+
+class OnJoins(Holds):
+    """Starts nodes that the start of the run has left out."""
+
+    @staticmethod
+    def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
+        return Join.capabilities()
+
+    async def inject(self, name: str, fault: Join) -> Proof:
+        if not all(self.states.holds(name, node) for node in fault.nodes):
+            raise HostError("the nodes have started already: a join must be in the plan")
+        return {"absent": len(fault.nodes)}
+
+    async def lift(self, name: str, fault: Join) -> Proof:
+        await self.take_back(name, fault)
+        return seen_on(fault.nodes, sum(map(self.states.was_dead, fault.nodes)))
+
+
+class OnLeaves(Holds):
+    """Ends nodes for good.  Each node must stop answering."""
+
+    @staticmethod
+    def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
+        return Leave.capabilities()
+
+    async def inject(self, name: str, fault: Leave) -> Proof:
+        async def leave(node: int) -> None:
+            if fault.notice and not self.states.stopped(node):
+                await self._give_notice(node)
+            await self.states.kill(name, node, wipe=False, gently=self._terminate if fault.notice else None)
+            self.states.gone.add(node)
+
+        await self.states.each(fault.nodes, leave)
+        return {"left": len(fault.nodes)}
+
+    async def _give_notice(self, node: int) -> None:
+        subject = self.means.hosts.subject(node)
+        if is_class(subject) or "members" in subject.offers:
+            with suppress(NoAnswer):  # SIGTERM is then the only notice
+                await self.run.post(node, "/leave")
+                await asyncio.sleep(self.run.plan.cluster.gossip_interval_ns / 1e9)
+
+    async def lift(self, name: str, fault: Leave) -> Proof:
+        return seen_on(fault.nodes, sum(map(self.states.was_dead, fault.nodes)))
+
+
+class OnUpgrades(Holds):
+    """Ends nodes by SIGTERM.  Each node must come back as a new process of the other version."""
+
+    @staticmethod
+    def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
+        return Upgrade.capabilities()
+
+    async def inject(self, name: str, fault: Upgrade) -> Proof:
+        await self.states.each(fault.nodes, partial(self.states.kill, name, wipe=False, gently=self._terminate))
+        return {"stopped": len(fault.nodes)}
+
+    async def lift(self, name: str, fault: Upgrade) -> Proof:
+        subject = self.run.subject if fault.to == "current" else previous_of(self.run.subject)
+        replaced = set()
+
+        async def install(node: int) -> None:
+            if self.states.dead(node) and self.means.hosts.subject(node) != subject:
+                await self.means.hosts.install(node, subject)
+                replaced.add(node)
+
+        await self.states.each(fault.nodes, install)
+        await self.take_back(name, fault)
+        restarted = set(filter(self.states.was_dead, fault.nodes))
+        return {**seen_on(fault.nodes, len(restarted)), "bites": len(restarted & replaced), "to": fault.to}
+
+
+class OnStrangers(Holds):
+    """Kills nodes, and runs strangers at their addresses.  The relay must forward bytes of the strangers."""
+
+    def __init__(self, means: Means) -> None:
+        super().__init__(means)
+        self._owners: dict[int, str] = {}  # node -> the fault whose stranger has its address
+
+    @staticmethod
+    def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
+        return Stranger.capabilities()
+
+    async def inject(self, name: str, fault: Stranger) -> Proof:
+        writes: list[bool] = []
+
+        async def start(node: int) -> None:
+            if self._owners.setdefault(node, name) != name:
+                raise HostError(f"a stranger has the address of node {node} already")
+            await self.states.kill(name, node, wipe=False)
+            stranger = await self.means.hosts.start_stranger(node)
+            answers = await asyncio.gather(*(self.run.invoke(stranger, op) for op in self._foreign_writes(node)))
+            writes.extend(answer.outcome == "ok" for answer in answers)
+
+        await self.states.each(fault.nodes, start)
+        return {"strangers": len(fault.nodes), "writes": sum(writes)}
+
+    def _foreign_writes(self, node: int) -> list[Op]:
+        """Return writes to the run's objects that no client makes, so that checkers find them in a member."""
+        writes = []
+        for name, kind in self.run.objects.items():
+            if kind in WORKLOADS:
+                action, value = WORKLOADS[kind].a_write
+                writes.append(Op(name, kind, action, FOREIGN_VALUE + node if isinstance(value, int | str) else value))
+        return writes[:FOREIGN_OBJECTS_MAX]
+
+    async def lift(self, name: str, fault: NodesFault) -> Proof:
+        sent: list[int] = []
+
+        async def stop(node: int) -> None:
+            if self._owners.get(node) == name:
+                sent.append((await self.means.hosts.stop_stranger(node)).sent)
+                del self._owners[node]
+
+        await self.states.each(fault.nodes, stop)
+        await super().take_back(name, fault)
+        return {"bites": sum(map(bool, sent)), "bytes": sum(sent)}
+
+    async def take_back(self, name: str, fault: NodesFault) -> None:
+        await self.lift(name, fault)

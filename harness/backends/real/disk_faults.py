@@ -1,0 +1,143 @@
+"""Handlers of the faults on a node's disk: a restore from an older copy, and writes that fail."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from functools import partial
+
+from faults.fault import Proof
+from faults.kinds.disk import Disk
+from faults.kinds.restore import Restore
+from harness.backends.real.answers import NoAnswer
+from harness.backends.real.disk_copy import DiskCopy
+from harness.backends.real.handler import Handler, Means, seen_on
+from harness.backends.real.node_states import ASK_SECONDS
+from harness.errors import HostError
+
+LOOK_EVERY_S = 0.2
+ENDING_SECONDS = 10.0
+"""A node may take this long to end after a failed write."""
+
+
+class OnRestores(Handler):
+    """Copies disks, and restarts the nodes from the copies.  A disk must have changed in between."""
+
+    def __init__(self, means: Means) -> None:
+        super().__init__(means)
+        self._copies: dict[tuple[str, int], DiskCopy] = {}
+
+    @staticmethod
+    def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
+        return Restore.capabilities()
+
+    async def inject(self, name: str, fault: Restore) -> Proof:
+        async def copy(node: int) -> None:
+            self._copies[name, node] = await self.means.hosts.copy_disk(node)
+
+        await self.states.each(fault.nodes, copy)
+        return {"bytes": sum(size for node in fault.nodes for size, _ in self._copies[name, node].files.values())}
+
+    async def lift(self, name: str, fault: Restore) -> Proof:
+        changed: list[bool] = []
+
+        async def restore(node: int) -> None:
+            await self.states.kill(name, node, wipe=False)
+            if self.states.dead(node):  # otherwise the node has crashed, and its disk is evidence
+                with closing(await self.means.hosts.copy_disk(node)) as latest:
+                    changed.append(latest.files != self._copies[name, node].files)
+                await self.means.hosts.restore_disk(node, self._copies[name, node])
+            await self.states.let_go(name, node)
+
+        await self.states.undo_each(fault.nodes, restore)
+        await self.take_back(name, fault)
+        return {**seen_on(fault.nodes, sum(map(self.states.was_dead, fault.nodes))), "bites": sum(changed)}
+
+    async def take_back(self, name: str, fault: Restore) -> None:
+        for node in fault.nodes:
+            if (name, node) in self._copies:
+                self._copies.pop((name, node)).close()
+
+    async def close(self) -> None:
+        for copy in self._copies.values():
+            copy.close()
+
+
+class OnDisks(Handler):
+    """Makes writes to files fail.  A node that ends meanwhile stays down, and restarts when the fault ends.
+
+    The kernel does not count the failures.  So the effects are the nodes that ended, and the clients' writes that
+    came to a running node: the contract makes the node write those to its disk.
+    """
+
+    def __init__(self, means: Means) -> None:
+        super().__init__(means)
+        self._ended: Counter[str] = Counter()
+        self._writes_before: dict[str, int] = {}
+
+    @staticmethod
+    def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
+        return Disk.capabilities()
+
+    async def inject(self, name: str, fault: Disk) -> Proof:
+        async def fail(node: int) -> None:
+            if await asyncio.to_thread(self.means.hosts.ended, node) is None:
+                self.states.failing_disks.setdefault(node, set()).add(name)
+                if not self.states.dead(node):
+                    await self.means.hosts.fail_writes(node, failing=True)
+
+        await self.states.undo_each(fault.nodes, fail)
+        self._writes_before[name] = self._writes(fault)
+        self._tasks[name] = asyncio.ensure_future(self._watch(name, fault))
+        return {"disks": len(fault.nodes)}
+
+    def _writes(self, fault: Disk) -> int:
+        return sum(self.run.writes[node] for node in fault.nodes)
+
+    async def _watch(self, name: str, fault: Disk) -> None:
+        while True:
+            await asyncio.sleep(LOOK_EVERY_S)
+            await asyncio.shield(self.states.each(fault.nodes, partial(self._has_ended, name)))
+
+    async def _has_ended(self, name: str, node: int) -> bool:
+        """Return whether the node has ended by itself.  If the disk explains that, hold the node dead."""
+        reason = await asyncio.to_thread(self.means.hosts.ended, node)
+        if reason is not None and self.states.is_excused(node, reason):
+            self._ended[name] += 1
+            await self.states.hold_ended(name, node)
+        return reason is not None
+
+    async def lift(self, name: str, fault: Disk) -> Proof:
+        await self._cancel(name)
+        writes = self._writes(fault) - self._writes_before.pop(name)
+        await self.take_back(name, fault)
+        ended = self._ended.pop(name, 0)
+        return {"bites": writes + ended, "writes": writes, "ended": ended}
+
+    async def take_back(self, name: str, fault: Disk) -> None:
+        async def repair(node: int) -> None:
+            faults = self.states.failing_disks.get(node, set())
+            try:
+                if faults == {name} and not self.states.dead(node):
+                    await self.means.hosts.fail_writes(node, failing=False)
+            except HostError:
+                await self._settle(name, node)
+                if not self.states.dead(node):
+                    raise
+            await self._settle(name, node)
+            faults.discard(name)
+            await self.states.let_go(name, node)
+
+        await self.states.undo_each(fault.nodes, repair)
+
+    async def _settle(self, name: str, node: int) -> None:
+        """Wait until the node serves or has ended, because a write may have failed a moment ago."""
+        until = time.monotonic() + ENDING_SECONDS
+        while not await self._has_ended(name, node) and not self.states.stopped(node) and time.monotonic() < until:
+            await asyncio.sleep(LOOK_EVERY_S)
+            with suppress(NoAnswer, KeyError, TypeError):
+                if (await self.means.ask(node, "/status", ASK_SECONDS))["state"] == "serving":
+                    return

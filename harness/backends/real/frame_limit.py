@@ -1,0 +1,57 @@
+"""The handler of the fault `small-frames`.  The links of `harness.node_process` enforce the limit, and count."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+
+from faults.fault import Proof
+from faults.kinds.small_frames import SmallFrames
+from harness.backends.real.answers import NoAnswer
+from harness.backends.real.handler import Handler, Means
+from harness.backends.real.node_states import ASK_SECONDS
+from harness.errors import HostError
+from harness.plan.plan import link_limit
+
+LOOK_EVERY_S = 0.5
+
+
+class OnSmallFrames(Handler):
+    """Collects the counts at intervals, because they end with a node's process."""
+
+    def __init__(self, means: Means) -> None:
+        super().__init__(means)
+        self._counts: dict[str, dict[str, int]] = {}  # by `Hosts.life`
+
+    @staticmethod
+    def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
+        return SmallFrames.capabilities()
+
+    async def inject(self, name: str, fault: SmallFrames) -> Proof:
+        limit = link_limit(self.run.plan.faults)
+        if limit is None or limit > fault.bytes:
+            raise HostError("the nodes have started without this limit: it must be in the plan")
+        self._tasks[name] = asyncio.ensure_future(self._watch())
+        return {"bytes": limit}
+
+    async def _watch(self) -> None:
+        while True:
+            await asyncio.sleep(LOOK_EVERY_S)
+            await self._look()
+
+    async def _look(self) -> None:
+        for node in range(self.run.plan.cluster.nodes):
+            if not self.states.stopped(node):
+                life = self.means.hosts.life(node)
+                with suppress(NoAnswer, KeyError):
+                    self._counts[life] = (await self.means.ask(node, "/status", ASK_SECONDS))["frames"]
+
+    async def lift(self, name: str, fault: SmallFrames) -> Proof:
+        await self.take_back(name, fault)
+        await self._look()
+        measured, dropped = (sum(counts[key] for counts in self._counts.values()) for key in ("measured", "dropped"))
+        return {"bites": measured, "dropped": dropped}
+
+    async def take_back(self, name: str, fault: SmallFrames) -> None:
+        await self._cancel(name)

@@ -1,0 +1,101 @@
+"""The interface of a handler, which carries out one kind of fault on real nodes, and what a handler may use."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, NamedTuple
+
+from faults.fault import Proof
+from harness.backends.backend import Answer, Op
+from harness.backends.real.hosts import Hosts
+from harness.backends.real.interference import Interference
+from harness.backends.real.node_states import NodeStates
+from harness.plan.plan import Plan
+from harness.subject import Subject
+
+
+class Run(NamedTuple):
+    """What handlers know of the run.  `post` and `invoke` reach a node without a trace in the history.
+
+    `tell` records an event of a node.  `objects` has the type of each object.  `writes` counts the clients' writes
+    that were sent to each node while it ran.
+    """
+
+    plan: Plan
+    subject: Subject
+    post: Callable[[int, str], Awaitable[None]]
+    invoke: Callable[[int, Op], Awaitable[Answer]]
+    tell: Callable[[int, str, dict[str, Any]], None]
+    objects: dict[str, str]
+    writes: Counter[int]
+
+
+class Means(NamedTuple):
+    """What handlers use.  `ask` fetches a route of a node's control API.
+
+    `lie` starts a Byzantine strategy, or ends it if the strategy is None.  It returns how often the node has lied.
+    """
+
+    hosts: Hosts
+    states: NodeStates
+    transport: str
+    ask: Callable[[int, str, float], Any]
+    lie: Callable[[int, str, str | None], Any]
+    interference: Interference
+    run: Run | None = None
+
+
+class Handler:
+    """Handles one kind of fault.  `name` is the id of a fault.
+
+    Each method may raise HostError, NoAnswer and ToxiproxyError.
+    """
+
+    def __init__(self, means: Means) -> None:
+        self.means = means
+        self.states = means.states
+        self._tasks: dict[str, asyncio.Task[None]] = {}  # fault -> the task that runs while the fault is in force
+
+    @property
+    def run(self) -> Run:
+        assert self.means.run is not None
+        return self.means.run
+
+    @staticmethod
+    def capabilities(transport: str, offers: Sequence[str]) -> Sequence[str]:
+        """Return which faults of this kind are possible with this transport and with what the subject offers."""
+        raise NotImplementedError
+
+    async def inject(self, name: str, fault: Any) -> Proof:
+        """Start the fault, and confirm that it is in force."""
+        raise NotImplementedError
+
+    async def lift(self, name: str, fault: Any) -> Proof:
+        """Observe the fault's effect, end the fault, and confirm its end.  Return the evidence."""
+        raise NotImplementedError
+
+    async def take_back(self, name: str, fault: Any) -> None:
+        """End a fault whose start has failed, so that perhaps only a part of it is in force."""
+        raise NotImplementedError
+
+    async def close(self) -> None:
+        """Cancel the tasks of this handler."""
+        for task in self._tasks.values():
+            task.cancel()
+        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+
+    async def _cancel(self, name: str) -> None:
+        """End the task of a fault, if there is one.  Raise its error, if the task has failed."""
+        task = self._tasks.pop(name, None)
+        if task is not None:
+            task.cancel()
+            await asyncio.wait([task])
+            if not task.cancelled():
+                task.result()
+
+
+def seen_on(nodes: tuple[int, ...], bit: int) -> Proof:
+    """Return the proof of a fault that had an effect on `bit` of its nodes."""
+    return {"bites": bit, "bit": bit, "of": len(nodes), "nodes": ",".join(map(str, nodes))}
