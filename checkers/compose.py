@@ -24,7 +24,7 @@ from checkers.exposure import exposure
 from checkers.history import History, ObjectEntry, no_search_for_cycles
 from checkers.partition import partition
 from checkers.quorum import quorum
-from checkers.service import availability, crashes, telemetry
+from checkers.service import availability, crashes, membership, telemetry
 from checkers.types import TYPES, type_named
 from checkers.values import convergence, counter, durability, last_writes, register, sessions, set_full, visibility
 from checkers.verdict import CheckResult, Doubt, Verdict, joint_load, result, worst
@@ -43,6 +43,7 @@ _ALL = (
     register.CHECKER,
     last_writes.CHECKER,
     sessions.CHECKER,
+    membership.CHECKER,
     quorum.CHECKER,
     partition.CHECKER,
     accountability.CHECKER,

@@ -212,6 +212,7 @@ BENCHES: dict[str, Callable[[], Iterable[str]]] = {
     "local": _later("harness.bench.local"),
     "docker": _later("harness.bench.docker"),
     "quorum": _later("harness.bench.quorum"),
+    "discovery": _later("harness.bench.discovery"),
     "ticks": _later("harness.bench.ticks"),
 }
 

@@ -17,7 +17,7 @@ that, and is not implemented.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from typing import Any
 
 import msgspec
@@ -76,7 +76,7 @@ class Replica:
         *,
         random: RandomSource,
         opener: OpenCommit = open_commit,
-        members: frozenset[AgentId] | None = None,
+        members: Container[AgentId] | None = None,
     ) -> None:
         self.network = network_id(config.network)
         self.log = CommitLog(network_start_ms=config.network_start_ms)
