@@ -51,6 +51,7 @@ Offer = Literal[
 CLASS_OFFERS = ("discovery", "members")
 Tolerated = Literal["strangers", "small-frames", "byzantine"]
 CONFIG = "{config}"
+NO_SMALL_FRAMES = f"knhk_mesh needs frames of at least {limits.FRAME_BYTES.ge} bytes"
 
 
 class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -160,6 +161,12 @@ def previous_of(subject: Subject) -> Subject:
         raise BadInput(subject.file.name, "previous", str(error)) from None
 
 
+def not_tolerated(subject: Subject, name: str) -> str:
+    if subject.is_reference and name == "small-frames":
+        return NO_SMALL_FRAMES
+    return f'{subject.name} does not have tolerates = ["{name}"] in its file'
+
+
 def no_previous(subject: Subject) -> str:
     return f"{subject.name} names no previous version, which upgrades need"
 
@@ -179,7 +186,8 @@ def lacks(plan: Plan, subject: Subject) -> list[str]:
     if plan.cluster.roster and (reason := why_no_roster(subject)):
         reasons.append(reason)
     if subject.is_reference and plan.cluster.frame_bytes_max < (limits.FRAME_BYTES.ge or 0):
-        reasons.append(f"{subject.name} needs frames of at least {limits.FRAME_BYTES.ge} bytes")
+        reasons.append(NO_SMALL_FRAMES)
+    reasons += [not_tolerated(subject, name) for name in plan.tolerates if name not in subject.tolerates]
     if plan.cluster.seeds and "discovery" not in subject.offers:
         reasons.append(f"{subject.name} does not offer discovery")
     if plan.cluster.start_as == "previous" and not subject.previous:

@@ -48,7 +48,7 @@ class Suspicions:
         self._stood: list[_Suspicion] = []  # cleared too late, or ended too late by the node's restart
         killed: set[int] = set()  # killed nodes that have not reported a start since
         names = ("suspected", "cleared", "crashed", "started")
-        for one in in_order(evidence.faults, evidence.told(*names)):
+        for one in in_order(evidence.outages, evidence.told(*names)):
             if isinstance(one, Struck):
                 for node in evidence.kills.get(one.event.fault, ()) if one.event.stage == "injected" else ():
                     self._forget(node, one.event.t)
@@ -59,7 +59,7 @@ class Suspicions:
                 killed.add(one.node)
             elif one.name != "started":
                 self._take(one)
-            elif one.node in killed:
+            elif one.node in killed or one.node in evidence.nodes_under("disk"):
                 killed.discard(one.node)
                 self._forget(one.node, one.t)
 

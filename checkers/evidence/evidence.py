@@ -30,7 +30,7 @@ from checkers.evidence.elements import Elements
 from checkers.evidence.load import NO_PROCESSOR as NO_PROCESSOR
 from checkers.evidence.load import Starved, doubt
 from checkers.evidence.operations import Operation
-from checkers.evidence.reach import Reach
+from checkers.evidence.reach import DOWN, Reach
 from checkers.evidence.spans import Condition, Span
 from checkers.evidence.wipes import Wipes
 from checkers.history import (
@@ -128,6 +128,7 @@ class Evidence:
     def _read(self) -> None:
         flying: dict[int, tuple[int, Invoke]] = {}
         in_force: set[str] = set()
+        permanent = {entry.id for entry in self.header.faults if entry.fault == "small-frames"}
         done: int | None = None
         end = 0
         for index, event in enumerate(self.events, FIRST_LINE):
@@ -148,7 +149,7 @@ class Evidence:
                     in_force.add(event.fault)
                 elif event.stage in ("lifted", "skipped"):
                     in_force.discard(event.fault)
-                self.disturbed.set(index, bool(in_force))
+                self.disturbed.set(index, not in_force <= permanent)
             elif type(event) is Phase:
                 self.phases.append((index, event))
                 done = event.t if event.phase == "done" else done
@@ -201,8 +202,35 @@ class Evidence:
 
     @cached_property
     def kills(self) -> dict[str, tuple[int, ...]]:
-        """The nodes of each kill fault, by the fault's id."""
-        return {entry.id: entry.nodes for entry in self.header.faults if entry.fault == "kill"}
+        """The nodes of each fault that ends their processes, by the fault's id.  `outages` has the times."""
+        return {entry.id: entry.nodes for entry in self.header.faults if entry.fault in (*DOWN, "restore")}
+
+    def nodes_under(self, *kinds: str) -> frozenset[int]:
+        """The nodes of all faults of these kinds."""
+        return frozenset(node for entry in self.header.faults if entry.fault in kinds for node in entry.nodes)
+
+    @cached_property
+    def _copied(self) -> dict[str, int]:
+        """For each restore, the time before its copy was made."""
+        restores = {entry.id for entry in self.header.faults if entry.fault == "restore"}
+        return {
+            event.fault: event.t for _, event in self.faults if event.fault in restores and event.stage == "injected"
+        }
+
+    @cached_property
+    def outages(self) -> list[Struck]:
+        """Like `faults`, but a restore is injected when its lifting begins.  Until then it has only made a copy."""
+        found = [struck for struck in self.faults if struck.event.fault not in self._copied]
+        for number, event in self.faults:
+            if event.fault in self._copied and event.begun is not None:
+                first = number
+                while first > FIRST_LINE and self.events[first - FIRST_LINE - 1].t >= event.begun:
+                    first -= 1
+                found += [
+                    Struck(first, FaultEvent(fault=event.fault, stage="injected", t=event.begun)),
+                    Struck(number, event),
+                ]
+        return sorted(found, key=attrgetter("number"))
 
     @cached_property
     def starved(self) -> list[Starved]:
@@ -222,12 +250,13 @@ class Evidence:
     @cached_property
     def wipes(self) -> Wipes:
         """The nodes that lost their disks, and when."""
-        return Wipes(self.kills, self.faults)
+        kills = {entry.id: entry.nodes for entry in self.header.faults if entry.fault in ("kill", "restore")}
+        return Wipes(kills, self.outages, self._copied)
 
     @cached_property
     def reach(self) -> Reach:
         """The nodes that could reach each other, and when."""
-        return Reach(self.header, self.faults, {one.node: one.event.t for one in reversed([*self.told("crashed")])})
+        return Reach(self.header, self.outages, {one.node: one.event.t for one in reversed([*self.told("crashed")])})
 
     def objects(self, shows: Shows) -> list[str]:
         """The names of the objects whose reads the history records as `shows`: elements, number or value."""

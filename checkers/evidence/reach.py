@@ -16,6 +16,8 @@ undone.  A fault that was never lifted excludes "surely connected" for ever.  No
 back.  Slow and lossy links do not cut a node off; an argument says whether they count as connected.  Byzantine nodes
 count when an answer is possible, and do not count when an answer is required.
 
+A node that has left never comes back.  A node with disk errors may or may not run.
+
 Complexity: O(n^2) for each change of the faults.  Cannot see: losses without a fault, and a machine that is too busy.
 """
 
@@ -32,9 +34,12 @@ import msgspec
 from checkers.evidence.spans import FOREVER, Condition, Span
 from checkers.history import FaultEntry, FaultEvent, Header
 
-_STILL = ("kill", "pause")
+DOWN = ("kill", "join", "leave", "upgrade", "stranger")
+"""Kinds of faults during which a node has no process."""
+_MAY_STOP = ("restore", "disk")
+_STILL = (*DOWN, *_MAY_STOP, "pause")
 _ALONE = (*_STILL, "disconnect")
-HARMLESS = ("skew", "byzantine", "custom")
+HARMLESS = ("skew", "byzantine", "custom", "small-frames")
 """Kinds of faults that do not separate correct nodes from each other or from their clients."""
 
 
@@ -67,6 +72,8 @@ class _Window:
 
     def surely(self) -> Span:
         begin = self.injected if self.confirmed is None else self.confirmed
+        if self.entry.fault == "leave" and self.undone is None:
+            return Span(begin, FOREVER)
         if self.lifting is not None:
             return Span(begin, self.lifting)
         told = self.lifted if self.lifted is not None else self.failed
@@ -75,7 +82,7 @@ class _Window:
         return Span(begin, told - (begin - self.injected))
 
     def possibly(self) -> Span:
-        told = self.undone if self.lifted is None else self.lifted
+        told = self.undone if self.lifted is None or self.entry.fault == "leave" else self.lifted
         return Span(self.injected, FOREVER if told is None else told)
 
 
@@ -220,7 +227,7 @@ class Reach:
         """The changes of everything that surely separates nodes."""
         edits = self._endings()
         for window in self._windows:
-            if window.entry.fault != "link":
+            if window.entry.fault not in ("link", *_MAY_STOP):
                 edits += _edits(window.surely(), self._stops(window.entry))
         return edits
 

@@ -2,6 +2,8 @@
 
 A wipe happened at some time between the fault's `injected` event and the event that reports the wipe.  A read in
 between may show the state from before or from after.
+
+A restore is a wipe that spares everything from before its copy.
 """
 
 from __future__ import annotations
@@ -9,26 +11,38 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from checkers.evidence.spans import Condition
+from checkers.evidence.operations import Operation
+from checkers.evidence.spans import FOREVER, Condition
 from checkers.history import FaultEvent
 
 
 class Wipe(NamedTuple):
-    """A node lost its disk between `since` and `until` (ns).  Event number `number` reports it."""
+    """A node lost its disk between `since` and `until` (ns).  Event number `number` reports it.
+
+    The node kept what it had before the time `copied`.
+    """
 
     number: int
     node: int
     since: int
     until: int
+    copied: int = -FOREVER
 
 
 class Wipes:
     """All wipes of a history: which nodes lost their disks, and when.
 
-    `kills` has the nodes of each kill fault.  `told` has the wipes in the order of the history.
+    `kills` has the nodes of each kill and restore, and `copied` the time of each restore's copy.
+    `told` has the wipes in the order of the history.
     """
 
-    def __init__(self, kills: Mapping[str, tuple[int, ...]], faults: Iterable[tuple[int, FaultEvent]]) -> None:
+    def __init__(
+        self,
+        kills: Mapping[str, tuple[int, ...]],
+        faults: Iterable[tuple[int, FaultEvent]],
+        copied: Mapping[str, int] = {},
+    ) -> None:
+        self._copied = copied
         self.told: list[Wipe] = []
         self.pending = Condition()
         """Whether a node may have lost its disk without a report so far."""
@@ -46,6 +60,10 @@ class Wipes:
                 self._pending.add(event.fault)
         elif event.stage == "lifted":
             self._pending.discard(event.fault)
+            if event.fault in self._copied:
+                times = self._injected[event.fault], event.t, self._copied[event.fault]
+                self.told += [Wipe(index, node, *times) for node in self._kills[event.fault]]
+                return
         if event.evidence.get("disk") != "wipe":
             return
         named = [int(node) for node in str(event.evidence.get("nodes", "")).split(",") if node]
@@ -61,13 +79,26 @@ class Wipes:
         begun = [fault for fault in self._pending if self._injected[fault] <= end]
         return any(node is None or node in self._kills[fault] for fault in begun)
 
-    def within(self, node: int, begin: int, end: int) -> bool:
-        """Whether a reported wipe of `node` may have happened between `begin` and `end` (ns)."""
-        return any(one.node == node and one.since <= end and one.until >= begin for one in self.told)
+    def within(self, node: int, begin: int, end: int, *, had_by: int = FOREVER) -> bool:
+        """Whether a reported wipe of `node` may have happened between `begin` and `end` (ns).
+
+        A restore does not count if its copy was made after `had_by`.
+        """
+        return any(
+            one.node == node and one.since <= end and one.until >= begin and one.copied <= had_by for one in self.told
+        )
 
     def after(self, node: int, t: int) -> bool:
         """Whether a reported wipe of `node` may have happened at time `t` (ns) or later."""
         return any(one.node == node and one.until >= t for one in self.told)
+
+    def may_lose(self, write: Operation) -> bool:
+        """Whether the node of `write` may have lost it with its disk."""
+        return self.within(write.node, write.invoke.t, FOREVER, had_by=write.over_by)
+
+    def kept_until(self, node: int) -> int:
+        """The time before which `node` has surely kept everything."""
+        return min((wipe.copied for wipe in self.told if wipe.node == node), default=FOREVER)
 
     def ever(self, node: int) -> bool:
         """Whether the history reports that `node` lost its disk, at any time."""

@@ -91,7 +91,7 @@ def _recoveries(evidence: Evidence) -> list[_Recovery]:
     """The recoveries of correct nodes that ended with the state healthy."""
     since: dict[int, int] = {}
     found = []
-    for one in in_order(evidence.faults, evidence.told("state")):
+    for one in in_order(evidence.outages, evidence.told("state")):
         if isinstance(one, Struck):
             if one.event.stage == "injected":
                 since.update(dict.fromkeys(evidence.kills.get(one.event.fault, ()), one.event.t))

@@ -41,6 +41,7 @@ class NodeStates:
         self.heard_until = evidence.heard_until(number)
         self.changes: list[_Change] = [_Change(-FOREVER, BEGINNING, -1)]
         self.lost = False
+        self._disk_fails = number in evidence.nodes_under("disk")  # then the node restarts without a kill
         self._kills: set[str] = set()  # kills in force
         self._silent = True  # no state was reported since the last kill
         self._expected: set[str] | None = {BEGINNING}  # the possible present states; None if events were lost
@@ -63,6 +64,8 @@ class NodeStates:
             self._expected = None
             self.lost = True
         elif told.name == "started":
+            if self._disk_fails and self.at(told.t) != BEGINNING:
+                self._add(_Change(told.t, BEGINNING, -1))
             self._expected = {BEGINNING}
         if told.name != "state":
             return None
@@ -103,7 +106,7 @@ class NodeStates:
 def follow(evidence: Evidence, nodes: dict[int, NodeStates]) -> list[Anomaly]:
     """Pass the events to the nodes' states.  Returns the transitions that are not allowed."""
     found = []
-    for one in in_order(evidence.faults, evidence.told("started", "state", "events-lost")):
+    for one in in_order(evidence.outages, evidence.told("started", "state", "events-lost")):
         if isinstance(one, Struck):
             for number in evidence.kills.get(one.event.fault, ()):
                 if number in nodes:

@@ -23,9 +23,11 @@ Signed = tuple[str, frozenset[int], int]
 
 def abstention(evidence: Evidence, signed: Iterable[Signed]) -> list[Anomaly]:
     """Returns one anomaly for each node that voted before its first wipe, and for a commit made after that wipe."""
+    restored = evidence.nodes_under("restore")  # a node cannot tell a copy from its newest disk
     first: dict[int, Wipe] = {}
     for wipe in evidence.wipes.told:
-        first.setdefault(wipe.node, wipe)
+        if wipe.node not in restored:
+            first.setdefault(wipe.node, wipe)
     made = {one.id: one.t for one in evidence.commits}
     votes = [(made[commit], commit, by, event) for commit, by, event in signed if commit in made]
     found = []

@@ -131,14 +131,27 @@ def _judge_reads(evidence: Evidence, reads: list[_Read]) -> tuple[list[Anomaly],
 def _final_bounds(evidence: Evidence, operations: list[Operation]) -> _Bounds:
     """The range of the final value: what core nodes acknowledged and kept, extended by all that may have happened."""
     certain, possible = Counter[str](), Counter[str]()
+    kept: set[int] = set()
     for one in operations:
         if one.invoke.action == "read" or one.complete.outcome == "fail":
             continue
         possible[one.invoke.action] += one.invoke.value
-        if one.ok and one.node in evidence.header.core and not evidence.wipes.after(one.node, one.invoke.t):
+        if one.ok and one.node in evidence.header.core and not evidence.wipes.may_lose(one):
             certain[one.invoke.action] += one.invoke.value
+            kept.add(one.invoked_at)
     lower = certain["increment"] - possible["decrement"]
-    return _Bounds(lower, possible["increment"] - certain["decrement"])
+    upper = possible["increment"] - certain["decrement"]
+    if not evidence.nodes_under("restore", "leave") or len(evidence.correct) < len(evidence.header.nodes):
+        return _Bounds(lower, upper)
+    # What a core node has shown and kept is not lost with another node.  Certain writes after the read add to it.
+    later = Counter[str]()
+    for op in sorted(operations, key=lambda op: op.invoked_at if op.writes else op.number, reverse=True):
+        if op.invoked_at in kept:
+            later[op.action] += op.value
+        elif op.ok and not (op.writes or op.final or evidence.wipes.may_lose(op)) and op.node in evidence.header.core:
+            lower = max(lower, op.result + later["increment"] - possible["decrement"])
+            upper = min(upper, op.result + possible["increment"] - later["decrement"])
+    return _Bounds(lower, upper)
 
 
 def _judge_finals(name: str, finals: dict[int, Operation], bounds: _Bounds) -> list[Anomaly]:

@@ -9,7 +9,7 @@
 Core nodes are the correct nodes that must become equal after the heal.  Wiped disks excuse a lost write if all this is
 true:
 
-    - Each core node that acknowledged the add was wiped later.
+    - Each core node that acknowledged the add was wiped later, or restored from an earlier copy.
     - No core node shows the element at the end.
     - No core node that kept its disk has ever shown it, or a client asked to remove it.
 
@@ -123,7 +123,7 @@ def _lost(evidence: Evidence, found: _Object, element: Element, adds: list[Opera
 
 def _went_with_disks(evidence: Evidence, found: _Object, element: Element, adds: list[Operation]) -> bool:
     """Whether the adds that must not be lost were only on wiped disks, and no core node has the element."""
-    on_wiped = (evidence.wipes.after(add.node, add.invoke.t) for add in _vouched(evidence, found, element, adds))
+    on_wiped = (evidence.wipes.may_lose(add) for add in _vouched(evidence, found, element, adds))
     finals = (found.final[node][1] for node in evidence.header.core if node in found.final)
     return all(on_wiped) and not any(element in one for one in finals) and not _held_elsewhere(evidence, found, element)
 
@@ -142,7 +142,7 @@ def _held_elsewhere(evidence: Evidence, found: _Object, element: Element) -> boo
 def _resurrected(evidence: Evidence, found: _Object, element: Element, removes: list[Operation]) -> list[Anomaly]:
     adds = found.writes.adds.get(element, [])
     for remove in removes:
-        if not remove.ok or evidence.wipes.ever(remove.node):
+        if not remove.ok or evidence.wipes.kept_until(remove.node) <= remove.complete.t:
             continue
         if not all(add.node == remove.node and add.over_by < remove.invoke.t for add in adds):
             continue

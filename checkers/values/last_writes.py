@@ -78,7 +78,7 @@ def _judge(evidence: Evidence, name: str, type: str) -> Iterator[Anomaly]:
     steps = {op.invoked_at: op for op in writes} | {op.completed_at: op for op in finished if op.ok}
     entries = dict.fromkeys((op.invoke.value[0], op.invoke.value[1]) for op in writes if op.invoke.action == "update")
     wipes, core = evidence.wipes, evidence.header.core
-    kept = {node for node in evidence.correct if not wipes.ever(node) and not wipes.untold(FOREVER, node)}
+    kept = {node for node in evidence.correct if not wipes.untold(FOREVER, node)}
     parts: dict[Any, _Part] = defaultdict(_Part)
     sets: dict[int, SetState] = defaultdict(SetState)
     for number, op in sorted(steps.items()):
@@ -86,7 +86,7 @@ def _judge(evidence: Evidence, name: str, type: str) -> Iterator[Anomaly]:
             for key, value in _written(type, op, entries).items():
                 if number == op.invoked_at:  # no write replaces a remove from a twopset
                     parts[key].begin(op, value, FOREVER if type == "twopset" and value is ABSENT else op.over_by)
-                else:
+                elif op.complete.t < wipes.kept_until(op.node):
                     parts[key].acknowledged[op.node].append((op.complete.t, op))
         elif op.invoke.action == "read":
             shown = _shown(type, op, sets[op.node])

@@ -108,7 +108,8 @@ def _judge_reads(evidence: Evidence, name: str, operations: list[Operation], wri
         if newer is None or known_by >= newer.invoke.t:
             continue
         wipes = evidence.wipes
-        if wipes.within(one.node, newer.invoke.t, one.complete.t) or wipes.untold(one.complete.t, one.node):
+        lost = wipes.within(one.node, newer.invoke.t, one.complete.t, had_by=newer.over_by)
+        if lost or wipes.untold(one.complete.t, one.node):
             continue
         said = f"{name}: node {one.node} reads {value!r}, though it had replaced it by {newer.invoke.value!r}"
         anomalies.append(Anomaly("overwritten", said, [newer.invoked_at, newer.number, one.number], data))

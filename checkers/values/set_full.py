@@ -160,7 +160,9 @@ class _Set:
         """Report missing elements that no remove and no wipe explains."""
         node, now = operation.node, operation.complete.t
         for element, (since, before) in gone.items():
-            if self.writes.removable_before(element, operation.number) or self._wipes.within(node, since, now):
+            if self.writes.removable_before(element, operation.number) or self._wipes.within(
+                node, since, now, had_by=since
+            ):
                 continue
             said = f"was shown by node {node} and then was not, though no client removed it"
             if self._wipes.untold(now):
@@ -247,7 +249,7 @@ class _Set:
         enough.
         """
         if all(add.ok and add.node in self._core for add in vouched):
-            return all(self._wipes.after(add.node, add.invoke.t) for add in vouched)
+            return all(map(self._wipes.may_lose, vouched))
         return any(self._wipes.ever(node) for node in self._core)
 
     def by_node(self) -> dict[int, dict[str, int]]:

@@ -15,7 +15,7 @@ DiskError = Literal["full", "io"]
 
 
 class Disk(NodesFault, frozen=True, tag="disk"):
-    """Each write of the fault's nodes fails.  With `full` it leaves nothing; with `io` it may still reach the disk."""
+    """Writes of the fault's nodes fail, and leave nothing.  With `io`, some writes after the first may succeed."""
 
     error: DiskError = "full"
 

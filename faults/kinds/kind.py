@@ -57,6 +57,10 @@ class BaseFault(Fault, frozen=True, kw_only=True, forbid_unknown_fields=True, ta
         """Every node that the fault names, ascending."""
         raise NotImplementedError
 
+    def tolerance(self) -> str:
+        """The word that a subject's `tolerates` needs before bundled campaigns use this fault, or ""."""
+        return ""
+
     def wiring(self) -> Wiring | None:
         """Whether the fault needs links that go through relays ("relayed") or not ("direct").  None if both will do."""
         return None

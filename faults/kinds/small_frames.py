@@ -15,7 +15,7 @@ BYTES_MIN, BYTES_MAX = 1024, 60_000
 
 
 class SmallFrames(BaseFault, frozen=True, tag="small-frames"):
-    """The plan's `cluster.frame_bytes_max` is at most `bytes`.  The limit stays after the heal."""
+    """The limit stays after the heal."""
 
     bytes: int = 1400
 
@@ -28,6 +28,9 @@ class SmallFrames(BaseFault, frozen=True, tag="small-frames"):
 
     def needs(self) -> list[str]:
         return ["small-frames"]
+
+    def tolerance(self) -> str:
+        return "small-frames"
 
     def touches(self) -> list[int]:
         return []

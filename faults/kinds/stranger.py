@@ -21,8 +21,11 @@ class Stranger(NodesFault, frozen=True, tag="stranger"):
     def needs(self) -> list[str]:
         return ["stranger"]
 
+    def tolerance(self) -> str:
+        return "strangers"
+
 
 class StrangerSpec(NodesSpec, frozen=True, tag="stranger"):
     def draw(self, regions: Sequence[str], random: Random) -> tuple[Stranger, str]:
         nodes, where = self.draw_nodes(len(regions), random)
-        return Stranger(nodes=nodes), f"a stranger at the address of {where}"
+        return Stranger(nodes=nodes), f"stranger at the address of {where}"

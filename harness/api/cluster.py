@@ -16,16 +16,18 @@ from msgspec.structs import replace
 from checkers.compose import check
 from checkers.history import Header, History, Level
 from faults.fault import Fault
+from faults.kinds.disk import DiskError
 from faults.kinds.kill import DiskFate
+from faults.kinds.upgrade import Version
 from harness.api.campaigns import PathLike, by_reference, campaign, require_possible, where_in_project
 from harness.api.drivers import Driver, RunEnded, ThreadDriver
-from harness.api.script import LOAD_NS_MAX, Script, seat
+from harness.api.script import LOAD_NS_MAX, Script, absence, seat
 from harness.backends.registry import BACKENDS
 from harness.errors import BadInput, HostError, RunBroken, require
 from harness.explain.render import failing_anomalies, outcome_line, verdict_lines
 from harness.output import plain_lines
 from harness.plan.campaign import Transport
-from harness.plan.check import check_plan
+from harness.plan.check import check_nodes, check_plan
 from harness.plan.plan import Plan
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import Workload
@@ -91,6 +93,8 @@ class Cluster:
 
     `settings` are the keys of a campaign's `[cluster]`, and `network` and `checks` are as in a campaign.  `byzantine`
     are the nodes that the method of this name may use.  Subject, backend and store are by default the project's.
+
+    The nodes in `late` start only by `join`.  With `small_frames`, links drop frames of more bytes.
     """
 
     def __init__(
@@ -104,6 +108,8 @@ class Cluster:
         store: PathLike | None = None,
         name: str = "script",
         byzantine: Iterable[int] = (),
+        late: Iterable[int] = (),
+        small_frames: int | None = None,
         checks: Iterable[Any] = (),
         network: dict[str, Any] | None = None,
         operation_timeout_ms: float = 1000.0,
@@ -121,12 +127,16 @@ class Cluster:
             network=network or {},
             load={"duration_s": 0.001, "operation_timeout_ms": operation_timeout_ms},
             workloads=[{"type": types[0]}],
+            faults=[] if small_frames is None else [{"fault": "small-frames", "bytes": small_frames}],
             checks=[entry if isinstance(entry, dict) else {"name": entry} for entry in checks],
         )
         seats = tuple(sorted(set(byzantine)))
         described = replace(described, core=tuple(node for node in range(nodes) if node not in seats))
         plan = plan_for(described, seed, where, source=name)
-        plan = replace(plan, objects=(), operations=(), faults=tuple(map(seat, seats)), load_ns=LOAD_NS_MAX)
+        if absent := sorted(set(late)):
+            check_nodes(absent, plan.core, name, "late")
+        initial = (*plan.faults, *map(absence, absent))
+        plan = replace(plan, objects=(), operations=(), faults=(*map(seat, seats), *initial), load_ns=LOAD_NS_MAX)
         check_plan(plan, name)
         require_possible(replace(plan, faults=tuple(replace(fault, required=True) for fault in plan.faults)), where)
         self._directory = RunDirectory.in_store(Path(store or find_project().store).absolute(), name, seed)
@@ -139,6 +149,8 @@ class Cluster:
             self._driver.start()
         except HostError as error:
             raise BadInput(name, f"backend {where.backend}", str(error)) from None
+        if initial:
+            self._step(self._script.begin)
 
     def __len__(self) -> int:
         return self._runner.plan.cluster.nodes
@@ -204,6 +216,32 @@ class Cluster:
 
     def byzantine(self, *nodes: int, strategy: str, **fields: Any) -> Active:
         return self._on_nodes("byzantine", nodes, strategy=strategy, **fields)
+
+    def join(self, *nodes: int) -> None:
+        """Start nodes that the cluster has as `late`."""
+        self._step(partial(self._script.join, nodes))
+
+    def leave(self, *nodes: int, notice: bool = True, **fields: Any) -> None:
+        """End nodes for good."""
+        self._on_nodes("leave", nodes, notice=notice, **fields)
+
+    def upgrade(self, *nodes: int, to: Version = "current", **fields: Any) -> None:
+        """Stop nodes, and start them as another version: at once, or after `duration_s`."""
+        down = self._on_nodes("upgrade", nodes, to=to, **fields)
+        if "duration_s" not in fields:
+            down.stop()
+
+    def restore(self, *nodes: int, **fields: Any) -> Active:
+        """Copy the disks now.  When the fault ends, the nodes restart from the copies."""
+        return self._on_nodes("restore", nodes, **fields)
+
+    def disk(self, *nodes: int, error: DiskError = "full", **fields: Any) -> Active:
+        """Make the nodes' writes fail."""
+        return self._on_nodes("disk", nodes, error=error, **fields)
+
+    def stranger(self, *nodes: int, **fields: Any) -> Active:
+        """Run nodes of another cluster at the addresses of these nodes."""
+        return self._on_nodes("stranger", nodes, **fields)
 
     def heal(self) -> None:
         """End all faults."""

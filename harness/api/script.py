@@ -11,7 +11,11 @@ from msgspec.structs import replace
 from checkers.history import CheckEntry, Complete, Invoke
 from faults.kinds.byzantine import Byzantine
 from faults.kinds.custom import Custom
+from faults.kinds.join import Join
 from faults.kinds.kill import Kill
+from faults.kinds.leave import Leave
+from faults.kinds.restore import Restore
+from faults.kinds.upgrade import Upgrade
 from faults.planned import At, PlannedFault
 from harness.api.campaigns import require_possible
 from harness.errors import BadInput, require
@@ -21,13 +25,13 @@ from harness.plan.adapter import adapter_named
 from harness.plan.campaign import Campaign, Load, WorkloadSpec, workload_table
 from harness.plan.check import check_nodes, check_object
 from harness.plan.claim import check_claim
-from harness.plan.compiler import checks_of, load_of, objects_of
+from harness.plan.compiler import checks_of, load_of, objects_of, takes_under
 from harness.plan.custom import fault_of, object_of, workload_named
 from harness.plan.limits import MILLISECOND, SECOND
-from harness.plan.plan import Plan, PlannedOperation, seats_of
+from harness.plan.plan import Plan, PlannedOperation, nodes_under, seats_of
 from harness.plan.reading import decode
 from harness.plan.size import check_size
-from harness.plan.steps import planned_fault, planned_operation
+from harness.plan.steps import planned_fault, planned_operation, with_core
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import as_json
 from harness.run.fit import Where, with_last_writes
@@ -36,12 +40,13 @@ from harness.run.runner import Runner
 from harness.run.tasks import sleep, until
 
 LOAD_NS_MAX = int(limits.in_ns(limits.LOAD_S, SECOND).le or 0)
+AT_ONCE = (Kill, Join, Restore, Upgrade)
 INTERVALS_MIN = 3
-"""A fault other than a kill lasts at least so many gossip intervals.  A shorter one may meet no message."""
+"""A fault that does not end AT_ONCE lasts at least so many gossip intervals.  A shorter one may meet no message."""
 
 
 class Script:
-    """`runner` has a plan without objects and operations.  Its faults only say which nodes are Byzantine."""
+    """`runner` has a plan without objects and operations.  Its faults are those that hold from the beginning."""
 
     def __init__(self, campaign: Campaign, runner: Runner, where: Where) -> None:
         self.directories = [*where.subject.python_path, *campaign.python_path]
@@ -49,13 +54,27 @@ class Script:
         self._runner = runner
         self._backend = runner.backend
         self._where = where
-        self._seats = runner.plan.faults
+        self._seats = tuple(fault for fault in runner.plan.faults if isinstance(fault.fault, Byzantine))
         self._operations: list[PlannedOperation] = []
-        self._faults: dict[str, PlannedFault] = {}
+        self._faults = {fault.id: fault for fault in runner.plan.faults if fault not in self._seats}
         self._in_force: dict[str, tuple[Injection, int]] = {}
         self._workloads: list[WorkloadSpec] = []
         self._stopped: set[int] = set()
         self._load_ns: int | None = None
+
+    async def begin(self) -> None:
+        """Record the faults that hold from the beginning."""
+        for name, planned in self._faults.items():
+            injection = self._runner.faults.inject(planned)
+            await injection.started
+            if isinstance(planned.fault, Join):
+                self._in_force[name] = injection, 0
+
+    async def join(self, nodes: Sequence[int]) -> None:
+        names = [absence(node).id for node in nodes if node >= 0]
+        waiting = 0 < len(names) == len(nodes) and set(names) <= set(self._in_force)
+        require(waiting, "join", "nodes", f"{list(nodes)} do not wait to join; name them in Cluster(late=...)")
+        await self.lift(names)
 
     async def invoke(self, node: int, action: str, value: Any, object: str | None, type: str | None, level: str) -> Any:
         self._now()
@@ -76,6 +95,9 @@ class Script:
         """Wait until the nodes are equal.  Return a message if they are not in time."""
         self._update_plan()
         observer = self._runner.observer()
+        absent = nodes_under(Join, (self._faults[name] for name in self._in_force))
+        if present := tuple(node for node in observer.plan.core if node not in absent):
+            observer.plan = replace(observer.plan, core=present)
         within_ns = observer.deadline_ns if seconds is None else int(min(seconds * SECOND, LOAD_NS_MAX - self._now()))
         if await observer.converge(within_ns):
             return None
@@ -101,10 +123,15 @@ class Script:
             dead = [node for kill in kills for node in kill.nodes if node in planned.fault.nodes]
             require(not dead, kind, "nodes", f"{dead} are dead already; required=False allows this")
         require_possible(replace(self._runner.plan, faults=(*others, replace(planned, required=True))), self._where)
+        if isinstance(planned.fault, Leave):
+            staying = set(self._runner.plan.core).difference(planned.fault.nodes)
+            require(bool(staying), kind, "nodes", "at least one correct node must stay")
+            self._runner.plan = with_core(self._runner.plan, staying)
         self._faults[name] = planned
         injection = self._runner.faults.inject(planned)
         problem = await injection.started
-        self._in_force[name] = injection, self._backend.now()
+        if not isinstance(planned.fault, Leave):
+            self._in_force[name] = injection, self._backend.now()
         return name, problem
 
     async def lift(self, names: Sequence[str] | None) -> None:
@@ -112,7 +139,7 @@ class Script:
         least_ns = INTERVALS_MIN * (self._runner.plan.cluster.gossip_interval_ns + self._backend.allowance.timer_ns)
         for name in [name for name in self._in_force if names is None or name in names]:
             (injection, begun), planned = self._in_force.pop(name), self._faults[name]
-            held = planned.required and planned.duration_ns is None and not isinstance(planned.fault, Kill)
+            held = planned.required and planned.duration_ns is None and not isinstance(planned.fault, AT_ONCE)
             await until(self._backend, max(begun + held * least_ns, self._backend.now()) + 1)
             lasted_ns = self._backend.now() - begun
             self._faults[name] = replace(planned, duration_ns=min(lasted_ns, planned.duration_ns or lasted_ns))
@@ -125,7 +152,8 @@ class Script:
         spec = decode(table, WorkloadSpec, msgspec.convert, source=source, kind="a workload")
         spec = replace(spec, object=spec.object or f"{workload_named(spec.type).type or spec.type}{index}")
         load = decode({"duration_s": seconds}, Load, msgspec.convert, source=source, kind="a time")
-        campaign, takes = replace(self._campaign, workloads=(spec,), load=load), self._where.subject.takes
+        campaign = replace(self._campaign, workloads=(spec,), load=load)
+        takes = takes_under(plan.faults, self._where.subject.takes)
         check_size(campaign, source)
         objects = objects_of(campaign, plan.core, source, takes)
         for entry in objects[0]:
@@ -236,3 +264,10 @@ def seat(node: int) -> PlannedFault:
     fault = Byzantine(nodes=(node,), strategy="silent")
     what = f"node {node} is Byzantine"
     return PlannedFault(id=f"seat-{node}", fault=fault, start=At(0), duration_ns=1, required=False, what=what)
+
+
+def absence(node: int) -> PlannedFault:
+    """Return the fault that keeps a node away until it joins."""
+    return PlannedFault(
+        id=f"late-{node}", fault=Join(nodes=(node,)), start=At(0), what=f"node {node} absent until joining"
+    )

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 
 from checkers.verdict import Verdict
 from faults.kinds.kind import LinksFault
+from faults.kinds.leave import Leave
+from faults.kinds.small_frames import SmallFrames
 from faults.planned import At, PlannedFault, Trigger
 from harness.explain.event_words import between, request
 from harness.explain.render import causes, failing_anomalies
@@ -80,6 +82,8 @@ def _what(one: PlannedOperation | PlannedFault) -> str:
         said = f"node {one.node}: {request(one.action, one.object, value, one.level)}"
         return said if one.request is None else f"{said}, in request {one.request}"
     end = "until the heal" if one.duration_ns is None else f"for {one.duration_ns / 1e9:.3f} s"
+    if isinstance(one.fault, Leave | SmallFrames):
+        return one.what
     start = one.start
     trigger = f", after {start.after} {start.count} of node {start.node}" if isinstance(start, Trigger) else ""
     links = between(one.fault.links) if isinstance(one.fault, LinksFault) else ""

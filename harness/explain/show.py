@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from checkers.compose import CHECKERS
+from checkers.evidence.reach import DOWN
 from checkers.history import FIRST_LINE, Element, History
 from checkers.verdict import Verdict
 from harness.errors import BadInput
@@ -95,8 +96,10 @@ def _states(words: EventWords, line: int) -> str:
             states[one.node] = one.data["to"] if one.name == "state" else {"started": "running"}.get(one.name, one.name)
     for entry in words.evidence.header.faults:
         stages = [event.stage for number, event in words.evidence.faults if event.fault == entry.id and number <= line]
-        if stages and stages[-1] in ("injected", "observed") and entry.fault in ("kill", "pause"):
-            states.update(dict.fromkeys(entry.nodes, {"kill": "dead", "pause": "paused"}[entry.fault]))
+        if entry.fault == "leave" and stages and "skipped" not in stages:
+            states.update(dict.fromkeys(entry.nodes, "gone"))
+        elif stages and stages[-1] in ("injected", "observed") and entry.fault in (*DOWN, "pause"):
+            states.update(dict.fromkeys(entry.nodes, "paused" if entry.fault == "pause" else "dead"))
     said = {state: [node for node, one in states.items() if one == state] for state in states.values()}
     return "; ".join(f"{nodes(members)} {state}" for state, members in said.items())
 

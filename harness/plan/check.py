@@ -8,6 +8,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from math import inf
 
+from faults.kinds.join import Join
+from faults.kinds.leave import Leave
+from faults.kinds.small_frames import SmallFrames
 from faults.planned import At, Trigger
 from harness.errors import BadInput, require
 from harness.plan import limits
@@ -163,6 +166,10 @@ def _check_faults(plan: Plan, source: str) -> None:
         if planned.id in ids:
             raise BadInput(source, f"{place}.id", f'"{planned.id}" is another fault\'s')
         ids.add(planned.id)
+        if isinstance(planned.fault, Join | SmallFrames) and planned.start != At(0):
+            raise BadInput(source, f"{place}.start", "is 0: this fault holds from the beginning")
+        if isinstance(planned.fault, Leave) and set(planned.fault.nodes) & set(plan.core):
+            raise BadInput(source, "core", f"has a node that leaves by {planned.id}")
         if isinstance(planned.start, At) and planned.start.at_ns >= plan.load_ns:
             raise BadInput(source, f"{place}.start", "is after the load")
         for node in [*fault_nodes(planned), *([planned.start.node] if isinstance(planned.start, Trigger) else [])]:

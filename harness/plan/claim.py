@@ -5,15 +5,21 @@ The cluster's options must fit together, the checks must exist, and the checks m
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from checkers.compose import CHECKERS, read_options
 from faults.kinds.disconnect import Disconnect
+from faults.kinds.disk import Disk
+from faults.kinds.join import Join
 from faults.kinds.kill import Kill
+from faults.kinds.leave import Leave
+from faults.kinds.restore import Restore
+from faults.kinds.stranger import Stranger
+from faults.kinds.upgrade import Upgrade
 from faults.planned import PlannedFault, all_capabilities
 from harness.errors import BadInput, require
 from harness.named import is_reference
-from harness.plan.plan import Plan, fault_nodes, seats_of
+from harness.plan.plan import Plan, fault_nodes, nodes_under, seats_of
 
 
 def check_claim(plan: Plan, source: str) -> None:
@@ -30,10 +36,10 @@ def check_faults_fit(plan: Plan, source: str) -> None:
     _check_kills(plan, source)
 
 
-def wiped_by(faults: Iterable[PlannedFault]) -> set[int]:
-    """Return the nodes whose disks these faults wipe."""
+def wiped_by(faults: Collection[PlannedFault], *, restores: bool = True) -> set[int]:
+    """Return the nodes whose disks these faults wipe.  A restored voter has forgotten votes, too."""
     kills = [one for one in faults if isinstance(one.fault, Kill) and one.fault.disk == "wipe"]
-    return {node for one in kills for node in fault_nodes(one)}
+    return {node for one in kills for node in fault_nodes(one)}.union(nodes_under(Restore, faults) if restores else ())
 
 
 def check_required(names: Iterable[str], source: str, place: str) -> None:
@@ -67,7 +73,8 @@ def _check_kills(plan: Plan, source: str) -> None:
     """Refuse to kill a Byzantine node, because its own count of its lies would be lost."""
     liars = seats_of(plan.faults)
     for one in plan.faults:
-        hurt = set(fault_nodes(one)).intersection(liars) if isinstance(one.fault, Kill) else set()
+        stops = isinstance(one.fault, Kill | Join | Leave | Restore | Upgrade | Disk | Stranger)
+        hurt = set(fault_nodes(one)).intersection(liars) if stops else set()
         said = f"{one.id} kills the Byzantine node {min(hurt, default=0)}: its count of its lies would be lost"
         require(not hurt, source, "faults", said)
 

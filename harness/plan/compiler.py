@@ -71,9 +71,7 @@ def compile_campaign(
         require(few, source, f"workloads[{index}].rate", f"plans more than {limits.OPERATIONS_MAX} operations")
     check_size(campaign, source)
     faults = _faults(campaign, cluster, seed, load_ns, source)
-    if (limit := link_limit(faults)) is not None:
-        cluster = replace(cluster, frame_bytes_max=min(limit, cluster.frame_bytes_max))
-        takes = [name for name in takes if name not in ("long-strings", "batches")]  # a write must fit into a frame
+    takes = takes_under(faults, takes)
     liars = seats_of(faults)
     correct = tuple(node for node in range(cluster.nodes) if node not in liars)
     staying = tuple(sorted(set(correct).difference(nodes_under(Leave, faults))))
@@ -110,8 +108,24 @@ def compile_campaign(
         adapter=adapter,
         python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
     )
+    plan = with_link_limit(plan, [fault for fault in faults if fault.required])
     check_plan(plan, source)
     return plan
+
+
+def takes_under(faults: Sequence[PlannedFault], takes: Collection[Takes]) -> Collection[Takes]:
+    """Return what clients may send.  Under small frames, each write must fit into a frame."""
+    return [name for name in takes if name not in ("long-strings", "batches")] if link_limit(faults) else takes
+
+
+def with_link_limit(plan: Plan, faults: Sequence[PlannedFault]) -> Plan:
+    """Return the plan in which the nodes are told the frame size that `faults` allow."""
+    limit = link_limit(faults)
+    if limit is None or limit >= plan.cluster.frame_bytes_max:
+        return plan
+    cluster = replace(plan.cluster, frame_bytes_max=limit)
+    deadline = adapter_named(plan.adapter).deadline(cluster, plan.core, plan.operations)
+    return replace(plan, cluster=cluster, deadline=deadline)
 
 
 def _cluster(campaign: Campaign, source: str, transport: Transport | None) -> PlannedCluster:
@@ -193,7 +207,7 @@ def _faults(
 
 def _check_assumption(campaign: Campaign, cluster: PlannedCluster, planned: list[PlannedFault], source: str) -> None:
     """Refuse more nodes that lie or lose their disks than the claim allows.  A node that does both counts once."""
-    liars, wiped = set(seats_of(planned)), wiped_by(planned)
+    liars, wiped = set(seats_of(planned)), wiped_by(planned, restores=cluster.roster)
     allowed = campaign.assumes.byzantine_and_wiped_max
     allowed = cluster.faulty if allowed is None else allowed
     place = "assumes.byzantine_and_wiped_max"

@@ -100,6 +100,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     expect: Expect
     requires: tuple[str, ...] = msgspec.field(default_factory=lambda: ())
     fitted: tuple[str, ...] = ()
+    tolerates: tuple[str, ...] = ()
+    """What the subject must claim to tolerate."""
     adapter: str = "mesh"
     python_path: tuple[str, ...] = ()
     """The directories with the modules that the plan names.  It is empty if the plan names none."""

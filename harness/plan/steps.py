@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 import msgspec
@@ -13,6 +14,7 @@ from faults.planned import At, PlannedFault
 from faults.schedule import compile_faults
 from faults.streams import stream
 from harness.errors import BadInput, require
+from harness.plan.adapter import adapter_named
 from harness.plan.check import check_nodes, wrong_field
 from harness.plan.claim import check_faults_fit
 from harness.plan.plan import Plan, PlannedOperation
@@ -25,6 +27,8 @@ TIMING = ("start_s", "after", "every_s", "times", "jitter_s")
 def planned_fault(table: dict[str, Any], plan: Plan, *, id: str, at_ns: int) -> PlannedFault:
     """Return the fault that a `[[faults]]` table describes.  It begins at `at_ns`."""
     source = str(table["fault"])
+    hint = "holds from the beginning: use a [[faults]] table, or Cluster(late=...) or Cluster(small_frames=...)"
+    require(source not in ("join", "small-frames"), source, "", hint)
     for name in TIMING:
         require(name not in table, source, name, "is not possible here: this fault begins now, and once")
     spec = decode(fault_table(as_json(table, source)), FaultSpec, msgspec.convert, source=source, kind="a fault")
@@ -48,3 +52,9 @@ def planned_operation(plan: Plan, **fields: Any) -> PlannedOperation:
     if operation.object and (wrong := wrong_field(operation, types, plan)) is not None:
         raise BadInput(source, *wrong)
     return operation
+
+
+def with_core(plan: Plan, nodes: Iterable[int]) -> Plan:
+    """Return the plan with another core, and the deadline for it."""
+    core = tuple(sorted(nodes))
+    return replace(plan, core=core, deadline=adapter_named(plan.adapter).deadline(plan.cluster, core, plan.operations))

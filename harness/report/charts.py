@@ -95,7 +95,7 @@ def _states(evidence: Evidence) -> Iterator[list[Any]]:
         if state != "healthy":
             yield [_s(t), _s(evidence.end), node, state]
     dead: dict[str, int] = {}
-    for _, event in evidence.faults:
+    for _, event in evidence.outages:
         if event.stage == "injected":
             dead[event.fault] = event.t
         elif event.stage == "lifted" and event.fault in dead:

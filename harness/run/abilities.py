@@ -11,7 +11,7 @@ from harness.backends.registry import BACKENDS
 from harness.plan.campaign import Campaign, Cluster, Transport, WorkloadSpec
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
-from harness.subject import REFERENCE, Offer, Subject, no_previous
+from harness.subject import NO_SMALL_FRAMES, REFERENCE, Offer, Subject, no_previous
 
 _KINDS = {
     "cut": "partition",
@@ -45,6 +45,8 @@ def why_lacking(capability: str, plan: Plan, backend: str, subject: Subject) -> 
     """Return why a capability is missing.  The reason names the subject only if another subject would have it."""
     capabilities = BACKENDS[backend].capabilities
     faults = "triggered faults" if capability == "trigger" else f"{kind_named(capability)} faults"
+    if capability == "small-frames" and subject.is_reference:
+        return NO_SMALL_FRAMES
     if capability == "upgrade" and not subject.previous:
         return no_previous(subject)
     if capability in capabilities(plan, replace(REFERENCE, offers=get_args(Offer))):

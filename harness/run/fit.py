@@ -15,12 +15,12 @@ from faults.planned import PlannedFault, all_capabilities, capabilities_needed
 from harness.backends.registry import BACKENDS
 from harness.named import is_reference, search_in
 from harness.plan.campaign import TAKES, Campaign, OpenCampaign, Transport, read_campaign
-from harness.plan.compiler import compile_campaign
+from harness.plan.compiler import compile_campaign, with_link_limit
 from harness.plan.members import MEMBERS, asks_members
-from harness.plan.plan import Plan, byzantine_seats
+from harness.plan.plan import Plan, byzantine_seats, link_limit
 from harness.run.abilities import kind_named, probe, why_lacking
 from harness.run.fitting import Fitting
-from harness.subject import REFERENCE, Subject, why_no_roster
+from harness.subject import REFERENCE, Subject, not_tolerated, why_no_roster
 
 
 class Where(msgspec.Struct, frozen=True):
@@ -47,11 +47,26 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str) -> Pla
         plan = _fitted(campaign, seed, where, source)
     else:
         plan = compile_campaign(campaign, seed, source=source, transport=where.transport, takes=subject.takes)
+    if campaign.fit.enabled:
+        plan = _tolerated(plan, subject)
+    if link_limit(plan.faults) and "small-frames" in BACKENDS[where.backend].capabilities(plan, subject):
+        plan = with_link_limit(plan, plan.faults)
     if refused := [name for name in TAKES if name not in subject.takes]:
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
     if "members" not in subject.offers and asks_members(plan.checks):
         plan = replace(plan, operations=tuple(op for op in plan.operations if op.object or op.action != MEMBERS))
     return with_last_writes(plan, subject)
+
+
+def _tolerated(plan: Plan, subject: Subject) -> Plan:
+    """Leave out the faults that the subject does not claim to tolerate.  A required one makes the plan impossible."""
+    words = {
+        fault.id: word for fault in plan.faults if (word := fault.fault.tolerance()) not in ("", *subject.tolerates)
+    }
+    skips = [fault for fault in plan.faults if fault.id in words and not fault.required]
+    notes = [f"no {fault.what}: {not_tolerated(subject, words.pop(fault.id))}" for fault in skips]
+    faults = tuple(fault for fault in plan.faults if fault not in skips)
+    return replace(plan, faults=faults, fitted=(*plan.fitted, *notes), tolerates=tuple(sorted({*words.values()})))
 
 
 def with_last_writes(plan: Plan, subject: Subject) -> Plan:

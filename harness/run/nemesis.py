@@ -12,6 +12,7 @@ from checkers.history import FaultEvent
 from faults.fault import Fault, Proof
 from faults.kinds.byzantine import Byzantine
 from faults.kinds.custom import Custom
+from faults.kinds.leave import Leave
 from faults.planned import At, PlannedFault, Trigger
 from faults.streams import stream
 from harness.backends.backend import FaultDone, Injector
@@ -202,7 +203,7 @@ class Injection:
         table = {"required": self.planned.required, **fields, "fault": kind}
         name = f"{self.planned.id}/{len(self._children)}"
         planned = planned_fault(table, self._faults.plan, id=name, at_ns=self._backend.now())
-        if isinstance(planned.fault, Byzantine | Custom):
+        if isinstance(planned.fault, Byzantine | Custom | Leave):
             raise NotDone(f"a fault cannot inject {kind}: give that one its own [[faults]] table")
         if reasons := self._faults.refusal(planned):
             raise Unsupported("; ".join(reasons))

@@ -18,6 +18,7 @@ import msgspec
 
 from checkers.verdict import Verdict
 from faults.kinds.kind import LinksFault
+from faults.kinds.leave import Leave
 from faults.planned import At, PlannedFault
 from harness.errors import BadInput
 from harness.explain.render import causes, failing_anomalies
@@ -26,7 +27,8 @@ from harness.plan.adapter import adapter_named
 from harness.plan.campaign import Expect
 from harness.plan.check import check_plan
 from harness.plan.limits import MILLISECOND
-from harness.plan.plan import Plan, PlannedOperation, fault_nodes
+from harness.plan.plan import Plan, PlannedOperation, fault_nodes, nodes_under
+from harness.plan.steps import with_core
 from harness.plan.workloads import WORKLOADS
 from harness.run.execution import execute
 from harness.run.fit import SIMULATOR, Where
@@ -93,7 +95,7 @@ class Shrinker:
 
     def _fewer_faults(self) -> Iterator[Plan]:
         for faults in _without_parts(lambda: self.plan.faults):
-            yield msgspec.structs.replace(self.plan, faults=faults)
+            yield _with_faults(self.plan, faults)
 
     def _fewer_operations(self, parts: int = 0) -> Iterator[Plan]:
         for operations in _without_parts(lambda: self.plan.operations, parts):
@@ -132,6 +134,12 @@ def _without_parts(items: Callable[[], Sequence[T]], parts: int = 0) -> Iterator
             yield (*now[:begin], *now[end:])
             end = begin
         length //= 2
+
+
+def _with_faults(plan: Plan, faults: tuple[PlannedFault, ...]) -> Plan:
+    """Return the plan with fewer faults.  Nodes that no longer leave belong to the core."""
+    staying = set(nodes_under(Leave, plan.faults)).difference(nodes_under(Leave, faults))
+    return msgspec.structs.replace(with_core(plan, staying.union(plan.core)) if staying else plan, faults=faults)
 
 
 def _in_half_the_time(plan: Plan) -> Plan | None:

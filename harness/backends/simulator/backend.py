@@ -7,16 +7,21 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from faults.fault import Proof
 from faults.grudges import Links
+from faults.kinds.join import Join
+from faults.kinds.leave import Leave
 from faults.planned import PlannedFault, Trigger
 from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
 from harness.backends.simulator.faults import SimulatedFaults
 from harness.backends.simulator.host import Host, Mesh
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.network import SimulatedNetwork
+from harness.backends.simulator.python_mesh import PythonMesh, stranger_name
 from harness.backends.simulator.reference_mesh import NETWORK, ReferenceMesh
+from harness.backends.simulator.strangers import Strangers
 from harness.plan.bounds import Allowance
-from harness.plan.plan import Plan
+from harness.plan.plan import Plan, link_limit, nodes_under
 from harness.watchdog.interrupt import Hung, guarded
 
 CLIENT_LATENCY_NS = 200_000
@@ -37,9 +42,8 @@ class SimulatorBackend:
 
     def __init__(self, plan: Plan, mesh: Mesh | None = None, *, loop: Loop | None = None) -> None:
         self.loop = loop or Loop()
-        self.network = SimulatedNetwork(plan.cluster, seed=plan.seed)
+        self.network = SimulatedNetwork(plan.cluster, seed=plan.seed, frame_limit=link_limit(plan.faults))
         self.hosts: list[Host] = []
-        self.faults = SimulatedFaults(self.hosts, self.network, self.loop, settle=self._settle)
         self.frames_delivered = 0
         self._traffic = [0] * plan.cluster.nodes
         self._plan = plan
@@ -47,6 +51,11 @@ class SimulatorBackend:
         self._mesh = mesh or ReferenceMesh(plan)
         self._ids = self._mesh.agents
         self._number_of = {agent: number for number, agent in enumerate(self._ids)}
+        self._strangers = Strangers(plan, self._mesh, self.hosts, self.network, self.loop, self._number_of)
+        versions = mesh.versions if isinstance(mesh, PythonMesh) else []
+        self.faults = SimulatedFaults(
+            self.hosts, self.network, self.loop, settle=self._settle, strangers=self._strangers, versions=versions
+        )
         self._triggers: dict[tuple[int, str], list[tuple[int, Callable[[], None]]]] = {}
         self._reached: dict[tuple[int, str], int] = {}
 
@@ -70,8 +79,11 @@ class SimulatorBackend:
         self._guard(self._boot)
 
     def _boot(self) -> None:
+        late = nodes_under(Join, self._plan.faults)
         for host in self.hosts:
-            host.boot()
+            host.killed = host.number in late
+            if not host.killed:
+                host.boot()
 
     def _guard(self, work: Callable[[], None]) -> None:
         """Do `work`.  If a call of a user's class does not return, that node has crashed, and the run ends."""
@@ -82,7 +94,8 @@ class SimulatorBackend:
             guarded(work)
         except Hung as error:
             self._hung = True
-            self.hosts[self.agents().index(error.node)].tell("crashed", {"error": str(error)})
+            names = [*self.agents(), *map(stranger_name, self.agents())]
+            self.hosts[names.index(error.node) % len(self.hosts)].tell("crashed", {"error": str(error)})
 
     def now(self) -> int:
         return self.loop.now
@@ -110,6 +123,7 @@ class SimulatorBackend:
         return self.loop.trace_hash()
 
     def invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
+        self._strangers.learn(ask)
         self.loop.at(self.loop.now + CLIENT_LATENCY_NS, self._arrive, node, ask, done)
 
     def _arrive(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
@@ -124,8 +138,9 @@ class SimulatorBackend:
         target = self._number_of[peer]
         loop = self.loop
         self._traffic[source] += len(frame)
-        for delivery in self.network.link(source, target).decide(loop.now, len(frame)):
-            loop.at(delivery.at, self._deliver, source, target, frame)
+        if self.network.frame_limit is None or not self.network.drops(len(frame)):
+            for delivery in self.network.link(source, target).decide(loop.now, len(frame)):
+                loop.at(delivery.at, self._deliver, source, target, frame)
         if self._triggers:
             self._reach(source, "send")
 
@@ -134,6 +149,8 @@ class SimulatorBackend:
         loop = self.loop
         loop.note(_NOTE.pack(loop.now, source, target, len(frame)) + frame)
         self.hosts[target].deliver(self._ids[source], frame)
+        if target in self._strangers.at:
+            self._strangers.deliver(target, self._ids[source], frame)
 
     def _reach(self, number: int, step: str) -> None:
         key = (number, step)
@@ -155,8 +172,18 @@ class SimulatorBackend:
         done()
 
     def inject(self, planned: PlannedFault, done: FaultDone) -> None:
+        """Start a fault.  Nodes that leave with notice first get one gossip interval for their last messages."""
+        fault = planned.fault
+        leaving = fault.nodes if isinstance(fault, Leave) and fault.notice else ()
+        if notices := sum(self.hosts[node].give_notice() for node in leaving):
+            at = self.loop.now + self._plan.cluster.gossip_interval_ns
+            self.loop.at(at, self._inject, planned, done, {"notices": notices})
+        else:
+            self._inject(planned, done, {})
+
+    def _inject(self, planned: PlannedFault, done: FaultDone, proof: Proof) -> None:
         self.faults.inject(planned)
-        done({}, None)
+        done(proof, None)
 
     def lift(self, planned: PlannedFault, done: FaultDone) -> None:
         done(self.faults.lift(planned), None)

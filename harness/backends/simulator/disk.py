@@ -12,6 +12,7 @@ A record is stored as length, checksum and bytes, as in a real journal.  So read
 
 from __future__ import annotations
 
+from collections import Counter
 from random import Random
 from zlib import crc32
 
@@ -38,6 +39,26 @@ class Disk:
         self._synced = 0
         self._last_sync = 0
         self.torn_found = 0
+        self.errors: dict[str, str] = {}  # disk fault in force -> "full" or "io"
+        self.failures: Counter[str] = Counter()  # by fault
+
+    def fails(self) -> bool:
+        """Decide whether the next write fails.  Under I/O errors the first write fails, and then half of them."""
+        faults = [
+            fault
+            for fault, error in self.errors.items()
+            if error == "full" or not self.failures[fault] or self._random.random() < 0.5
+        ]
+        self.failures.update(faults)
+        return bool(faults)
+
+    def copy(self) -> list[bytes]:
+        return list(self._blocks)
+
+    def restore(self, copy: list[bytes]) -> bool:
+        """Go back to a copy.  Return whether the disk has changed since."""
+        changed, self._blocks, self._synced = copy != self._blocks, list(copy), len(copy)
+        return changed
 
     def write(self, now: int, records: tuple[Record, ...]) -> tuple[int, int]:
         """Append records.  Return (when a sync that begins now will be complete, the mark to give to `synced`)."""

@@ -15,15 +15,24 @@ from faults.grudges import Links
 from faults.kinds.byzantine import Byzantine
 from faults.kinds.cut import Cut
 from faults.kinds.disconnect import Disconnect
+from faults.kinds.disk import Disk
+from faults.kinds.join import Join
 from faults.kinds.kill import Kill
 from faults.kinds.kind import BaseFault
+from faults.kinds.leave import Leave
 from faults.kinds.link import Link
 from faults.kinds.pause import Pause
+from faults.kinds.restore import Restore
 from faults.kinds.skew import Skew
+from faults.kinds.small_frames import SmallFrames
+from faults.kinds.stranger import Stranger
+from faults.kinds.upgrade import Upgrade, Version
 from faults.planned import PlannedFault
 from harness.backends.simulator.host import Host
+from harness.backends.simulator.lifecycle import Lifecycle
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.network import SimulatedNetwork
+from harness.backends.simulator.strangers import Strangers
 
 STROBE_FLIPS_MAX = 100_000
 
@@ -31,6 +40,7 @@ CAPABILITIES = (
     "cut", "filter", "disconnect", "latency", "jitter", "loss", "duplicate", "reorder", "rate", "pause",
     "kill-keep", "kill-lose-unsynced", "kill-torn", "kill-wipe",
     "skew-offset", "skew-step", "skew-strobe", "trigger",
+    "join", "leave", "restore", "upgrade", "disk-full", "disk-io", "stranger", "small-frames",
     *(f"byzantine-{strategy}" for strategy in STRATEGIES),
 )  # fmt: skip
 """The capabilities of the simulator.
@@ -39,17 +49,22 @@ CAPABILITIES = (
 """
 
 
-class SimulatedFaults:
+class SimulatedFaults(Lifecycle):
     """Starts and ends faults on one simulated cluster."""
 
     def __init__(
-        self, hosts: list[Host], network: SimulatedNetwork, loop: Loop, *, settle: Callable[[Links], None]
+        self,
+        hosts: list[Host],
+        network: SimulatedNetwork,
+        loop: Loop,
+        *,
+        settle: Callable[[Links], None],
+        strangers: Strangers,
+        versions: list[Version],
     ) -> None:
-        self._hosts = hosts
+        super().__init__(hosts, loop, strangers, versions)
         self._network = network
-        self._loop = loop
         self._settle = settle
-        self._holders: dict[int, set[str]] = {}  # node -> the faults that hold it dead or paused
         self._counted: dict[str, dict[int, int]] = {}  # fault -> node -> what was counted when it began
         self._flips: dict[str, int] = {}
         self._unskewed: dict[str, tuple[Skew, set[int]]] = {}  # fault -> its nodes that have not yet run under it
@@ -80,6 +95,9 @@ class SimulatedFaults:
         evidence = self.lift_links(fault, link)
         self._settle(link.links)
         return evidence
+
+    def count_frames(self, fault: str, small: SmallFrames) -> Proof:
+        return {"bites": self._network.measured, "dropped": self._network.too_large, "largest": self._network.largest}
 
     def disconnect(self, fault: str, disconnect: Disconnect) -> None:
         self._network.apply(fault, self._all_links_of(disconnect.nodes))
@@ -135,18 +153,6 @@ class SimulatedFaults:
         assert liar is None or isinstance(liar, Liar)
         return liar
 
-    def _release(self, fault: str, nodes: tuple[int, ...]) -> None:
-        for node in nodes:
-            holders = self._holders[node]
-            holders.discard(fault)
-            if holders:
-                continue
-            host = self._hosts[node]
-            if host.node is not None:
-                host.resume()
-            elif host.killed:  # a node that crashed by itself is not restarted
-                host.boot()
-
     def skew(self, fault: str, skew: Skew) -> None:
         self._flips[fault] = 0
         self._unskewed[fault] = (skew, set(skew.nodes))
@@ -201,4 +207,11 @@ HANDLERS: dict[type[BaseFault], Handler] = {
     Kill: Handler(SimulatedFaults.kill, SimulatedFaults.restart),
     Skew: Handler(SimulatedFaults.skew, SimulatedFaults.unskew),
     Byzantine: Handler(SimulatedFaults.lie, SimulatedFaults.stop_lying),
+    Join: Handler(Lifecycle.stop, Lifecycle.join),
+    Leave: Handler(Lifecycle.stop, Lifecycle.stay_away),
+    Restore: Handler(Lifecycle.back_up, Lifecycle.restore),
+    Upgrade: Handler(Lifecycle.stop, Lifecycle.upgrade),
+    Disk: Handler(Lifecycle.break_disks, Lifecycle.repair_disks),
+    Stranger: Handler(Lifecycle.start_strangers, Lifecycle.stop_strangers),
+    SmallFrames: Handler(lambda *_: None, SimulatedFaults.count_frames),  # the links have the limit from the start
 }

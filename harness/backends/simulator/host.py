@@ -42,6 +42,9 @@ class SansIO(Protocol):
     def submit(self, now: Instant, request: int, what: Any) -> list[Effect]: ...
 
 
+MakeNode = Callable[[Random, list[Record]], SansIO]
+
+
 class Mesh(Protocol):
     """Makes the nodes of one run, and translates between the harness's requests and answers and those of the nodes.
 
@@ -51,6 +54,10 @@ class Mesh(Protocol):
     agents: list[bytes]
 
     def make_node(self, number: int, random: Random, records: list[Record]) -> SansIO: ...
+    def stranger(self, number: int) -> tuple[bytes, MakeNode]:
+        """Return the sender that members see in the frames of a stranger at this address, and the stranger's maker."""
+        ...
+
     def to_request(self, ask: Op) -> Any: ...
     def to_answer(self, result: Any) -> Answer: ...
 
@@ -64,7 +71,7 @@ class Host:
     def __init__(
         self,
         number: int,
-        make_node: Callable[[Random, list[Record]], SansIO],
+        make_node: MakeNode,
         *,
         loop: Loop,
         seed: int,
@@ -82,6 +89,8 @@ class Host:
         self.wall_offset_ns = 0
         self._offsets: dict[str, int] = {}
         self.watch: Callable[[str], None] | None = None
+        self.on_disk_exit: Callable[[], None] = lambda: None
+        self._failed: list[int] = []  # tokens of failed writes that the node does not know of yet
         self._make_node = make_node
         self._loop = loop
         self._seed = seed
@@ -140,6 +149,7 @@ class Host:
         self.node = None
         self._boots += 1
         self._timers.clear()
+        self._failed = []
         self._waiting.clear()
         broken, self._requests = self._requests, {}
         for done in broken.values():
@@ -165,6 +175,14 @@ class Host:
         self.kill("keep")
         self.killed = False
         self.tell("crashed", {"error": said})
+
+    def give_notice(self) -> bool:
+        """Make the optional call `leave`.  Return whether the node got it."""
+        leave = getattr(self.node, "leave", None)
+        if leave is None or self.paused:
+            return False
+        self._carry_out(self._ask(leave))
+        return True
 
     def resume(self) -> None:
         """End a pause, and handle everything that arrived meanwhile, in order."""
@@ -253,6 +271,12 @@ class Host:
         self._carry_out(self._ask(self.node.timer, timer))
 
     def _persist(self, effect: Persist) -> None:
+        # A journal has no gaps, so later writes fail too, until the node knows of the failure.
+        if (self.disk.errors and self.disk.fails()) or self._failed:
+            if not self._failed:
+                self._loop.at(self.disk.write(self._loop.now, ())[0], self._report_failures, self._boots)
+            self._failed.append(effect.token)
+            return
         at, mark = self.disk.write(self._loop.now, effect.records)
         self._loop.note(b"persist %d %d" % (self.number, mark))
         self._loop.at(at, self._synced, self._boots, effect.token, mark)
@@ -267,3 +291,20 @@ class Host:
             return
         self.disk.synced(mark)
         self._carry_out(self._ask(self.node.persisted, token))
+
+    def _report_failures(self, boot: int) -> None:
+        """Make the optional call `persist_failed` for each failed write.  A node without that call ends."""
+        if boot != self._boots:
+            return
+        if self.paused:
+            self._waiting.append((self._report_failures, (boot,)))
+            return
+        handler = getattr(self.node, "persist_failed", None)
+        if handler is None:
+            self.kill("keep")
+            self.on_disk_exit()
+            return
+        tokens, self._failed = self._failed, []
+        for token in tokens:
+            if boot == self._boots:
+                self._carry_out(self._ask(handler, token))

@@ -13,13 +13,18 @@ from harness.backends.simulator.python_mesh import PythonMesh
 from harness.errors import BadInput
 from harness.node_class import load_class
 from harness.plan.plan import Plan
-from harness.subject import REFERENCE, Subject, lacks
+from harness.subject import REFERENCE, Subject, lacks, previous_of
 
 NEEDS = "needs a Python class, see docs/own-mesh.md"
 
 
 def _make(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
-    return SimulatorBackend(plan, PythonMesh(plan, _class_of(subject)) if subject.python else None)
+    previous = _class_of(previous_of(subject)) if _has_previous(subject) else None
+    return SimulatorBackend(plan, PythonMesh(plan, _class_of(subject), previous) if subject.python else None)
+
+
+def _has_previous(subject: Subject) -> bool:
+    return bool(subject.previous and previous_of(subject).python)
 
 
 def _class_of(subject: Subject) -> type:
@@ -32,12 +37,15 @@ def _class_of(subject: Subject) -> type:
 
 def _capabilities(plan: Plan, subject: Subject) -> tuple[str, ...]:
     """Return the possible faults.  A mesh class in Python has no Byzantine nodes: they need the reference mesh."""
-    return tuple(one for one in CAPABILITIES if not (subject.python and one.startswith("byzantine")))
+    lacking = ["byzantine" if subject.python else "small-frames"] + ["upgrade"] * (not _has_previous(subject))
+    return tuple(name for name in CAPABILITIES if not name.startswith(tuple(lacking)))
 
 
 def _cannot(plan: Plan, subject: Subject) -> list[str]:
     if _missing(subject) is not None:
         return [f"{subject.name} is a command, and the simulator {NEEDS}"]
+    if plan.cluster.start_as == "previous" and subject.previous and not _has_previous(subject):
+        return [f"{subject.previous} is a command, and the simulator {NEEDS}"]
     telemetry = ["the sim backend collects no telemetry"] if "telemetry" in plan.cluster.observe else []
     steps = {one.start.after for one in plan.faults if isinstance(one.start, Trigger)}
     no_accept = f"{subject.name} is a Python class, which has no trigger after accept"

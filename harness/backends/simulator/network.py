@@ -18,12 +18,23 @@ Edge = tuple[int, int]
 class SimulatedNetwork:
     """All links of a cluster, and the faults on them."""
 
-    def __init__(self, cluster: PlannedCluster, *, seed: int) -> None:
+    def __init__(self, cluster: PlannedCluster, *, seed: int, frame_limit: int | None = None) -> None:
+        self.frame_limit = frame_limit
+        self.measured = self.too_large = self.largest = 0
         self._cluster = cluster
         self._seed = seed
         self._links: dict[int, LinkPolicy] = {}
         self._nodes = cluster.nodes
         self._ordinary: dict[tuple[str, str], Link] = {}  # by the regions of source and target
+
+    def drops(self, size: int) -> bool:
+        """Count a frame under `frame_limit`, and return whether it is too large."""
+        if self.frame_limit is None:
+            return False
+        self.measured += 1
+        self.largest = max(self.largest, size)
+        self.too_large += size > self.frame_limit
+        return size > self.frame_limit
 
     def apply(self, name: str, fault: Cut | Link) -> None:
         """Start the fault with the id `name` on its links."""

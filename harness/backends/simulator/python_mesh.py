@@ -6,38 +6,59 @@ A simulated host carries out the effects of the reference mesh, so the effects o
 from __future__ import annotations
 
 from copy import deepcopy
+from functools import partial
 from hashlib import blake2b
 from random import Random
 from typing import Any
 
 from harness import node as own
 from harness.backends.backend import Answer, Op
+from harness.backends.simulator.host import MakeNode
+from harness.backends.simulator.reference_mesh import FOREIGN_NETWORK, NETWORK
 from harness.node_class import CheckedNode
-from harness.plan.plan import Plan, PlannedCluster
+from harness.plan.plan import Plan, link_limit
 from harness.subject import frame_limit
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Record, Reply, Send, SetTimer
 
 
-class PythonMesh:
-    """Makes the nodes of one run from `node_class`, a user's own mesh class."""
+def stranger_name(member: str) -> str:
+    return blake2b(member.encode(), digest_size=32).hexdigest()
 
-    def __init__(self, plan: Plan, node_class: type) -> None:
+
+class PythonMesh:
+    """Makes the nodes of one run from `node_class`, a user's own mesh class, or from its `previous` version."""
+
+    def __init__(self, plan: Plan, node_class: type, previous: type | None = None) -> None:
         self.agents = [
             blake2b(b"%d/%d" % (plan.seed, number), digest_size=32).digest() for number in range(plan.cluster.nodes)
         ]
-        self._class = node_class
+        self.versions = [plan.cluster.start_as] * plan.cluster.nodes
+        self._classes = {"current": node_class} | ({"previous": previous} if previous else {})
+        self._link_limit = link_limit(plan.faults)
         self._cluster = plan.cluster
 
-    def make_node(self, number: int, random: Random, records: list[Record]) -> PythonNode:
-        """Return node `number`, made from the records on its disk."""
-        config = self._config(number, self._cluster, random)
-        return PythonNode(CheckedNode(self._class, config, [record.data for record in records]))
+    def make_node(self, number: int, random: Random, records: list[Record], *, foreign: bool = False) -> PythonNode:
+        """Return node `number`, made from the records on its disk, or the stranger at its address."""
+        cluster, names = self._cluster, [agent.hex() for agent in self.agents]
+        peers = tuple(names[other] for other in cluster.seeds or range(cluster.nodes) if other != number)
+        config = own.Config(
+            name=stranger_name(names[number]) if foreign else names[number],
+            peers=peers,
+            interval_ns=cluster.gossip_interval_ns,
+            fanout=min(cluster.fanout, cluster.nodes - 1),
+            random=random,
+            frame_bytes_max=min(frame_limit(cluster), self._link_limit or frame_limit(cluster)),
+            network=FOREIGN_NETWORK if foreign else NETWORK,
+        )
+        node_class, stored = self._classes[self.versions[number]], [record.data for record in records]
+        reachable = names[:number] + names[number + 1 :]
+        return PythonNode(
+            CheckedNode(node_class, config, stored, reachable=reachable, link_drops=bool(self._link_limit))
+        )
 
-    def _config(self, number: int, cluster: PlannedCluster, random: Random) -> own.Config:
-        names = [agent.hex() for agent in self.agents]
-        peers = tuple(names[:number] + names[number + 1 :])
-        fanout = min(cluster.fanout, len(peers))
-        return own.Config(names[number], peers, cluster.gossip_interval_ns, fanout, random, frame_limit(cluster))
+    def stranger(self, number: int) -> tuple[bytes, MakeNode]:
+        """A class knows a sender only by its address, so the stranger's frames come under the member's name."""
+        return self.agents[number], partial(self.make_node, number, foreign=True)
 
     def to_request(self, ask: Op) -> Op:
         """Return `ask` unchanged, because `PythonNode.submit` translates it."""
@@ -56,6 +77,11 @@ class PythonNode:
         # For a request with several writes: those that the node has not begun.  It gets one after the other.
         self._left: dict[int, list[own.Request]] = {}
         self._partly_done: set[int] = set()
+        # A host looks for the optional calls by their names.
+        if node.has("leave"):
+            self.leave = lambda now: self._ask(now, "leave")
+        if node.has("persist_failed"):
+            self.persist_failed = lambda now, token: self._ask(now, "persist_failed", token)
 
     def start(self, now: Instant) -> list[Effect]:
         return [Event("started", {}), *self._ask(now, "start")]
@@ -72,6 +98,12 @@ class PythonNode:
     def submit(self, now: Instant, request: int, what: Op) -> list[Effect]:
         if what.action == "status" and not what.object:
             return [Reply(request, Answer("ok", value={}))]
+        if (
+            what.action == "members"
+            and not what.object
+            and (what.client.startswith("observer") or self._node.has("members"))
+        ):
+            return [Reply(request, Answer("ok", value=self._node.members(own.Instant(*now))))]
         asked = [
             own.Request(request, one.action, one.object, one.type, _copy(one.value), one.client)
             for one in (what, *what.also)

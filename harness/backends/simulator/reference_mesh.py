@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from hashlib import blake2b
 from random import Random
 from typing import Any
 
+from msgspec.structs import replace
+
 from faults.byzantine import Liar
 from harness.backends.backend import Answer, Op
+from harness.backends.simulator.host import MakeNode
 from harness.backends.simulator.signatures import Signatures, SimulatedSigner
 from harness.plan.bounds import EPOCH
 from harness.plan.plan import Plan, PlannedCluster, byzantine_seats
@@ -41,6 +45,7 @@ from knhk_mesh.requests import (
 )
 
 NETWORK = "simulated"
+FOREIGN_NETWORK = "another"
 AUTHORITY = -1
 """The number of the roster's signer.  No node has this number."""
 OPENED_MAX = 500_000
@@ -74,6 +79,15 @@ class ReferenceMesh:
             records=records,
         )
         return Liar(node, signer, random=random) if number in self._liars else node
+
+    def stranger(self, number: int) -> tuple[bytes, MakeNode]:
+        """Links authenticate the sender, so members see the stranger's own id."""
+        signatures = Signatures()
+        signer = SimulatedSigner(blake2b(self.agents[number], digest_size=32).digest(), signatures)
+        alone = replace(self._cluster, seeds=(), gate_local_writes=False)
+        config = replace(node_config(alone, self.agents, number), network=FOREIGN_NETWORK)
+        make = partial(Node, config, signer, opener=memoised_opener(signatures.verify), verify=signatures.verify)
+        return signer.agent_id, lambda random, records: make(random=random, records=records)
 
     @staticmethod
     def to_request(ask: Op) -> Command:

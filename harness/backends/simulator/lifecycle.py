@@ -1,0 +1,104 @@
+"""Carries out the faults that change which process runs on a simulated host, and with which disk."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from functools import partial
+
+from faults.fault import Proof
+from faults.kinds.disk import Disk
+from faults.kinds.join import Join
+from faults.kinds.kind import NodesFault
+from faults.kinds.leave import Leave
+from faults.kinds.restore import Restore
+from faults.kinds.stranger import Stranger
+from faults.kinds.upgrade import Upgrade, Version
+from harness.backends.simulator.host import Host
+from harness.backends.simulator.loop import Loop
+from harness.backends.simulator.strangers import Strangers
+
+RESTART_NS = 500_000_000
+"""A node that has ended after a failed write starts again after this time, or when its disk works again."""
+
+
+class Lifecycle:
+    """A host stays down while any fault holds it.  `versions` has the version that each node starts as."""
+
+    def __init__(self, hosts: list[Host], loop: Loop, strangers: Strangers, versions: list[Version]) -> None:
+        self._hosts = hosts
+        self._loop = loop
+        self._strangers = strangers
+        self._versions = versions
+        self._holders: dict[int, set[str]] = {}  # node -> the faults that hold it dead or paused
+        self._copies: dict[str, dict[int, list[bytes]]] = {}
+
+    def stop(self, fault: str, stopping: NodesFault) -> None:
+        for node in stopping.nodes:
+            self._hosts[node].kill("keep")
+            self._holders.setdefault(node, set()).add(fault)
+
+    def _release(self, fault: str, nodes: Iterable[int]) -> None:
+        for node in nodes:
+            holders = self._holders[node]
+            holders.discard(fault)
+            if not holders and self._hosts[node].node is not None:
+                self._hosts[node].resume()
+            else:
+                self._restart(node)
+
+    def _restart(self, node: int) -> None:
+        if self._hosts[node].killed and not self._holders.get(node):  # a node that crashed by itself stays dead
+            self._hosts[node].boot()
+
+    def join(self, fault: str, join: Join) -> Proof:
+        absent = [self._hosts[node].killed for node in join.nodes]
+        self._release(fault, join.nodes)
+        return _proof(absent)
+
+    def stay_away(self, fault: str, leave: Leave) -> Proof:
+        return _proof([self._hosts[node].node is None for node in leave.nodes])
+
+    def back_up(self, fault: str, restore: Restore) -> None:
+        self._copies[fault] = {node: self._hosts[node].disk.copy() for node in restore.nodes}
+
+    def restore(self, fault: str, restore: Restore) -> Proof:
+        self.stop(fault, restore)
+        changed = [self._hosts[node].disk.restore(copy) for node, copy in self._copies.pop(fault).items()]
+        self._release(fault, restore.nodes)
+        return _proof(changed)
+
+    def upgrade(self, fault: str, upgrade: Upgrade) -> Proof:
+        changed = [self._versions[node] != upgrade.to and self._hosts[node].killed for node in upgrade.nodes]
+        for node in upgrade.nodes:
+            self._versions[node] = upgrade.to
+        self._release(fault, upgrade.nodes)
+        return _proof(changed)
+
+    def break_disks(self, fault: str, disk: Disk) -> None:
+        for node in disk.nodes:
+            self._hosts[node].disk.errors[fault] = disk.error
+            self._hosts[node].on_disk_exit = partial(self._supervise, node)
+
+    def _supervise(self, node: int) -> None:
+        self._loop.at(self._loop.now + RESTART_NS * bool(self._hosts[node].disk.errors), self._restart, node)
+
+    def repair_disks(self, fault: str, disk: Disk) -> Proof:
+        for node in disk.nodes:
+            del self._hosts[node].disk.errors[fault]
+            self._restart(node)
+        return _proof([self._hosts[node].disk.failures.pop(fault, 0) for node in disk.nodes])
+
+    def start_strangers(self, fault: str, stranger: Stranger) -> None:
+        self.stop(fault, stranger)
+        for node in stranger.nodes:
+            self._strangers.start(fault, node)
+
+    def stop_strangers(self, fault: str, stranger: Stranger) -> Proof:
+        frames = [self._strangers.stop(fault, node) for node in stranger.nodes]
+        self._release(fault, stranger.nodes)
+        return _proof(frames)
+
+
+def _proof(effects: Collection[int]) -> Proof:
+    """`effects` has the number of effects on each node of a fault."""
+    return {"bites": sum(effects), "bit": sum(map(bool, effects)), "of": len(effects)}
