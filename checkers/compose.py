@@ -16,7 +16,7 @@ import msgspec
 
 from checkers.byzantine import accountability, resources, selection
 from checkers.checker import Checker, ObjectOptions, Options
-from checkers.cost import footprint, ticks, work
+from checkers.cost import footprint, leaks, ticks, work
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.load import OWN_LOAD, lasted
 from checkers.evidence.spans import Span
@@ -37,6 +37,7 @@ _ALL = (
     exposure.CHECKER,
     work.CHECKER,
     footprint.CHECKER,
+    leaks.CHECKER,
     durability.CHECKER,
     set_full.CHECKER,
     counter.CHECKER,

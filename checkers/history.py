@@ -100,6 +100,7 @@ accepted.
                     number of near peers
         traffic     {bytes}: the bytes sent on all links, as the relay or the simulator counted them
         memory      {rss_bytes}: the memory of the node's processes, as its machine reports it
+        heap        {parts}: the bytes that each attribute of the node holds, as the simulator measured them
         starved     {for_ns, own}: the node's machine had no idle processor for that long, until this event. own: the
                     run would have filled the machine alone; false if it is missing
         clock       {}: `t` and `monotonic` were read at the same moment. So the times of the node's other events can be

@@ -2,14 +2,14 @@
 
     `too-much-traffic`  the correct nodes together sent more than `traffic_a_commit` bytes for each commit
     `memory-grows`      the memory of a correct node grew by more than `memory_a_commit` bytes for each commit, during
-                        the whole load
+                        the whole load.  In the simulator the budget is `heap_per_commit`
 
 A commit is a request with writes that may have been carried out.  For the growth, the load is cut into PARTS parts.
 The growth is PARTS times that of the part with the second smallest growth.  A module that is loaded once therefore does
 not count, and a leak does.
 
-Unknown: a budget is set, and there was no commit, or the traffic or memory of a correct node was not measured.  In the
-simulator memory is not judged, because all nodes share one process.  Complexity: O(1) an event.  Cannot see: a leak
+Unknown: a budget is set, and there was no commit, or the traffic or memory of a correct node was not measured.  Real
+nodes are judged by their processes, simulated ones by their objects.  Complexity: O(1) an event.  Cannot see: a leak
 within the budget, or one that begins late.  A runtime that collects its garbage after the load looks like a leak, and
 needs a higher budget.
 """
@@ -20,6 +20,7 @@ from bisect import bisect_right
 from itertools import pairwise
 
 from checkers.checker import Budget, Checker, Options
+from checkers.cost.leaks import heaps
 from checkers.cost.work import LATE_FACTOR, PossibleCommits
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.spans import Condition, Span
@@ -31,10 +32,11 @@ SAMPLES_MIN = 2 * PARTS
 
 
 class FootprintOptions(Options, frozen=True, kw_only=True):
-    """The two budgets in bytes.  A figure without a budget is only reported."""
+    """The budgets in bytes.  A figure without a budget is only reported."""
 
     traffic_a_commit: Budget | None = None
     memory_a_commit: Budget | None = None
+    heap_per_commit: Budget | None = None
 
 
 def check(evidence: Evidence, options: FootprintOptions) -> CheckResult:
@@ -61,8 +63,8 @@ def check(evidence: Evidence, options: FootprintOptions) -> CheckResult:
                 anomalies.append(Anomaly("too-much-traffic", said, [number for number, _ in traffic.values()]))
         elif sent is None or silent:
             unknown.append(f"the traffic of nodes {silent} is unknown" if silent else "there was no commit")
-    if options.memory_a_commit is not None and evidence.header.backend != "sim":
-        budget = options.memory_a_commit
+    budget = options.heap_per_commit if evidence.header.backend == "sim" else options.memory_a_commit
+    if budget is not None:
         anomalies += [_grows(node, longest[node], grown, budget) for node, grown in growth.items() if grown > budget]
         unseen = sorted(evidence.correct - growth.keys())
         if unseen:
@@ -79,10 +81,10 @@ def _lives(evidence: Evidence, node: int, commits: PossibleCommits) -> list[list
         loading.set(number, phase.phase == "load")
     ends = [number for number, event in evidence.faults if node in evidence.kills.get(event.fault, ())]
     lives: list[list[_Sample]] = [[] for _ in range(len(ends) + 1)]
-    for one in evidence.told("memory"):
-        if one.node == node and loading.after(one.number) and isinstance(one.data.get("rss_bytes"), int):
-            sample = (one.number, commits.after(one.number), one.data["rss_bytes"])
-            lives[bisect_right(ends, one.number)].append(sample)
+    sizes = [(event.number, event.data.get("rss_bytes")) for event in evidence.told("memory") if event.node == node]
+    for number, size in sizes or [(heap.event, heap.size) for heap in heaps(evidence, node)]:
+        if loading.after(number) and isinstance(size, int):
+            lives[bisect_right(ends, number)].append((number, commits.after(number), size))
     return lives
 
 

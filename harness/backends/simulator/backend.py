@@ -14,6 +14,7 @@ from faults.kinds.leave import Leave
 from faults.planned import PlannedFault, Trigger
 from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
 from harness.backends.simulator.faults import SimulatedFaults
+from harness.backends.simulator.heap import sample_times, tell_heaps
 from harness.backends.simulator.host import Host, Mesh
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.network import SimulatedNetwork
@@ -76,6 +77,8 @@ class SimulatorBackend:
             self.hosts.append(host)
         for (number, _), _calls in self._triggers.items():
             self.hosts[number].watch = partial(self._reach, number)
+        for at in sample_times(self._plan):
+            self.loop.at(at, tell_heaps, self.hosts)
         self._guard(self._boot)
 
     def _boot(self) -> None:
