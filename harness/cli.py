@@ -166,6 +166,7 @@ def _sweep(options: argparse.Namespace) -> int:
             until_caught=options.until_caught,
             store=options.store or (project.store if project.root else None),
             as_json=options.json,
+            with_large=not options.campaigns,
         )
     other = options.seeds or options.until_caught or options.json
     require(not other, "sweep", "", "--for does not go with --seeds, --until-caught or --json")
@@ -177,6 +178,7 @@ def _sweep(options: argparse.Namespace) -> int:
         store=options.store or project.store,
         dask=options.dask,
         keep_all=options.keep_all,
+        with_large=not options.campaigns,
     )
 
 

@@ -20,7 +20,7 @@ from harness.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_
 from harness.explain.render import failing_anomalies, fitted_lines, outcome_line, verdict_lines
 from harness.explain.ticks_table import print_ticks
 from harness.output import say
-from harness.plan.bundled import campaign_file
+from harness.plan.bundled import campaign_file, large
 from harness.plan.campaign import Transport, read_campaign
 from harness.plan.plan import Plan
 from harness.progress import share_of
@@ -190,8 +190,9 @@ def sweep(
     until_caught: bool,
     store: Path | None,
     as_json: bool,
+    with_large: bool = False,
 ) -> int:
-    """Run campaigns with many seeds and print the results.
+    """Run campaigns with many seeds and print the results.  `with_large` adds the large ones, with every tenth seed.
 
     Return 0 if every verdict was as expected, 2 if the others are all "unknown", else 1.  Also return 1 if a campaign
     never reached a situation that it requires, and 2 if all campaigns were skipped.  Return 64 if only the storing of a
@@ -199,17 +200,20 @@ def sweep(
     """
     coverage = Coverage()
     results: list[SweepResult] = []
+    work = [(path, seeds) for path in paths]
+    if with_large and has_virtual_time(where.backend) and (few := seeds[9::10]):
+        work += [(path, few) for path in large().values()]
     try:
-        for number, path in enumerate(paths, start=1):
+        for number, (path, some) in enumerate(work, start=1):
             result = sweep_campaign(
-                path, seeds=seeds, where=where, jobs=jobs, until_caught=until_caught, store=store, coverage=coverage
+                path, seeds=some, where=where, jobs=jobs, until_caught=until_caught, store=store, coverage=coverage
             )
             results.append(result)
             if as_json:
                 say(json.dumps(msgspec.to_builtins(result)))  # json.dumps writes ASCII, so `say` escapes nothing
-            elif len(paths) > 1 and result.seeds:
+            elif len(work) > 1 and result.seeds:
                 failed = f": {len(result.unexpected)} not as expected" if result.unexpected else ""
-                say(f"[{number}/{len(paths)}] {result.campaign}{failed}", file=sys.stderr)
+                say(f"[{number}/{len(work)}] {result.campaign}{failed}", file=sys.stderr)
     finally:  # Ctrl-C or a bad campaign must not lose the results so far
         if results and not as_json:
             ordered = sorted(results, key=lambda result: (bool(result.seeds), bool(result.unexpected)))
@@ -231,6 +235,7 @@ def timed_sweep(
     store: Path,
     dask: str | None,
     keep_all: bool,
+    with_large: bool = False,
 ) -> int:
     """Run new seeds of the campaigns until the time is over, and print the distinct failures.
 
@@ -251,7 +256,7 @@ def timed_sweep(
         return EXIT_UNKNOWN
     cores = os.cpu_count() or 1
     jobs = jobs or (cores if has_virtual_time(where.backend) else max(1, cores // CORES_A_RUN))
-    swept = sweep_for(seconds, Lane(chosen, jobs, dask=dask), store=store, keep_all=keep_all)
+    swept = sweep_for(seconds, Lane(chosen, jobs, dask=dask, with_large=with_large), store=store, keep_all=keep_all)
     coverage.merge(swept.coverage)
     say(*coverage.lines())
     say(*swept.lines(), *(f"lost: {one}" for one in swept.lost), f"details: {knhk('report', store)}")
@@ -325,7 +330,9 @@ def serve(store: Path, *, address: str, port: int) -> int:
 
 def list_campaigns(*, where: Where) -> int:
     """Print the campaigns, first those that can run on this backend with this mesh.  Return 2 if none can."""
-    found, others = possible(find_project().campaigns(), where)
+    found, others = possible(
+        [*find_project().campaigns(), *(large().values() if has_virtual_time(where.backend) else ())], where
+    )
     shown = [f"{one.name:24} {one.shows}" for one, _ in found]
     say(*shown, *(f"{name:24} needs more: {needed}" for name, needed in others))
     return EXIT_VALID if found else EXIT_UNKNOWN

@@ -76,8 +76,12 @@ def summary_lines(reports: Iterable[Any]) -> list[str]:
     return [plain(line) for line in (*coverage.lines(), *tries)]
 
 
-def campaign_file(path: Path, parent: pytest.Collector) -> pytest.Collector:
-    """Return the collector for a campaign's file."""
+def campaign_file(path: Path, parent: pytest.Collector) -> pytest.Collector | None:
+    """Return the collector for a campaign's file; None for a large one, unless the file or its folder was named."""
+    from harness.plan.bundled import LARGE
+
+    if path.resolve().parent == LARGE and not any(map(parent.session.isinitpath, (path, path.parent))):
+        return None
     if str(path).isprintable():
         return CampaignFile.from_parent(parent, path=path)
     return CampaignFile.from_parent(parent, path=path, nodeid=plain(path.name))  # pytest prints the id

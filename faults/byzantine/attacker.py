@@ -16,6 +16,8 @@ from knhk_mesh.node import Node
 
 LIARS = "liars"
 """The gset that Byzantine nodes write to.  No client writes to it."""
+CHOICES_MAX = 300
+"""After so many random choices of peers, a strategy stays with its victims.  Some harm needs a long attack."""
 
 
 class Attacker:
@@ -33,6 +35,7 @@ class Attacker:
         self.lies = 0
         self.told: list[Event] = []
         self._written = 0
+        self._choices = 0
 
     @property
     def peers(self) -> list[AgentId]:
@@ -40,7 +43,10 @@ class Attacker:
         return [peer.agent_id for peer in self.node.registry.get_all_peers()]
 
     def some(self, count: int) -> list[AgentId]:
-        """`count` different peers, chosen at random.  All peers if there are fewer."""
+        """`count` different peers, chosen at random until CHOICES_MAX.  All peers if there are fewer."""
+        self._choices += 1
+        if self._choices > CHOICES_MAX:
+            return self.peers[:count]
         left = list(self.peers)
         return [left.pop(int(self.random.random() * len(left))) for _ in range(min(count, len(left)))]
 

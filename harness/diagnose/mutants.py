@@ -38,7 +38,7 @@ from harness.backends.kind import ROOT
 from harness.backends.local.processes import OWNER, owner_mark
 from harness.errors import EXIT_INVALID, EXIT_VALID, BadInput
 from harness.output import plain, say
-from harness.plan.bundled import bundled
+from harness.plan.bundled import bundled, large
 from harness.progress import progress
 from harness.run.fit import Where
 from harness.search.sweep import SweepResult, sweep_campaign
@@ -332,8 +332,8 @@ def campaign_of(directory: Path, name: str) -> Path:
     own = directory / "campaigns" / name
     if own.is_file():
         return own
-    if Path(name).stem in bundled():
-        return bundled()[Path(name).stem]
+    if path := (bundled() | large()).get(Path(name).stem):
+        return path
     raise BadInput(str(directory), "SHOWS", f"no campaign {name}")
 
 
@@ -342,7 +342,7 @@ def _false_alarms(
 ) -> Iterator[str]:
     """Yield each failure of the mesh without bugs, in the tests and campaigns of `bugs`.
 
-    With `everything`, all bundled campaigns are included.
+    With `everything`, all short bundled campaigns are included.
     """
     properties = sorted({bug.where for bug in bugs if bug.path == "property"})
     where = {campaign_of(launcher.directory, bug.where) for bug in bugs if bug.path == "campaign"}

@@ -212,7 +212,7 @@ def _lanes(
         for name, reason in others:
             coverage.skip(name, where, reason)
     real.sort(key=lambda pair: max(pair[0].load_s, real_s))
-    return Lane(real, max(1, jobs // CORES_A_RUN)), Lane(simulated, jobs), left_out
+    return Lane(real, max(1, jobs // CORES_A_RUN)), Lane(simulated, jobs, with_large=True), left_out
 
 
 def _canary(bugs: Path) -> Part:

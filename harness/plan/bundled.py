@@ -7,11 +7,18 @@ from pathlib import Path
 from harness.errors import BadInput
 
 CAMPAIGNS = Path(__file__).resolve().parent.parent / "campaigns"
+LARGE = CAMPAIGNS / "large"
 
 
 def bundled() -> dict[str, Path]:
-    """Return the file of each campaign by its name, sorted by name."""
-    return {path.stem: path for path in sorted(CAMPAIGNS.rglob("*.toml"), key=lambda path: path.stem)}
+    """Return the file of each short campaign by its name, sorted by name."""
+    paths = sorted(CAMPAIGNS.rglob("*.toml"), key=lambda path: path.stem)
+    return {path.stem: path for path in paths if path.parent != LARGE}
+
+
+def large() -> dict[str, Path]:
+    """Return the large campaigns by name.  They run if they are named, and in simulated sweeps and nightly runs."""
+    return {path.stem: path for path in sorted(LARGE.glob("*.toml"))}
 
 
 def in_topic(path: Path) -> Path | None:
@@ -30,7 +37,7 @@ def campaign_file(named: Path) -> Path:
     """
     if named.suffix or named.parent != Path() or named.is_file():
         return in_topic(named) or named
-    known = bundled()
+    known = bundled() | large()
     if named.name not in known:
         raise BadInput(str(named), "", f"is no file, and no campaign has that name; one of {', '.join(known)}")
     return known[named.name]

@@ -129,7 +129,7 @@ class Load(_Table, frozen=True):
     """
 
     duration_s: Annotated[float, limits.LOAD_S] | None = None
-    quiet_s: Annotated[float, Meta(ge=0, le=3600)] = 0.0
+    quiet_s: Annotated[float, Meta(ge=0, le=limits.LOAD_S.le)] = 0.0
     operation_timeout_ms: Annotated[float, limits.OPERATION_TIMEOUT_MS] = 1000.0
     digest_interval_ms: Annotated[float, Meta(ge=10, le=60_000)] = 500.0
 

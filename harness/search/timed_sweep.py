@@ -26,10 +26,11 @@ from harness.backends.registry import has_virtual_time
 from harness.errors import BadInput
 from harness.explain.schedule import fingerprint, targets
 from harness.output import say
+from harness.plan.bundled import large
 from harness.plan.campaign import Campaign
 from harness.progress import state_of
 from harness.run.execution import execute
-from harness.run.fit import Where, plan_for, situations_for
+from harness.run.fit import Where, plan_for, possible, situations_for
 from harness.run.store import RunDirectory, read_verdict, remove_run, seeds_run
 from harness.search.coverage import Coverage
 from harness.search.seed import SeedResult, count_result
@@ -45,6 +46,10 @@ TRIES = 3
 """So many times a batch is run if its worker process dies."""
 SEARCHES = 3
 """So many failures of one campaign with one anomaly are shrunk.  The later ones are only counted."""
+LARGE_S = 60.0
+"""A large campaign that was not named begins no run in the last LARGE_S, so that the sweep ends in time."""
+LARGE_SHARE = 4
+"""A large campaign gets the time of so many short ones."""
 LATE_S = 600.0
 """So long after its time, a sweep waits for the last batches."""
 
@@ -66,6 +71,7 @@ class _Course:
     campaign: Campaign
     where: Where
     seeds: Iterator[int]
+    large: bool = False
     runs: int = 0
     spent_s: float = 0.0
     reached: Counter[str] = field(default_factory=Counter)
@@ -89,13 +95,15 @@ class _Kind:
 class Lane:
     """Campaigns that take turns on the same workers.  The campaign that has had the least time is next.
 
-    The workers are `jobs` processes, or those of the dask scheduler at the address `dask`.
+    The workers are `jobs` processes, or those of the dask scheduler at the address `dask`.  `with_large` adds the large
+    campaigns in the simulator.
     """
 
     campaigns: Sequence[tuple[Campaign, Where]]
     jobs: int = 1
     gives_way: bool = False
     dask: str | None = None
+    with_large: bool = False
     courses: list[_Course] = field(default_factory=list)
     waiting: deque[_Work] = field(default_factory=deque)
     busy: int = 0
@@ -108,8 +116,20 @@ class Lane:
             else stack.enter_context(dask_cluster(self.dask))
         )
         for one, where in self.campaigns:
-            done = seeds_run(store, one.name)
-            self.courses.append(_Course(one, where, filterfalse(done.__contains__, count(first_seed))))
+            self.courses.append(_Course(one, where, _new_seeds(store, one, first_seed)))
+
+    def add_large(self, store: Path, first_seed: int, coverage: Coverage) -> None:
+        """Add the large campaigns that can run.  `coverage` gets the others."""
+        where = self.campaigns[0][1]
+        fitting, others = possible(large().values() if _repeats(where) else (), where)
+        for name, reason in others:
+            coverage.skip(name, where, reason)
+        for campaign, _ in fitting:
+            self.courses.append(_Course(campaign, where, _new_seeds(store, campaign, first_seed), large=True))
+
+
+def _new_seeds(store: Path, campaign: Campaign, first_seed: int) -> Iterator[int]:
+    return filterfalse(seeds_run(store, campaign.name).__contains__, count(first_seed))
 
 
 @dataclass
@@ -177,6 +197,8 @@ def sweep_for(seconds: float, lane: Lane, *, store: Path, first_seed: int = 0, k
         with ExitStack() as stack:
             for one in sweep.lanes:
                 one.begin(stack, store, first_seed)
+            if lane.with_large and seconds > LARGE_S:
+                lane.add_large(store, first_seed, sweep.swept.coverage)
             sweep.run()
     except KeyboardInterrupt:
         sweep.swept.interrupted = True
@@ -233,9 +255,10 @@ class _Sweep:
     def _next(self, lane: Lane, left: float) -> _Work | None:
         if lane.waiting:
             return lane.waiting.popleft()
-        if left <= 0 or not lane.courses:
+        courses = [course for course in lane.courses if left > (LARGE_S if course.large else 0)]
+        if not courses:
             return None
-        course = min(lane.courses, key=lambda one: one.spent_s)
+        course = min(courses, key=lambda course: course.spent_s / (LARGE_SHARE if course.large else 1))
         each_s = course.spent_s / course.runs if course.runs else BATCH_S
         size = max(1, min(BATCH_MAX, int(BATCH_S / max(each_s, 0.001))))
         seeds = list(islice(course.seeds, size))

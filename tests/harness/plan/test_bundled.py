@@ -6,11 +6,11 @@ import pytest
 
 from harness.cli import main
 from harness.errors import EXIT_BAD_INPUT, EXIT_VALID, BadInput
-from harness.plan.bundled import CAMPAIGNS, bundled, campaign_file
+from harness.plan.bundled import CAMPAIGNS, bundled, campaign_file, large
 
 
 def test_every_file_has_a_name_of_its_own():
-    assert sorted(bundled().values()) == sorted(CAMPAIGNS.rglob("*.toml"))
+    assert sorted((bundled() | large()).values()) == sorted(CAMPAIGNS.rglob("*.toml"))
 
 
 @pytest.mark.parametrize("named", ["mine.toml", "there/halves", "gone.toml"])

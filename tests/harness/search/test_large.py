@@ -1,0 +1,47 @@
+"""Sweeps add the large campaigns only if they have the seeds or the time for them."""
+
+import pytest
+
+from harness import commands
+from harness.plan import bundled
+from harness.plan.campaign import read_campaign
+from harness.plan.reading import read_lines
+from harness.run.fit import SIMULATOR, needs
+from harness.run.store import COUNTED, Counted
+from harness.search import timed_sweep
+from tests.harness.search.test_timed_sweep import TINY
+
+
+@pytest.fixture
+def short(tmp_path, monkeypatch):
+    """A short campaign.  The only large one is "huge"."""
+    (tmp_path / "large").mkdir()
+    (tmp_path / "large" / "huge.toml").write_text(TINY.replace("tiny", "huge"))
+    monkeypatch.setattr(bundled, "LARGE", tmp_path / "large")
+    (tmp_path / "tiny.toml").write_text(TINY)
+    return tmp_path / "tiny.toml"
+
+
+def large_seeds(store):
+    return [run.seed for run in read_lines(store / COUNTED, Counted) if run.campaign == "huge"]
+
+
+@pytest.mark.parametrize("name", bundled.large())
+def test_a_large_campaign_can_run_in_the_simulator(name):
+    campaign = read_campaign(bundled.large()[name])
+    assert campaign.name == name and not needs(campaign, SIMULATOR, source=name)
+
+
+@pytest.mark.parametrize(("seeds", "expected"), [(9, []), (20, [9, 19])])
+def test_every_tenth_seed_is_also_run_large(short, tmp_path, seeds, expected):
+    options = {"where": SIMULATOR, "jobs": 1, "until_caught": False, "as_json": False, "with_large": True}
+    assert commands.sweep([short], seeds=range(seeds), store=tmp_path, **options) == 0
+    assert large_seeds(tmp_path) == expected
+
+
+@pytest.mark.parametrize(("needed_s", "runs"), [(0, True), (60, False)])
+def test_a_timed_sweep_begins_a_large_run_only_with_time_left(short, tmp_path, monkeypatch, needed_s, runs):
+    monkeypatch.setattr(timed_sweep, "LARGE_S", needed_s)
+    lane = timed_sweep.Lane([(read_campaign(short), SIMULATOR)], jobs=2, with_large=True)
+    assert timed_sweep.sweep_for(0.05, lane, store=tmp_path).seeds
+    assert bool(large_seeds(tmp_path)) == runs
