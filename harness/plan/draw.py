@@ -92,7 +92,7 @@ def place_in_file(tables: dict[str, Any], place: str) -> str:
 
 
 def _is_range(table: dict[str, Any]) -> bool:
-    return "from" in table or "to" in table
+    return "from" in table or ("to" in table and not isinstance(table["to"], str | dict))  # an upgrade has `to`
 
 
 def _filled(value: Any, place: str, luck: Luck, source: str) -> Any:
