@@ -63,9 +63,10 @@ class Script:
         self._load_ns: int | None = None
 
     async def begin(self) -> None:
-        """Record the faults that hold from the beginning."""
+        """Wait for the faults that hold from the beginning."""
         for name, planned in self._faults.items():
-            injection = self._runner.faults.inject(planned)
+            while (injection := self._runner.faults.injection_of(name)) is None:
+                await sleep(self._backend, 1)
             await injection.started
             if isinstance(planned.fault, Join):
                 self._in_force[name] = injection, 0

@@ -10,11 +10,10 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
-from faults.kinds import FaultSpec
+from faults.kinds import FaultSpec, kind_of
 from faults.kinds.byzantine import ByzantineSpec
 from faults.kinds.kill import KillSpec
 from faults.kinds.link import LinkSpec
-from faults.kinds.pause import PauseSpec
 from faults.streams import stream
 from harness.plan.campaign import Campaign, CheckSpec, NodeLimits
 from harness.plan.custom import workload_named
@@ -25,6 +24,7 @@ REMOVES = 0.3
 """The share of removes if a type with removes stands in for a type without."""
 LATENCY_MS = 100.0
 """The latency that stands in for a link fault which the transport hides."""
+STOPS = ("kill", "pause", "join", "restore", "upgrade", "disk", "stranger")
 COST_CHECKS = ("work", "footprint", "ticks")
 ROSTER_CHECKS = ("quorum", "partition", "accountability")
 ROSTER_BUDGETS = ("stable_ok_min", "quorum_ok_min")
@@ -150,7 +150,7 @@ class Fitting:
         The share of answers in such a run measures how fast the reference mesh writes and restarts.  Half of the share
         stays, so that a mesh cannot pass by answering nothing.  Drawn faults may leave no time without faults.
         """
-        stops = [spec for spec in self.campaign.faults if isinstance(spec, KillSpec | PauseSpec)]
+        stops = [spec for spec in self.campaign.faults if kind_of(spec) in STOPS]
         checks = list(self.campaign.checks)
         for index, check in enumerate(checks):
             if not stops or check.name != "availability" or "ok_min" not in check.options:

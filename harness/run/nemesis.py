@@ -65,6 +65,9 @@ class Faults:
         if self.healed_at is None:
             self.inject(planned)
 
+    def injection_of(self, id: str) -> Injection | None:
+        return next((injection for injection in self._injected if injection.planned.id == id), None)
+
     def inject(self, planned: PlannedFault) -> Injection:
         injection = Injection(planned, self)
         self._injected.append(injection)

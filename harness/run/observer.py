@@ -7,6 +7,7 @@ from collections.abc import Callable, Hashable, Sequence
 from msgspec.structs import replace
 
 from checkers.history import Complete, Invoke
+from checkers.service.membership import WITHIN_S
 from checkers.values.equal_reads import canonical
 from faults.kinds.leave import Leave
 from harness.backends.backend import Answer, Backend, Op
@@ -21,7 +22,6 @@ from harness.run.tasks import Future, sleep
 OBSERVER = "observer"
 POLL_NS = 100 * MILLISECOND
 MEMBERS_POLLS = 30
-MEMBERS_WAIT_S = 5
 DEADLINE_GRACE = 2
 """The observer waits for this many deadlines, so that the verdict can tell late convergence from none."""
 
@@ -94,7 +94,7 @@ class Observer:
         agents = backend.agents()
         live = {agents[node] for node in self.plan.core}
         gone = {agents[node] for node in nodes_under(Leave, self.plan.faults)}
-        wait_ns = self.deadline_ns + int(check.options.get("within_s", MEMBERS_WAIT_S) * SECOND)
+        wait_ns = self.deadline_ns + int(check.options.get("within_s", WITHIN_S) * SECOND)
         until = backend.now() + wait_ns
         while backend.now() < until:
             views = [answer.value or () for answer in (await self.survey(self.plan.core, question)).values()]

@@ -138,7 +138,9 @@ class SimulatorBackend:
             self.loop.at(self.loop.now + CLIENT_LATENCY_NS, done, Answer("fail", error="connection refused"))
 
     def _transmit(self, source: int, peer: bytes, frame: bytes) -> None:
-        target = self._number_of[peer]
+        target = self._number_of.get(peer)
+        if target is None:  # an agent without an address
+            return
         loop = self.loop
         self._traffic[source] += len(frame)
         if self.network.frame_limit is None or not self.network.drops(len(frame)):
