@@ -192,6 +192,11 @@ def lacks(plan: Plan, subject: Subject) -> list[str]:
         reasons.append(f"{subject.name} does not offer discovery")
     if plan.cluster.start_as == "previous" and not subject.previous:
         reasons.append(no_previous(subject))
+    elif plan.cluster.start_as == "previous":
+        previous = previous_of(subject)
+        reasons += sorted(
+            {f"the previous version has no {entry.type}" for entry in plan.objects if not previous.has(entry)}
+        )
     wanted = {checker.offers for checker in CHECKERS.values() if {*checker.anomalies} & {*plan.expect.anomalies}}
     return reasons + [f"{subject.name} does not offer {offer}" for offer in sorted(wanted - {"", *subject.offers})]
 

@@ -8,7 +8,7 @@ from typing import get_args
 from msgspec.structs import replace
 
 from harness.backends.registry import BACKENDS
-from harness.plan.campaign import Campaign, Cluster, Transport, WorkloadSpec
+from harness.plan.campaign import Campaign, Cluster, Transport, Wiring, WorkloadSpec
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
 from harness.subject import NO_SMALL_FRAMES, REFERENCE, Offer, Subject, no_previous
@@ -34,9 +34,9 @@ def kind_named(capability: str) -> str:
 
 
 @cache
-def probe(transport: Transport) -> Plan:
-    """Return a plan that rules out no fault, with which to ask a backend for its capabilities."""
-    cluster = Cluster(nodes=1, transports=(transport,), wiring="direct")
+def probe(transport: Transport, wiring: Wiring = "direct") -> Plan:
+    """Return a plan that rules out faults only by its wiring, with which to ask a backend for its capabilities."""
+    cluster = Cluster(nodes=1, transports=(transport,), wiring=wiring)
     campaign = Campaign(name="probe", shows="-", cluster=cluster, workloads=(WorkloadSpec(type="gcounter", rate=1),))
     return compile_campaign(campaign, 0, source="probe")
 
@@ -47,6 +47,8 @@ def why_lacking(capability: str, plan: Plan, backend: str, subject: Subject) -> 
     faults = "triggered faults" if capability == "trigger" else f"{kind_named(capability)} faults"
     if capability == "small-frames" and subject.is_reference:
         return NO_SMALL_FRAMES
+    if capability == "small-frames" and not subject.python:
+        return f"{subject.name} is a command, and small frames need a Python class"
     if capability == "upgrade" and not subject.previous:
         return no_previous(subject)
     if capability in capabilities(plan, replace(REFERENCE, offers=get_args(Offer))):
@@ -54,7 +56,8 @@ def why_lacking(capability: str, plan: Plan, backend: str, subject: Subject) -> 
             if capability in capabilities(plan, replace(subject, offers=(offer,))):
                 return f"{subject.name} does not offer {offer}, which {faults} need"
         return f"{subject.name} is a Python class, and {faults} need the protocol of the reference mesh"
-    if capability in capabilities(probe(plan.cluster.transport), subject):
-        return f'the {backend} backend has {faults} only with wiring = "direct"'
+    for wiring in get_args(Wiring):
+        if capability in capabilities(probe(plan.cluster.transport, wiring), subject):
+            return f'the {backend} backend has {faults} only with wiring = "{wiring}"'
     elsewhere = any(capability in capabilities(probe(transport), subject) for transport in get_args(Transport))
     return f"the {backend} backend has no {faults}" + (f" over {plan.cluster.transport}" if elsewhere else "")

@@ -170,7 +170,8 @@ def fault_kinds(plan: Plan) -> dict[str, tuple[str, ...]]:
 def why_not(where: Where) -> dict[str, str | None]:
     """Return every kind of fault, with the reason why it is impossible at `where`, or None if it is possible."""
     plan = probe(where.transport or ("quic" if "quic" in where.subject.transports else "tcp"))
-    kinds = set(map(kind_named, BACKENDS[where.backend].capabilities(plan, where.subject)))
+    capabilities, relayed = BACKENDS[where.backend].capabilities, probe(plan.cluster.transport, "relayed")
+    kinds = set(map(kind_named, (*capabilities(plan, where.subject), *capabilities(relayed, where.subject))))
     examples = {kind_named(name): name for name in all_capabilities() if name != "trigger"}
     return {
         kind: None if kind in kinds else why_lacking(name, plan, where.backend, where.subject)

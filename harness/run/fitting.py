@@ -18,7 +18,7 @@ from faults.streams import stream
 from harness.plan.campaign import Campaign, CheckSpec, NodeLimits
 from harness.plan.custom import workload_named
 from harness.plan.workloads import WORKLOADS
-from harness.subject import Subject, why_no_roster
+from harness.subject import Subject, previous_of, why_no_roster
 
 REMOVES = 0.3
 """The share of removes if a type with removes stands in for a type without."""
@@ -61,6 +61,8 @@ class Fitting:
         """Replace each type that the subject lacks.  The seed draws among its types that have the fewest workloads."""
         workloads = list(self.campaign.workloads)
         types = sorted(set(self._subject.types))
+        if self._subject.previous and "upgrade" in map(kind_of, self.campaign.faults):
+            types = sorted(set(types).intersection(previous_of(self._subject).types)) or types
         changes: dict[str, dict[str, None]] = {}
         for index, spec in enumerate(workloads):
             if spec.type in types or spec.type in self.campaign.fit.keep_types:

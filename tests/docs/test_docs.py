@@ -9,6 +9,7 @@ import pytest
 from checkers.compose import CHECKERS
 from faults.byzantine import STRATEGIES
 from faults.grudges import GRUDGES
+from faults.kinds import KINDS
 from faults.kinds.byzantine import ByzantineSpec
 from harness.cli import build_parser
 from harness.plan.bundled import bundled
@@ -55,7 +56,7 @@ def test_the_campaigns_cover_the_sizes_and_the_faults():
     campaigns = [read_campaign(path) for path in bundled().values()]
     assert {campaign.cluster.nodes for campaign in campaigns} >= {3, 4, 7, 25}
     kinds = {type(fault).__name__ for campaign in campaigns for fault in campaign.faults}
-    assert kinds == {"CutSpec", "LinkSpec", "PauseSpec", "KillSpec", "DisconnectSpec", "SkewSpec", "ByzantineSpec"}
+    assert kinds == {kind.spec.__name__ for kind in KINDS.values()}
     fates = {fault.disk for campaign in campaigns for fault in campaign.faults if hasattr(fault, "disk")}
     assert fates == {"keep", "lose-unsynced", "torn", "wipe"}
 
