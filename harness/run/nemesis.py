@@ -166,7 +166,7 @@ class Injection:
             if forgotten := [call for call in self._calls if getcoroutinestate(call) == CORO_CREATED]:
                 for call in forgotten:
                     call.close()
-                raise NotDone(f"nemesis.{forgotten[0].__name__} was called without await")
+                raise NotDone(f"nemesis.{cast(Any, forgotten[0]).__name__} was called without await")
             return proof if isinstance(proof, dict) else {} if proof is None else {"bites": int(proof)}
         except Exception as error:
             if not isinstance(self.planned.fault, Custom):
