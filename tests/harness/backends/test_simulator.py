@@ -275,7 +275,7 @@ def test_a_crashed_node_is_not_restarted_by_the_end_of_a_fault(fault, monkeypatc
     timer = Node.timer
 
     def breaks(self, now, name):
-        if now.monotonic > SECOND // 2 and self.config.peers[0].addr == "node1":  # node 0
+        if now.monotonic > SECOND // 2 and self.config.peers[0].addr.startswith("node1"):  # node 0
             raise RuntimeError("planted")
         return timer(self, now, name)
 
@@ -289,7 +289,7 @@ def test_a_liar_that_has_crashed_is_a_finding_and_not_our_crash(monkeypatch):
     timer = Node.timer
 
     def breaks(self, now, name):
-        if now.monotonic > SECOND and self.config.peers[-1].addr == "node2":  # node 3
+        if now.monotonic > SECOND and self.config.peers[-1].addr.startswith("node2"):  # node 3
             raise RuntimeError("planted")
         return timer(self, now, name)
 
