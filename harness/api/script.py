@@ -20,7 +20,6 @@ from faults.planned import At, PlannedFault
 from harness.api.campaigns import require_possible
 from harness.errors import BadInput, require
 from harness.named import is_reference, portable, search_in
-from harness.plan import limits
 from harness.plan.adapter import adapter_named
 from harness.plan.campaign import Campaign, Load, WorkloadSpec, workload_table
 from harness.plan.check import check_nodes, check_object
@@ -39,7 +38,7 @@ from harness.run.nemesis import Injection
 from harness.run.runner import Runner
 from harness.run.tasks import sleep, until
 
-LOAD_NS_MAX = int(limits.in_ns(limits.LOAD_S, SECOND).le or 0)
+LOAD_NS_MAX = 3600 * SECOND
 AT_ONCE = (Kill, Join, Restore, Upgrade)
 INTERVALS_MIN = 3
 """A fault that does not end AT_ONCE lasts at least so many gossip intervals.  A shorter one may meet no message."""
