@@ -1,6 +1,6 @@
 """Frames that leave before the commit in them is durable, and then the power fails."""
 
-SHOWS = "campaign power-cuts.toml"
+SHOWS = "campaign blackout.toml"
 
 
 def plant():
