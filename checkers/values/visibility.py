@@ -45,7 +45,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     judge = _Judge(evidence)
     for one in in_order(evidence.wipes.told, evidence.operations):
         if isinstance(one, Wipe):
-            judge.on_wipe(one.node)
+            judge.on_wipe(one)
         elif one.ok and one.invoke.object in judge.types:
             judge.on_operation(one)
     judge.judge_values([*judge.views])
@@ -133,6 +133,7 @@ class _Judge:
         self.views: dict[int, View] = {}
         self._graph = Graph(evidence.commits)
         self._pending = evidence.wipes.pending
+        self._wiped: dict[int, int] = {}  # the time of each node's last wipe
         self._reads: dict[int, dict[str, list[_Read]]] = {}
         self._sets: dict[tuple[int, str], SetState] = {}
         self._own: dict[int, list[Operation]] = {}  # acknowledged writes that no read of the node has included yet
@@ -143,10 +144,11 @@ class _Judge:
                     written = _Written(number, place, operation, commit.data)
                     self._written[operation["object"]].append(written)
 
-    def on_wipe(self, node: int) -> None:
+    def on_wipe(self, wipe: Wipe) -> None:
         """Forget the node's earlier reads and writes, because it lost its disk."""
-        self._replace_view(node)
-        self._own.pop(node, None)
+        self._replace_view(wipe.node)
+        self._own.pop(wipe.node, None)
+        self._wiped[wipe.node] = wipe.until
 
     def on_operation(self, operation: Operation) -> None:
         """Judge an answered read.  Remember an acknowledged write, which later reads must include."""
@@ -154,14 +156,21 @@ class _Judge:
             count = self._on_read(operation)
             reads = self._reads.setdefault(operation.node, {})
             reads.setdefault(operation.invoke.object, []).append(_Read(operation, count))
-        elif operation.complete.commit is not None:
+        elif operation.complete.commit is not None and not self._spans_wipe(operation):
             self._own.setdefault(operation.node, []).append(operation)
+
+    def _spans_wipe(self, operation: Operation) -> bool:
+        """Whether the answer may have been on its way while the node lost its disk."""
+        return operation.invoke.t < self._wiped.get(operation.node, operation.invoke.t)
 
     def _on_read(self, operation: Operation) -> int:
         """Judge which commits a read includes.  Returns their number, or -1 if the read's value is not to be judged."""
         node, visible = operation.node, operation.complete.visible
         if visible is None:
             self.passed_over["without heads"] += 1
+            return -1
+        if self._spans_wipe(operation):
+            self.passed_over["overlapping"] += 1
             return -1
         view = self.views.get(node) or self._replace_view(node)
         heads = frozenset(map(self._graph.number, visible))

@@ -3,6 +3,7 @@
 import pytest
 
 from checkers.checker import Options
+from checkers.evidence.wipes import Wipe
 from checkers.history import Complete, FaultEvent, Invoke, NodeEvent
 from checkers.values.visibility import check
 from tests.checkers.histories import evidence, header
@@ -198,3 +199,18 @@ def test_a_sliver_of_evidence_is_unknown():
         few.read(0, "g", [1], "stranger")
     found = few.judge()
     assert found.validity == "unknown" and found.figures["reads_checked"] == 1
+
+
+@pytest.mark.parametrize("action", ["add", "read"])
+@pytest.mark.parametrize(("begun", "validity"), [(9, "valid"), (11, "invalid")])
+def test_an_answer_that_was_on_its_way_at_a_restore_promises_nothing(action, begun, validity):
+    log = Log().commit("a", ("g", "add", 1))
+    log.t = 10
+    if action == "add":
+        log.done(0, "g", "add", begun=begun, commit="a")
+    else:
+        log.read(0, "g", [1], "a", begun=begun)
+    log.read(0, "g", [])
+    found = evidence(header(**OBJECTS), log.events)
+    found.wipes.told.append(Wipe(0, node=0, since=1, until=10, copied=1))
+    assert check(found, Options()).validity == validity
