@@ -40,12 +40,13 @@ def _interrupt(number: int, _frame: FrameType | None) -> NoReturn:
     raise KeyboardInterrupt
 
 
-def end_with_parent(working: threading.Lock) -> None:
+def end_with_parent(working: threading.Lock, parent: int | None = None) -> None:
     """End this process soon after its parent process has ended, even if SIGKILL ended the parent.
 
-    Running work holds the lock `working`.  This work is interrupted and has ENDING_S to clean up.
+    Running work holds the lock `working`.  This work is interrupted and has ENDING_S to clean up.  Give the id
+    of the `parent` if it is known, because the parent may have ended already.
     """
-    threading.Thread(target=_outlast, args=(os.getppid(), working), name="parent", daemon=True).start()
+    threading.Thread(target=_outlast, args=(parent or os.getppid(), working), name="parent", daemon=True).start()
 
 
 def _outlast(parent: int, working: threading.Lock) -> None:

@@ -17,6 +17,7 @@ from faults.kinds.pause import Pause
 from faults.kinds.skew import Skew
 from faults.planned import At
 from harness.backends.local.hosts import missing_here
+from harness.explain.render import verdict_lines
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.run.execution import Result, execute
@@ -33,7 +34,7 @@ nodes = 4
 transports = ["quic", "tcp"]
 
 [load]
-duration_s = 8.0
+duration_s = 12.0
 digest_interval_ms = 250
 
 [[workloads]]
@@ -70,8 +71,7 @@ fault = "link"
 latency_ms = 60.0
 jitter_ms = 10.0
 links = [[1, 2], [2, 1]]
-start_s = 3.0
-duration_s = 2.0
+start_s = 3.0           # until the heal, so that a late end of the pause cannot hide it
 
 [[faults]]
 fault = "pause"
@@ -79,17 +79,18 @@ nodes = [2]
 start_s = 3.5
 duration_s = 1.0
 
+# Most reads come before the kills. A node may die with a commit unreported, and later reads cannot be judged then.
 [[faults]]
 fault = "kill"
 nodes = [0]
-start_s = 5.0
+start_s = 9.0
 duration_s = 0.7
 
 [[faults]]
 fault = "kill"
 disk = "wipe"
 nodes = [3]
-start_s = 5.2
+start_s = 9.2
 duration_s = 0.7
 
 [[faults]]
@@ -99,7 +100,7 @@ mode = "strobe"
 offset_ms = 90000.0
 period_ms = 150.0
 start_s = 4.0
-duration_s = 2.0
+duration_s = 6.0
 
 [[faults]]
 fault = "skew"
@@ -110,7 +111,7 @@ start_s = 1.0
 [[faults]]
 fault = "link"
 loss = 0.3
-start_s = 6.0
+start_s = 10.0
 required = false
 
 [[checks]]
@@ -146,7 +147,7 @@ def outcome(request: pytest.FixtureRequest, store: str) -> Result:
 
 
 def test_the_same_checkers_find_it_valid(outcome: Result) -> None:
-    assert outcome.verdict.validity == "valid", outcome.verdict
+    assert outcome.verdict.validity == "valid", "\n".join(verdict_lines(outcome.verdict))
     assert {one.checker for one in outcome.verdict.results} >= {
         "convergence", "visibility", "set_full", "counter", "durability", "exposure", "crashes", "availability",
     }  # fmt: skip
