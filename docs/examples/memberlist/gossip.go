@@ -19,8 +19,8 @@ import (
 // nowhere is the address that every member gossips as its own: dialling a gossiped address would bypass the relay.
 const nowhere = "127.0.0.1:1"
 
-// gossip starts memberlist. It returns the last round trip to each peer in ns, 0 where no answer came.
-func gossip(c config, s *set) map[string]*atomic.Int64 {
+// gossip starts memberlist. It also returns the last round trip to each peer in ns, 0 where no answer came.
+func gossip(c config, s *set) (*memberlist.Memberlist, map[string]*atomic.Int64) {
 	t := &transport{nil, map[string]string{}, make(chan *memberlist.Packet), make(chan net.Conn)}
 	links := map[string]*atomic.Int64{}
 	for _, peer := range c.Peers {
@@ -36,7 +36,7 @@ func gossip(c config, s *set) map[string]*atomic.Int64 {
 	for agent, link := range links {
 		go watch(members, agent, link)
 	}
-	return links
+	return members, links
 }
 
 // watch joins a peer again that was dead: memberlist does not.

@@ -19,8 +19,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/BurntSushi/toml"
+	"github.com/hashicorp/memberlist"
 )
 
 type config struct {
@@ -31,6 +33,7 @@ type config struct {
 type node struct {
 	*set
 	authorization string
+	members       *memberlist.Memberlist
 	links         map[string]*atomic.Int64
 }
 
@@ -44,7 +47,8 @@ func main() {
 	must(0, os.Chdir(filepath.Dir(flag.Arg(0))))
 	s := open(c.Data)
 	s.onJoinAlone = *bug
-	n := &node{s, "Bearer " + strings.TrimSpace(string(must(os.ReadFile(c.Token)))), gossip(c, s)}
+	members, links := gossip(c, s)
+	n := &node{s, "Bearer " + strings.TrimSpace(string(must(os.ReadFile(c.Token)))), members, links}
 	server := http.Server{Handler: n}
 	go server.Serve(must(net.Listen("tcp", c.Control)))
 	stop := make(chan os.Signal, 1)
@@ -71,6 +75,15 @@ func (n *node) answer(r *http.Request) (int, object) {
 	case route == "GET /digest":
 		digest := fmt.Sprintf("%x", sha256.Sum256(n.LocalState(false)))
 		return 200, object{"root": digest, "digest": digest}
+	case route == "GET /members":
+		names := []string{}
+		for _, member := range n.members.Members() {
+			names = append(names, member.Name)
+		}
+		return 200, object{"members": names}
+	case route == "POST /leave":
+		n.members.Leave(time.Second) // a time-out only means that no peer was told
+		return 200, object{}
 	case route == "GET /status":
 		peers := []object{}
 		for agent, link := range n.links {

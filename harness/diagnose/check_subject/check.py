@@ -54,6 +54,7 @@ OFFERED: dict[str, Probe] = {
     "ticks": offered.ticks,
     "work": offered.work,
     "clock": offered.clock,
+    "members": offered.members,
     "stable": offered.stable,
 }
 """Probes for what a subject may offer, by the names in `offers`."""

@@ -72,6 +72,18 @@ async def clock(mesh: Mesh) -> None:
         mesh.expect(abs(off - offset) < CLOCK_ERROR_NS, "POST /clock", came, Rule.CLOCK)
 
 
+async def members(mesh: Mesh) -> None:
+    """Check that a node comes to list both nodes, and no other."""
+    listed: list[str] = []
+
+    async def complete() -> bool:
+        listed[:] = (await mesh.ask(0, Op("", "", "members"), Rule.MEMBERS)).value
+        return listed == sorted(mesh.hosts.agents())
+
+    came = await came_true(complete)
+    mesh.expect(came is not None, "GET /members", f'"members" is {listed!r:.160} while two nodes run', Rule.MEMBERS)
+
+
 async def stable(mesh: Mesh) -> None:
     """Check that a node keeps the certificate of a stable write, and that a quorum read shows the write."""
     kind = mesh.subject.types[0]

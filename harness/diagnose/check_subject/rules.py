@@ -38,6 +38,7 @@ class Rule(StrEnum):
     PROOF = "a cut is proven if the last answer is as old as the cut"
     WORK = "numbers for what the node has done since its process started"
     COMMITTED = "one for each commit that this node wrote"
+    MEMBERS = "The agent ids that this node holds to be live members, its own included."
     CLOCK = "Sets the difference between the node's wall clock and the machine's."
     DEFINITE = "`fail`, if the operation was certainly not carried out and never will be"
     MALFORMED = "400 malformed, 401 no token, 404, 405, 413 too large, 415"
