@@ -98,6 +98,11 @@ class NodeStates:
         self.hold_absent(fault, node)
         await self._before_kill(node)
 
+    async def _hold_if_ended(self, fault: str, node: int) -> None:
+        reason = await asyncio.to_thread(self._hosts.ended, node) if self.failing_disks.get(node) else None
+        if reason is not None and self.is_excused(node, reason):
+            await self.hold_ended(fault, node)
+
     def stopped(self, node: int) -> bool:
         """Return whether the node is dead, paused or still starting."""
         return self.held(node) or self.dead(node)
@@ -150,6 +155,7 @@ class NodeStates:
 
     async def pause(self, fault: str, node: int) -> None:
         """Pause the node until `fault` lets it go.  Call `let_go` even after an error."""
+        await self._hold_if_ended(fault, node)
         held = self.held(node)
         self._held.setdefault(node, set()).add(fault)
         if not held:
@@ -170,9 +176,7 @@ class NodeStates:
         If another fault has already killed the node, only wipe its disk.  A node that has ended by itself stays as it
         is.  `gently` gets the chance to end the node first, unless the node is paused or its disk fails.
         """
-        reason = await asyncio.to_thread(self._hosts.ended, node) if self.failing_disks.get(node) else None
-        if reason is not None and self.is_excused(node, reason):
-            await self.hold_ended(fault, node)
+        await self._hold_if_ended(fault, node)
         unhindered = not self.held(node) and not self.failing_disks.get(node)
         self._held.setdefault(node, set()).add(fault)
         death = self._deaths.get(node)
