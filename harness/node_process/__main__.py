@@ -134,7 +134,8 @@ class Control:
     async def _status(self, request: web.Request) -> web.Response:
         assert self._server.links is not None
         told = {"agent": self._agent, "state": self.state, "peers": self._server.links.status()}
-        return web.json_response({**told, "frames": self._server.frames, **self._server.now()._asdict()})
+        counts = {"frames": self._server.frames, "failed_writes": self._server.failed_writes}
+        return web.json_response({**told, **counts, **self._server.now()._asdict()})
 
     async def _clock(self, request: web.Request) -> web.Response:
         offset = msgspec.json.decode(await request.read(), type=dict[str, int])["offset_ns"]
@@ -172,7 +173,7 @@ async def serve(node_class: type, table: dict[str, Any], home: Path) -> None:
         known = tuple(peers)
     gossip = table.get("gossip", {})
     config = Config(
-        name=table["agent"],
+        name=table.get("name", table["agent"]),
         peers=known,
         interval_ns=int(gossip.get("interval_ms", 100.0) * 1e6),
         fanout=min(gossip.get("fanout", 3), len(peers)),
@@ -195,7 +196,7 @@ async def serve(node_class: type, table: dict[str, Any], home: Path) -> None:
         table["transport"],
         _address(table["listen"]),
         network="",  # the class, not its link, must refuse the frames of another network
-        agent=config.name,
+        agent=table["agent"],
         peers=peers,
         receive=lambda peer, frame: server.call("receive", peer, frame),
     )

@@ -41,6 +41,7 @@ class NodeServer:
             node_class, config, records, reachable=reachable, link_drops=link_bytes_max is not None
         )
         self._link_bytes_max = link_bytes_max or config.frame_bytes_max
+        self.failed_writes = 0
         self.frames = {"measured": 0, "dropped": 0}
         self._journal = journal.open("ab", buffering=0)
         self._unwritten = bytearray()
@@ -154,6 +155,7 @@ class NodeServer:
                 raise
             if self._journal.tell() > size:  # a part of a record would hide all later records
                 self._journal.truncate(size)
+            self.failed_writes += 1
             return "persist_failed"
         return "persisted"
 

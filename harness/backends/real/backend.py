@@ -92,8 +92,9 @@ class RealBackend:
         )
         self._triggers: list[tuple[Trigger, Callable[[], None]]] = []
         self._problem: BaseException | None = None
-        objects = {entry.name: entry.type for entry in plan.objects}
-        self._run = Run(plan, subject, self._post, self._ask, self._tell, objects, Counter())
+        bundled = [entry for entry in plan.objects if entry.type in WORKLOADS]
+        samples = {(entry.name, ""): Op(entry.name, entry.type, "read") for entry in bundled}
+        self._run = Run(plan, subject, self._post, self._ask, self._tell, samples, Counter())
         self._faults = RealFaults(
             hosts,
             transport=plan.cluster.transport,
@@ -201,8 +202,9 @@ class RealBackend:
         return await self._control.ask(*self._hosts.control(node), ask)
 
     async def _invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
+        if ask.object:
+            self._run.samples.setdefault((ask.object, "" if ask.type in WORKLOADS else ask.action), ask)
         if ask.type in WORKLOADS and ask.action != "read":
-            self._run.objects[ask.object] = ask.type
             self._run.writes[node] += not self._faults.states.stopped(node)
         answer = await self._ask(node, ask)
         if not self._stopped:

@@ -133,12 +133,15 @@ class OnStrangers(Holds):
         return {"strangers": len(fault.nodes), "writes": sum(writes)}
 
     def _foreign_writes(self, node: int) -> list[Op]:
-        """Return writes to the run's objects that no client makes, so that checkers find them in a member."""
+        """Return writes that no client makes, so that checkers find them.  For a user's type, repeat operations."""
         writes = []
-        for name, kind in self.run.objects.items():
-            if kind in WORKLOADS:
-                action, value = WORKLOADS[kind].a_write
-                writes.append(Op(name, kind, action, FOREIGN_VALUE + node if isinstance(value, int | str) else value))
+        for op in self.run.samples.values():
+            if op.type in WORKLOADS:
+                action, value = WORKLOADS[op.type].a_write
+                foreign = FOREIGN_VALUE + node if isinstance(value, int | str) else value
+                writes.append(Op(op.object, op.type, action, foreign))
+            else:
+                writes.append(op)
         return writes[:FOREIGN_OBJECTS_MAX]
 
     async def lift(self, name: str, fault: NodesFault) -> Proof:

@@ -53,12 +53,12 @@ def write_configuration(
     data: str = DATA,
     collector: str = "",
     advertised: Sequence[str] = (),
-    link_bytes_max: int | None = None,
+    for_class: dict[str, Any] | None = None,
 ) -> Path:
     """Write the files of node `number` into `directory`, and return the path of its configuration.
 
     `authority` signs the roster, if the campaign has one.  `collector` is the URL for telemetry, if nodes export it.
-    With seeds, `advertised` has the address that each node tells its peers.  `link_bytes_max` is only for a class.
+    With seeds, `advertised` has the address that each node tells its peers.  `for_class` has keys for a class.
     """
     own = nodes[number]
     write_secret(directory / "node.key", own.seed)
@@ -98,8 +98,7 @@ def write_configuration(
         }
         voters = table["peers"] if cluster.roster else []
         table["peers"] = [{"agent": voter["agent"], "region": voter["region"]} for voter in voters]
-    if link_bytes_max is not None:
-        table["link_bytes_max"] = link_bytes_max
+    table |= {key: value for key, value in (for_class or {}).items() if value is not None}
     observe = [one for one in cluster.observe if one != "telemetry"]
     if observe:
         table["observe"] = observe

@@ -70,12 +70,13 @@ class OnDisks(Handler):
     """Makes writes to files fail.  A node that ends meanwhile stays down, and restarts when the fault ends.
 
     The kernel does not count the failures.  So the effects are the nodes that ended, and the clients' writes that
-    came to a running node: the contract makes the node write those to its disk.
+    came to a running node: the contract makes the node write those to its disk.  A node may also report a count.
     """
 
     def __init__(self, means: Means) -> None:
         super().__init__(means)
         self._ended: Counter[str] = Counter()
+        self._reported_before: dict[str, int] = {}
         self._writes_before: dict[str, int] = {}
 
     @staticmethod
@@ -89,6 +90,7 @@ class OnDisks(Handler):
                 if not self.states.dead(node):
                     await self.means.hosts.fail_writes(node, failing=True)
 
+        self._reported_before[name] = await self._reported(fault)
         await self.states.undo_each(fault.nodes, fail)
         self._writes_before[name] = self._writes(fault)
         self._tasks[name] = asyncio.ensure_future(self._watch(name, fault))
@@ -96,6 +98,14 @@ class OnDisks(Handler):
 
     def _writes(self, fault: Disk) -> int:
         return sum(self.run.writes[node] for node in fault.nodes)
+
+    async def _reported(self, fault: Disk) -> int:
+        count = 0
+        for node in fault.nodes:
+            if not self.states.stopped(node):
+                with suppress(NoAnswer, KeyError, TypeError, ValueError):
+                    count += int((await self.means.ask(node, "/status", ASK_SECONDS))["failed_writes"])
+        return count
 
     async def _watch(self, name: str, fault: Disk) -> None:
         while True:
@@ -113,9 +123,10 @@ class OnDisks(Handler):
     async def lift(self, name: str, fault: Disk) -> Proof:
         await self._cancel(name)
         writes = self._writes(fault) - self._writes_before.pop(name)
+        reported = max(0, await self._reported(fault) - self._reported_before.pop(name))
         await self.take_back(name, fault)
         ended = self._ended.pop(name, 0)
-        return {"bites": writes + ended, "writes": writes, "ended": ended}
+        return {"bites": max(writes, reported) + ended, "reported": reported, "writes": writes, "ended": ended}
 
     async def take_back(self, name: str, fault: Disk) -> None:
         async def repair(node: int) -> None:

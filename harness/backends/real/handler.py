@@ -19,8 +19,8 @@ from harness.subject import Subject
 class Run(NamedTuple):
     """What handlers know of the run.  `post` and `invoke` reach a node without a trace in the history.
 
-    `tell` records an event of a node.  `objects` has the type of each object.  `writes` counts the clients' writes
-    that were sent to each node while it ran.
+    `tell` records an event of a node.  `samples` has one operation for each object, and for each action of a user's
+    type.  `writes` counts the clients' writes that were sent to each node while it ran.
     """
 
     plan: Plan
@@ -28,7 +28,7 @@ class Run(NamedTuple):
     post: Callable[[int, str], Awaitable[None]]
     invoke: Callable[[int, Op], Awaitable[Answer]]
     tell: Callable[[int, str, dict[str, Any]], None]
-    objects: dict[str, str]
+    samples: dict[tuple[str, str], Op]
     writes: Counter[int]
 
 

@@ -131,7 +131,7 @@ class Instances(Hosts):
     def _configure(self, directory: Path, instance: int, *, control: str, data: str) -> None:
         node, seat = instance % self._cluster.nodes, self._seat(instance)
         keys = self._keys if seat == instance else self._foreign_keys
-        # The agent id of a class stands for its address, so a stranger has that of the member.
+        # The agent id of a class stands for its address, so a stranger has the member's, but its own name.
         by_name = is_class(self._subjects[instance])
         files = list(self._keys.nodes if by_name else keys.nodes)
         files[node] = NodeFiles(files[node].agent, files[node].seed, self._token(instance))
@@ -152,7 +152,7 @@ class Instances(Hosts):
             data=data,
             collector=self.collector if instance == node else "",
             advertised=self.agents() if by_name else [self._listen(peer) for peer in range(self._cluster.nodes)],
-            link_bytes_max=self._link_limit if by_name else None,
+            for_class={"name": keys.nodes[node].agent, "link_bytes_max": self._link_limit} if by_name else None,
         )
 
     def subject(self, node: int) -> Subject:

@@ -69,7 +69,7 @@ def test_a_class_discovers_its_peers_handles_its_disk_and_is_replaced(tmp_path: 
     result = execute(plan(subject, CHURN + more, "nodes = 5, seeds = [0]"), backend="local", subject=subject)
     found = proofs(result)
     assert len(found) == 6 and all(proof["bites"] for proof in found.values()), found
-    assert found["disk"]["ended"] == found["small-frames"]["dropped"] == 0
+    assert found["disk"]["ended"] == found["small-frames"]["dropped"] == 0 < found["disk"]["reported"]
     assert any(getattr(event, "error", None) == "the disk fails" for event in result.history.events)
     assert not anomalies(result)
 
