@@ -58,3 +58,7 @@ class Old(Node):
 class TakesAnyNetwork(Node):
     def is_ours(self, network):
         return True
+
+    def timer(self, now, name):
+        self.known = {self.config.name, *self.config.peers}  # a name of another network has no address here
+        return super().timer(now, name)

@@ -36,7 +36,7 @@ def plan(subject: Subject, faults: str, cluster: str, seconds: float = 4.0) -> P
 
 def a_class(directory: Path, name: str, more: str = "") -> Subject:
     shutil.copy(Path(__file__).with_name("living_set.py"), directory)
-    text = f'name = "set"\npython = "living_set:{name}"\ntypes = ["gset"]\ntakes = ["objects", "digests"]\n{more}'
+    text = f'name = "set"\npython = "living_set:{name}"\ntypes = ["gset"]\ntakes = ["digests"]\n{more}'
     (directory / "subject.toml").write_text(text)
     return read_subject(directory / "subject.toml")
 
