@@ -42,6 +42,8 @@ def rejoining(evidence: Evidence) -> tuple[list[Anomaly], list[str]]:
     known = _known(evidence)
     untold = _untold(evidence, known)
     telling = {one.node for one in evidence.told("accepted")}
+    starts = [start for start in evidence.told("started") if "held" not in start.data]
+    uncounted = {node: [start.t for start in starts if start.node == node] for node in evidence.correct}
     found = []
     mute: set[int] = set()
     for node, began, healthy, event in _recoveries(evidence):
@@ -50,6 +52,10 @@ def rejoining(evidence: Evidence) -> tuple[list[Anomaly], list[str]]:
             continue
         certified = acknowledged[: bisect_left(acknowledged, (began, ""))]
         missing = [commit for _, commit in certified if known[node].get(commit, due + 1) > due]
+        # A real node's last reports end with its process.  A commit that it truly lacked is reported when it arrives.
+        restart = max((t for t in uncounted[node][1:] if t <= healthy), default=None)
+        unheard = {commit for t, commit in certified if restart is not None and t < restart} - known[node].keys()
+        missing = [commit for commit in missing if node not in telling or commit not in unheard]
         if missing and node not in telling:
             mute.add(node)
         elif len(missing) <= untold[node]:

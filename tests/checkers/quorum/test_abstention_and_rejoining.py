@@ -119,3 +119,15 @@ def test_who_never_tells_what_it_accepts_is_unknown_and_not_convicted():
 def test_what_nobody_could_hear_is_held_against_nobody():
     lost = NodeEvent(node=2, name="events-lost", monotonic=0, wall=0, t=0, data={"count": 3})
     assert rejoining(evidence(HEADER, [lost, *stable(0, 20, "a"), *RECOVERY, HEALTHY, DONE]))[0] == []
+
+
+def test_a_report_that_ended_with_a_real_process_is_excused_only_before_the_restart():
+    def found(restart_ms: int) -> int:
+        first, second = (
+            NodeEvent(node=2, name="started", monotonic=t, wall=t, t=t, data={}) for t in (0, restart_ms * 1_000_000)
+        )
+        other = NodeEvent(node=2, name="accepted", monotonic=0, wall=0, t=0, data={"ids": ["b"]})
+        events = sorted([first, other, second, *stable(0, 20, "a"), *RECOVERY, HEALTHY, DONE], key=lambda e: e.t)
+        return len(rejoining(evidence(HEADER, events))[0])
+
+    assert (found(1), found(HEALTHY.t // 1_000_000 - 1)) == (1, 0)
