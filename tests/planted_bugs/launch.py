@@ -81,7 +81,7 @@ def end_as_the_harness_does() -> None:
     if OWNER in os.environ:
         working = threading.Lock()
         working.acquire()
-        end_with_parent(working)
+        end_with_parent(working, int(os.environ[OWNER].partition(":")[0]))
 
 
 def main() -> int:
