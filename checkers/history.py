@@ -130,13 +130,14 @@ from __future__ import annotations
 import gc
 from codecs import BOM_UTF8
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from itertools import accumulate
 from pathlib import Path
 from typing import Annotated, Any, BinaryIO, Literal, TextIO
 
 import msgspec
 from msgspec import Meta
+from msgspec.structs import force_setattr
 
 HISTORY_FORMAT = 1
 FIRST_LINE = 2
@@ -148,6 +149,7 @@ DEPTH_MAX = 100
 TOO_DEEP = f"it is nested deeper than the limit of {DEPTH_MAX} levels"
 _DEPTH_CHANGE = dict(zip(b"[{]}", (1, 1, -1, -1), strict=True))
 _NOT_STRUCTURE = bytes(set(range(256)) - set(b'[{]}"'))
+_MANY_OBJECTS = 1_000_000
 LATENCY_MS_MAX = 1e9
 """The greatest latency of a network, eleven days one way.  It keeps computed bounds finite."""
 
@@ -291,10 +293,10 @@ class Header(msgspec.Struct, frozen=True, kw_only=True, tag="header", tag_field=
 
     def __post_init__(self) -> None:
         if self.core is _ALL_CORRECT:
-            msgspec.structs.force_setattr(self, "core", [node.index for node in self.nodes if not node.byzantine])
+            force_setattr(self, "core", [node.index for node in self.nodes if not node.byzantine])
 
 
-class Invoke(msgspec.Struct, frozen=True, kw_only=True, tag="invoke", tag_field="kind"):
+class Invoke(msgspec.Struct, frozen=True, kw_only=True, gc=False, tag="invoke", tag_field="kind"):
     """The beginning of an operation."""
 
     op: int
@@ -321,7 +323,7 @@ class Invoke(msgspec.Struct, frozen=True, kw_only=True, tag="invoke", tag_field=
         return not (self.final or self.is_probe or self.process.startswith(("observer", "nemesis/")))
 
 
-class Complete(msgspec.Struct, frozen=True, kw_only=True, tag="complete", tag_field="kind"):
+class Complete(msgspec.Struct, frozen=True, kw_only=True, gc=False, tag="complete", tag_field="kind"):
     """The end of an operation: the node's answer, or the reason why there is none."""
 
     op: int
@@ -354,7 +356,7 @@ class Phase(msgspec.Struct, frozen=True, kw_only=True, tag="phase", tag_field="k
     note: str = ""
 
 
-class NodeEvent(msgspec.Struct, frozen=True, kw_only=True, tag="node", tag_field="kind"):
+class NodeEvent(msgspec.Struct, frozen=True, kw_only=True, gc=False, tag="node", tag_field="kind"):
     """An event that a node reports, or that the harness observes about a node, such as its memory."""
 
     node: int
@@ -453,7 +455,9 @@ def is_too_deep(json: bytes) -> bool:
     """Whether a JSON text has more than DEPTH_MAX levels.  Brackets in strings do not count."""
     if len(json) <= 2 * DEPTH_MAX or json.count(b"[") + json.count(b"{") <= DEPTH_MAX:
         return False
-    structure = json.replace(b"\\\\", b"").replace(b'\\"', b"").translate(None, _NOT_STRUCTURE)
+    if b"\\" in json:
+        json = json.replace(b"\\\\", b"").replace(b'\\"', b"")
+    structure = json.translate(None, _NOT_STRUCTURE)
     brackets = b"".join(structure.replace(b'""', b"").split(b'"')[::2])
     return DEPTH_MAX + 1 in accumulate(map(_DEPTH_CHANGE.__getitem__, brackets))
 
@@ -486,13 +490,17 @@ def no_search_for_cycles() -> Iterator[None]:
         yield
     finally:
         if was_on:
+            if gc.get_count()[0] > _MANY_OBJECTS and not gc.get_freeze_count():
+                # This pair moves all objects to the oldest generation.  Otherwise the next search would visit them all.
+                gc.freeze()
+                gc.unfreeze()
             gc.enable()
 
 
 @no_search_for_cycles()
 def read_history(path: Path) -> History:
     """The history in a file.  Raises HistoryError if it is unreadable, and OSError if there is no file."""
-    with path.open("rb") as stream:
+    with path.open("rb", buffering=1 << 18) as stream:
         return _read(stream, path)
 
 
@@ -505,13 +513,14 @@ def _read(stream: BinaryIO, path: Path) -> History:
     events: list[Event] = []
     torn = None
     references, strings = _References(header), _Strings()
+    strings.share(header.plan)
     for number, line in lines:
         if is_too_deep(line):
             raise HistoryError(f"{path.name}: line {number}: {TOO_DEEP}")
         try:
-            events.append(_decode_event(line))
-            strings.share_in(events[-1])
-            problem = references.problem(events[-1])
+            events.append(event := _decode_event(line))
+            strings.share_in(event)
+            problem = references.problem(event)
             if problem is not None:
                 raise HistoryError(f"{path.name}: line {number}: {problem}")
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
@@ -548,35 +557,45 @@ class _Strings:
         self._one: Callable[[str, str], str] = dict[str, str]().setdefault
 
     def share_in(self, event: Event) -> None:
-        """Share the strings of an event that was read from a file."""
-        if type(event) is Complete:
-            self._share_ids(event.visible)
-            self._share(event.value)
-        elif type(event) is NodeEvent and event.name == "accepted":
-            self._share_ids(event.data.get("ids"))
+        """Share the strings, and the equal times, of an event that was just read from a file."""
+        one = self._one
+        if type(event) is Invoke:
+            force_setattr(event, "process", one(event.process, event.process))
+            force_setattr(event, "object", one(event.object, event.object))
+            force_setattr(event, "action", one(event.action, event.action))
+            if event.intended == event.t:
+                force_setattr(event, "intended", event.t)
+        elif type(event) is Complete:
+            if event.commit is not None:
+                force_setattr(event, "commit", one(event.commit, event.commit))
+            if event.visible:
+                event.visible[:] = map(one, event.visible, event.visible)
+            if event.value:
+                self.share(event.value)
         elif type(event) is NodeEvent:
-            self._share(event.data)
+            force_setattr(event, "name", one(event.name, event.name))
+            if event.monotonic == event.wall == event.t:
+                force_setattr(event, "monotonic", event.t)
+                force_setattr(event, "wall", event.t)
+            self.share(event.data)
 
-    def _share_ids(self, ids: Any) -> None:
-        if type(ids) is list:
-            with suppress(TypeError):  # a node can report anything
-                ids[:] = map(self._one, ids, ids)
-
-    def _share(self, value: Any) -> None:
+    def share(self, value: Any) -> None:
         """Share the strings in a value of JSON, in place."""
         one = self._one
         if type(value) is dict:
             for name, inner in value.items():
-                if type(inner) is str:
+                kind = type(inner)
+                if kind is str:
                     value[name] = one(inner, inner)
-                elif type(inner) is list or type(inner) is dict:
-                    self._share(inner)
+                elif (kind is list or kind is dict) and inner:
+                    self.share(inner)
         elif type(value) is list:
             for place, inner in enumerate(value):
-                if type(inner) is str:
+                kind = type(inner)
+                if kind is str:
                     value[place] = one(inner, inner)
-                elif type(inner) is list or type(inner) is dict:
-                    self._share(inner)
+                elif kind is list or kind is dict:
+                    self.share(inner)
 
 
 class _References:

@@ -14,6 +14,7 @@ Both return None if a commit of that past was not reported.  Only the author's o
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
+from itertools import filterfalse
 from typing import Any, NamedTuple
 
 Chain = tuple[str, str]
@@ -74,16 +75,19 @@ class Commits:
         """Add the commit of a `committed` event.  A second report of the same commit is ignored."""
         if data["id"] in self._table:
             return
-        parents = (*data["deps"], *([data["prev"]] if data["prev"] else []))
-        commit = self._table[data["id"]] = Commit(number, t, data, parents)
-        if commit.author in self._authors:
-            self._chains.setdefault(commit.chain, len(self._chains))
+        parents = (*data["deps"], data["prev"]) if data["prev"] else tuple(data["deps"])
+        self._table[data["id"]] = Commit(number, t, data, parents)
+        if data["author"] in self._authors:
+            self._chains.setdefault((data["author"], data["incarnation"]), len(self._chains))
 
     def position(self, commit: str) -> tuple[int, int] | None:
         """(number of the chain, position in the chain from 1) of a correct author's reported commit, else None."""
         found = self._table.get(commit)
-        place = self._chains.get(found.chain) if found is not None else None
-        return None if found is None or place is None else (place, found.data["seq"] + 1)
+        if found is None:
+            return None
+        data = found.data
+        place = self._chains.get((data["author"], data["incarnation"]))
+        return None if place is None else (place, data["seq"] + 1)
 
     def past(self, heads: Iterable[str]) -> set[str] | None:
         """Every commit that `heads` depend on, including the heads.  None if one of them was not reported."""
@@ -109,25 +113,28 @@ class Commits:
 
         None if a commit of that past was not reported.  Call it after the last `tell`.
         """
-        return self._merged(map(self._clock, heads))
+        merged = self._merged(map(self._clock, heads))
+        return None if merged is None else tuple(merged)
 
     def _clock(self, commit: str) -> tuple[int, ...] | None:
-        clocks, entered, stack = self._clocks, set[str](), [commit]
+        clocks = self._clocks
+        if commit in clocks:
+            return clocks[commit]
+        entered: set[str] = set()
+        stack = [commit]
         while stack:
-            one = stack[-1]
-            found = self._table.get(one)
+            one = stack.pop()
             if one in clocks:
-                stack.pop()
-            elif found is None:
+                continue
+            found = self._table.get(one)
+            if found is None:
                 clocks[one] = None
-            else:
-                waiting = [parent for parent in found.parents if parent not in clocks]
-                if not waiting:
-                    clocks[one] = self._joined(found)
-                elif one in entered:
-                    clocks[one] = None  # a cycle: impossible with real hashes, possible in an invented history
+            elif one not in entered and (waiting := [*filterfalse(clocks.__contains__, found.parents)]):
                 entered.add(one)
-                stack += waiting
+                stack += (one, *waiting)
+            else:
+                # In a cycle a parent still has no clock, which gives None.  Only an invented history has cycles.
+                clocks[one] = self._joined(found)
         return clocks[commit]
 
     def _joined(self, commit: Commit) -> tuple[int, ...] | None:
@@ -135,16 +142,21 @@ class Commits:
         if joined is None:
             return None
         place = self._chains.get(commit.chain)
-        if place is None:
-            return joined
-        return (*joined[:place], max(joined[place], commit.data["seq"] + 1), *joined[place + 1 :])
+        if place is not None and joined[place] <= commit.data["seq"]:
+            joined[place] = commit.data["seq"] + 1
+        return tuple(joined)
 
-    def _merged(self, clocks: Iterable[tuple[int, ...] | None]) -> tuple[int, ...] | None:
+    def _merged(self, clocks: Iterable[tuple[int, ...] | None]) -> list[int] | None:
         """The greatest count for each chain.  None if a clock is None."""
-        merged: tuple[int, ...] = ()
+        merged: list[int] = []
+        chains = range(len(self._chains))
         for clock in clocks:
             if clock is None:
                 return None
-            if clock != merged:
-                merged = tuple(map(max, merged, clock)) if merged else clock
-        return merged or (0,) * len(self._chains)
+            if not merged:
+                merged = [*clock]
+                continue
+            for chain in chains:  # faster than a call of `max` for each chain
+                if clock[chain] > merged[chain]:
+                    merged[chain] = clock[chain]
+        return merged or [0] * len(chains)

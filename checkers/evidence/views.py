@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Iterable
+from itertools import repeat
 
 from checkers.evidence.commits import Commits
 
@@ -21,8 +22,9 @@ class Graph:
     def __init__(self, commits: Commits) -> None:
         self._numbers = {commit.id: number for number, commit in enumerate(commits)}
         self.unknown = len(self._numbers)
-        self.parents = [tuple(map(self.number, commit.parents)) for commit in commits]
-        self.previous = [self.number(commit.data["prev"]) for commit in commits]
+        number, unknown = self._numbers.get, repeat(self.unknown)
+        self.parents = [tuple(map(number, commit.parents, unknown)) for commit in commits]
+        self.previous = [number(commit.data["prev"], self.unknown) for commit in commits]
 
     def number(self, commit: str | None) -> int:
         """The number of the commit with this id."""

@@ -24,6 +24,8 @@ from bisect import bisect_right
 from itertools import accumulate
 from typing import Any, NamedTuple
 
+from msgspec import Struct
+
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.reach import Barrier
 from checkers.evidence.spans import FOREVER
@@ -34,7 +36,7 @@ _SIGNS = {"increment": 1, "decrement": -1}
 _TAKEN = {"add", *_SIGNS}
 
 
-class _Write(NamedTuple):
+class _Write(Struct, gc=False):
     t: int
     node: int
 

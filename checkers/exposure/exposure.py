@@ -89,9 +89,9 @@ def _answered(evidence: Evidence) -> Counter[str]:
     for number, phase in evidence.phases:
         loading.set(number, phase.phase == "load")
     return Counter(
-        kinds.get((one.object, one.action), "writes")
+        kinds.get((one.invoke.object, one.invoke.action), "writes")
         for one in evidence.operations
-        if one.ok and one.invoke.by_client and loading.after(one.number)
+        if one.ok and one.invoke.by_client and loading.after(one.completed_at)
     )
 
 

@@ -27,7 +27,7 @@ from checkers.checker import Checker, Count, Options, Share
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
-from checkers.history import Header, Invoke, Level
+from checkers.history import Header, Level
 from checkers.service.lateness import Lateness
 from checkers.service.unserved import Asked, unserved
 from checkers.verdict import Anomaly, CheckResult, Doubt, percentiles_ms, result
@@ -57,7 +57,7 @@ class AvailabilityOptions(Options, frozen=True, kw_only=True):
         return {"local": self.ok_min, "stable": self.stable_ok_min, "quorum": self.quorum_ok_min}
 
 
-class _PlannedOperation(msgspec.Struct, frozen=True):
+class _PlannedOperation(msgspec.Struct, frozen=True, gc=False):
     id: int
     at_ns: int
     node: int
@@ -119,19 +119,15 @@ def check(evidence: Evidence, options: AvailabilityOptions) -> CheckResult:
     return result(NAME, anomalies + by_node, unknown=[*unknown, *doubts], notes=notes, figures=figures)
 
 
-def _asked_by_client(invoke: Invoke) -> bool:
-    """Whether a client asked for the operation.  The harness's own digests and final reads do not count."""
-    return invoke.by_client
-
-
 def _one_a_request(operations: Iterable[Operation]) -> list[Operation]:
     """One operation of each request that a client has sent."""
-    asked = [one for one in operations if _asked_by_client(one.invoke)]
+    asked = [one for one in operations if one.invoke.by_client]
     return [*{_request(one.invoke.op, one.invoke.request): one for one in asked}.values()]
 
 
-def _request(operation: int, request: int | None) -> tuple[bool, int]:
-    return (False, operation) if request is None else (True, request)
+def _request(operation: int, request: int | None) -> int | tuple[int]:
+    """A key that only the operations of one request have in common."""
+    return operation if request is None else (request,)
 
 
 def _never_begun(evidence: Evidence) -> tuple[list[_PlannedOperation], int]:
@@ -143,8 +139,8 @@ def _never_begun(evidence: Evidence) -> tuple[list[_PlannedOperation], int]:
     if evidence.begun("heal") is None:
         return [], patience_ns
     begun = {_request(one.invoke.op, one.invoke.request) for one in (*evidence.operations, *evidence.unfinished)}
-    waiting = {_request(one.id, one.request): one for one in due}
-    return [one for request, one in waiting.items() if request not in begun], patience_ns
+    waiting = {request: one for one in due if (request := _request(one.id, one.request)) not in begun}
+    return [*waiting.values()], patience_ns
 
 
 def _due_early(header: Header) -> tuple[list[_PlannedOperation], int]:

@@ -16,6 +16,7 @@ operation.  Cannot see: reads that do not name commits, and commits of Byzantine
 
 from __future__ import annotations
 
+from collections import defaultdict
 from operator import lt
 from typing import Literal
 
@@ -51,14 +52,15 @@ class _Session:
 
 def check(evidence: Evidence, options: SessionsOptions) -> CheckResult:
     """Invalid if a claimed guarantee is broken.  Without claims the result is valid, and has figures."""
-    sessions: dict[str, _Session] = {}
+    sessions: defaultdict[str, _Session] = defaultdict(_Session)
     found: dict[str, list[Anomaly]] = {WRITE_UNSEEN: [], WENT_BACKWARDS: []}
     reads = 0
     for one in evidence.operations:
-        if not one.ok or one.invoke.final or one.invoke.action == "digest" or one.node not in evidence.correct:
+        invoke = one.invoke
+        if not one.ok or invoke.final or invoke.action == "digest" or invoke.node not in evidence.correct:
             continue
-        session = sessions.setdefault(one.invoke.process, _Session())
-        session.nodes.add(one.node)
+        session = sessions[invoke.process]
+        session.nodes.add(invoke.node)
         if one.writes:
             _remember_write(session, one, evidence.commits)
             continue

@@ -21,10 +21,12 @@ map that leaves an earlier one.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from operator import itemgetter
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec import Struct
 
 from checkers.checker import Checker, Options
 from checkers.evidence.commits import Commit
@@ -42,6 +44,7 @@ NAME = "visibility"
 
 def check(evidence: Evidence, options: Options) -> CheckResult:
     """Invalid with any anomaly.  Unknown if no read could be checked."""
+    left = [*_seen_and_left(evidence)]  # first, so that its tables are freed before the judge makes its own
     judge = _Judge(evidence)
     for one in in_order(evidence.wipes.told, evidence.operations):
         if isinstance(one, Wipe):
@@ -49,7 +52,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         elif one.ok and one.invoke.object in judge.types:
             judge.on_operation(one)
     judge.judge_values([*judge.views])
-    judge.anomalies += _seen_and_left(evidence, judge.types)
+    judge.anomalies += left
     anomalies = sorted(judge.anomalies, key=lambda one: one.events[-1])
     notes = [f"{count} reads {why} were skipped" for why, count in judge.passed_over.items() if count]
     unknown = [] if judge.checked else ["no read named commits by which it could be checked"]
@@ -59,14 +62,14 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     return result(NAME, anomalies, unknown=unknown, notes=notes, figures=figures)
 
 
-class _Read(NamedTuple):
+class _Read(Struct, gc=False):
     """A read that included the first `commits` commits of its node's view.  -1 if its value is not judged."""
 
     operation: Operation
     commits: int
 
 
-class _Written(NamedTuple):
+class _Written(Struct, gc=False):
     """An operation of a commit, and its place in the commit."""
 
     commit: int
@@ -75,33 +78,34 @@ class _Written(NamedTuple):
     data: dict[str, Any]
 
 
-def _seen_and_left(evidence: Evidence, types: dict[str, str]) -> Iterator[Anomaly]:
+def _seen_and_left(evidence: Evidence) -> Iterator[Anomaly]:
     """Find the operations that leave an earlier one in force, such as a remove that does not name an add.
 
     An operation is suspected if its commit depends on the earlier one.  It is cleared if another operation names the
     earlier one, and does not depend on the suspected one.
     """
-    commits = evidence.commits
+    commits, types = evidence.commits, {entry.name: entry.type for entry in evidence.header.objects}
     named: dict[Dot, list[Commit]] = {}
     in_force: dict[tuple[str, Any], dict[Dot, Commit]] = {}
     suspected: list[tuple[Commit, dict[str, Any], Dot]] = []
     for commit in commits:
-        own = commits.position(commit.id)
         for place, operation in enumerate(commit.data["operations"]):
             if types.get(operation["object"]) != operation["type"]:
                 continue
             kind, action = TYPES[operation["type"]], operation["action"]
+            if action not in kind.replaces and action not in kind.replaced:
+                continue
             earlier = in_force.setdefault((operation["object"], kind.key(kind.asked(operation))), {})
             if action in kind.replaces:
                 for id, at in operation["value"][1]:
                     named.setdefault((id, at), []).append(commit)
                     earlier.pop((id, at), None)
-                past = commits.reach(commit.parents) if earlier and own else None
-                seen = [dot for dot, one in earlier.items() if _has(past, commits.position(one.id))]
-                suspected += [(commit, operation, dot) for dot in seen]
-                for dot in seen:
-                    del earlier[dot]
-            if (commit.id, place) not in named and action in kind.replaced:
+                if earlier and commits.position(commit.id):
+                    past = commits.reach(commit.parents)
+                    for dot in [dot for dot in earlier if _has(past, commits.position(dot[0]))]:
+                        suspected.append((commit, operation, dot))
+                        del earlier[dot]
+            if action in kind.replaced and (commit.id, place) not in named:
                 earlier[commit.id, place] = commit
     nodes = {entry.agent: entry.index for entry in evidence.header.nodes}
     for commit, operation, dot in suspected:
@@ -135,7 +139,7 @@ class _Judge:
         self._pending = evidence.wipes.pending
         self._wiped: dict[int, int] = {}  # the time of each node's last wipe
         self._reads: dict[int, dict[str, list[_Read]]] = {}
-        self._sets: dict[tuple[int, str], SetState] = {}
+        self._sets: defaultdict[tuple[int, str], SetState] = defaultdict(SetState)
         self._own: dict[int, list[Operation]] = {}  # acknowledged writes that no read of the node has included yet
         self._written: dict[str, list[_Written]] = {name: [] for name in self.types}
         for number, commit in enumerate(evidence.commits):
@@ -154,18 +158,18 @@ class _Judge:
         """Judge an answered read.  Remember an acknowledged write, which later reads must include."""
         if operation.invoke.action == "read":
             count = self._on_read(operation)
-            reads = self._reads.setdefault(operation.node, {})
+            reads = self._reads.setdefault(operation.invoke.node, {})
             reads.setdefault(operation.invoke.object, []).append(_Read(operation, count))
         elif operation.complete.commit is not None and not self._spans_wipe(operation):
-            self._own.setdefault(operation.node, []).append(operation)
+            self._own.setdefault(operation.invoke.node, []).append(operation)
 
     def _spans_wipe(self, operation: Operation) -> bool:
         """Whether the answer may have been on its way while the node lost its disk."""
-        return operation.invoke.t < self._wiped.get(operation.node, operation.invoke.t)
+        return operation.invoke.t < self._wiped.get(operation.invoke.node, operation.invoke.t)
 
     def _on_read(self, operation: Operation) -> int:
         """Judge which commits a read includes.  Returns their number, or -1 if the read's value is not to be judged."""
-        node, visible = operation.node, operation.complete.visible
+        node, visible = operation.invoke.node, operation.complete.visible
         if visible is None:
             self.passed_over["without heads"] += 1
             return -1
@@ -211,17 +215,18 @@ class _Judge:
         kind = TYPES[self.types[name]]
         fold = kind.fold()
         coming = self._included(node, name) if any(one.commits > 0 for one in reads) else []
-        for operation, count in reads:
+        for read in reads:
+            operation, count = read.operation, read.commits
             shown = operation.complete.value
             if kind.shows == "elements":
-                state = self._sets.setdefault((node, name), SetState())
+                state = self._sets[node, name]
                 state.follow(operation)
                 shown = state.members
             if count < 0:
                 continue
             while coming and coming[-1][0] < count:
-                _, (_, place, written, data) = coming.pop()
-                fold.take(written, place, data)
+                _, written = coming.pop()
+                fold.take(written.operation, written.place, written.data)
             problem = fold.differs(shown)
             if problem is not None:
                 self._found("wrong-value", f"{name}: node {node} {problem}", operation)
@@ -229,12 +234,15 @@ class _Judge:
     def _included(self, node: int, name: str) -> list[tuple[int, _Written]]:
         """The operations on an object that the node's reads have included, the first one last."""
         place = self.views[node].place
-        found = [(place[one.commit], one) for one in self._written[name] if place[one.commit] >= 0]
+        found = [(at, one) for one in self._written[name] if (at := place[one.commit]) >= 0]
         return sorted(found, key=itemgetter(0), reverse=True)
 
     def _lacks_own_writes(self, view: View, operation: Operation) -> bool:
-        node, begun = operation.node, operation.invoke.t
+        node, begun = operation.invoke.node, operation.invoke.t
         unseen = [one for one in self._own.get(node, ()) if not view.includes(one.complete.commit)]
+        if not unseen:
+            self._own.pop(node, None)
+            return False
         late = [one for one in unseen if one.complete.t < begun]
         self._own[node] = [one for one in unseen if one.complete.t >= begun]
         if not late or self._pending.after(operation.number):
@@ -245,7 +253,7 @@ class _Judge:
         return True
 
     def _found(self, name: str, said: str, operation: Operation, *events: int) -> None:
-        data = {"nodes": [operation.node], "object": operation.invoke.object}
+        data = {"nodes": [operation.invoke.node], "object": operation.invoke.object}
         self.anomalies.append(Anomaly(name, said, [*events, operation.number], data))
 
 
