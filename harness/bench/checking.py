@@ -40,7 +40,8 @@ SIZES = (10_000, 100_000, 1_000_000)
 OBJECTS = 1_000
 NODES = 4
 GIVE_UP_S = 3600.0
-AIM = "aim 60 s and 4,000 MB"
+AIM = "aim 27 s and 1,790 MB"
+"""A third of the time and half of the memory of release 5ee419d, on the machine of docs/performance.md."""
 
 
 def bench() -> Iterator[str]:
