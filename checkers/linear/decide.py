@@ -1,0 +1,129 @@
+"""Decides whether calls are linearizable: each key apart, by zones if they apply, else by the search.
+
+`not-linearizable`   no order of the calls on one key obeys both the model and real time
+
+Unknown: no call has succeeded, or a limit was reached.  Cannot see: an order between keys, and failed calls.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from math import inf
+from typing import Any, NamedTuple
+
+from checkers.linear.explain import anomaly, contradiction, show
+from checkers.linear.model import Call, Model
+from checkers.linear.search import TURN, Search
+from checkers.linear.zones import suspects
+from checkers.verdict import Anomaly, CheckResult, result
+
+NAME = "linearizable"
+STEPS_MAX = 3_000_000
+"""The configurations that the search visits for one key.  A million take a few seconds, and up to about 200 MB."""
+FIRST_STEPS = 20_000
+"""Each key first gets so many more than its calls need at best, so that a hard key does not hide an invalid one."""
+EXPLAINING_STEPS = 300_000
+KEYS_EXPLAINED = 3
+
+Watch = Callable[[float], str | None]
+"""Gets the share of the work that is done.  Returns the name of a limit to end the check."""
+
+
+class Decision(NamedTuple):
+    """`valid` is None if `limit` was reached.  An invalid history is invalid within `calls`, after `furthest` ends."""
+
+    valid: bool | None
+    calls: Sequence[Call]
+    furthest: int = 0
+    steps: int = 0
+    limit: str = ""
+
+
+def linearizable(
+    calls: Iterable[Call],
+    model: Model,
+    *,
+    steps_max: int = STEPS_MAX,
+    watch: Watch = lambda share: None,
+    explain: bool = True,
+) -> CheckResult:
+    """Judge the calls.  Raises ValueError for a call that the model does not have."""
+    keys = _by_key(calls, model)
+    total, done = sum(map(len, keys.values())), 0
+    figures = {"operations": total, "keys": len(keys)}
+    if not any(call.end != inf for on_key in keys.values() for call in on_key):
+        return result(NAME, [], unknown=["no operation succeeded"], figures=figures)
+    anomalies: list[Anomaly] = []
+    undecided: dict[Any, str] = dict.fromkeys(keys, "")
+
+    def watched(furthest: float) -> str | None:
+        return watch((done + furthest) / total)
+
+    for first in (True, False) if len(keys) > 1 else (False,):
+        for key in list(undecided) if first or not anomalies else ():
+            on_key = keys[key]
+            found = decide(
+                on_key, model, min(steps_max, FIRST_STEPS + 10 * len(on_key)) if first else steps_max, watched
+            )
+            if found.valid is None:
+                undecided[key] = _how_far(key, found)
+                continue
+            del undecided[key]
+            done += len(on_key)
+            if not found.valid:
+                short = explain and len(anomalies) < KEYS_EXPLAINED
+                anomalies.append(anomaly(key, _explained(found, model, watched) if short else None, model))
+    return result(NAME, anomalies, unknown=undecided.values(), figures=figures)
+
+
+def decide(calls: Sequence[Call], model: Model, steps_max: int, watch: Watch = lambda furthest: None) -> Decision:
+    """Decide the calls of one key.  None of them is a read with an unknown outcome."""
+    if model.is_register and (found := suspects(calls, model)) is not None:
+        return Decision(not found, found, len(found))
+    search, steps = Search(calls, model), 0
+    turns = search.run()
+    while True:
+        try:
+            next(turns)
+        except StopIteration as end:
+            return Decision(end.value, calls, search.furthest, steps)
+        steps += TURN
+        if limit := (f"{steps_max:,} steps" if steps > steps_max else watch(search.furthest)):
+            return Decision(None, calls, search.furthest, steps, limit)
+
+
+def _by_key(calls: Iterable[Call], model: Model) -> dict[Any, list[Call]]:
+    keys: dict[Any, list[Call]] = defaultdict(list)
+    actions, reads = model.actions, model.reads
+    for call in calls:
+        if call.end == inf and call.action in reads:
+            continue
+        if actions is not None:
+            if call.action not in actions:
+                raise ValueError(f"line {call.line}: the model has no {show(call.action)}; only {', '.join(actions)}")
+            if (fits := actions[call.action]) is not None and not fits(call):
+                raise ValueError(f"line {call.line}: the value of this {call.action} has not the form of the model")
+        keys[call.key].append(call)
+    return keys
+
+
+def _explained(found: Decision, model: Model, watch: Watch) -> list[Call]:
+    left = EXPLAINING_STEPS + 4 * (found.steps + len(found.calls))
+
+    def invalid(calls: Sequence[Call]) -> bool | None:
+        """None when the work for the explanation is used up."""
+        nonlocal left
+        if left <= 0 or watch(0):
+            return None
+        decision = decide(calls, model, min(left, FIRST_STEPS + 2 * found.steps), lambda _: watch(0))
+        left -= decision.steps + len(calls)
+        return decision.valid is False
+
+    return contradiction(found.calls, found.furthest, model, invalid)
+
+
+def _how_far(key: Any, found: Decision) -> str:
+    ended = sorted((call for call in found.calls if call.ok), key=lambda call: call.end)
+    place = f"operation {found.furthest + 1:,} of {len(ended):,} (line {ended[found.furthest].line})"
+    return f"{'' if key is None else f'key {show(key)}: '}the search came to {place} within the limit of {found.limit}"

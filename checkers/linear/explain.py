@@ -1,0 +1,120 @@
+"""Finds the few calls that contradict each other, and puts them into words.
+
+Deleting any calls would be wrong: a read alone is invalid only because its write was deleted.  So only these go, which
+keeps a linearizable history linearizable: the end of the history, and calls that no remaining call needs.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Sequence
+from math import inf
+from operator import attrgetter
+from typing import Any
+
+from msgspec.structs import replace
+
+from checkers.linear.model import ANY, Call, Model
+from checkers.verdict import Anomaly
+
+CALLS_SHOWN = 8
+CALLS_STORED = 1000
+CHARACTERS_SHOWN = 60
+
+Invalid = Callable[[Sequence[Call]], bool | None]
+
+
+def contradiction(calls: Sequence[Call], furthest: int, model: Model, invalid: Invalid) -> list[Call]:
+    """Return a small invalid part of `calls`, by start.  The calls up to completion `furthest` may be linearizable."""
+    calls = _beginning(calls, furthest, model, invalid)
+    for suffix in model.suffixes(calls) if model.suffixes else ():
+        if (answer := invalid(suffix)) is not False:
+            calls = suffix if answer else calls
+            break
+    return sorted(_fewest(calls, model, invalid), key=attrgetter("start"))
+
+
+def _beginning(calls: Sequence[Call], furthest: int, model: Model, invalid: Invalid) -> Sequence[Call]:
+    """Cut the history soon after completion `furthest`.  A call that is in flight then has an unknown outcome."""
+    ends, more = sorted(call.end for call in calls if call.ok), 1
+    while furthest < len(ends):
+        end = ends[furthest]
+        begun = [call for call in calls if call.start <= end and (call.end <= end or call.action not in model.reads)]
+        cut = [call if call.end <= end else replace(call, end=inf, result=ANY) for call in begun]
+        if invalid(cut):
+            return cut
+        furthest, more = furthest + more, 2 * more
+    return calls
+
+
+def _fewest(calls: Sequence[Call], model: Model, invalid: Invalid) -> Sequence[Call]:
+    """Choose the last few calls, then ever fewer of them.  Each chosen call brings those that it needs."""
+    needs = model.needs(calls) if model.needs else lambda call: ()
+    always = [] if model.needs else [call for call in calls if call.action not in model.reads]
+    free = sorted(
+        (call for call in calls if call.ok and (model.needs or call.action in model.reads)), key=attrgetter("end")
+    )
+    needed: dict[int, list[Call]] = {}
+
+    def closed(chosen: list[Call]) -> list[Call]:
+        found, waiting = {id(call): call for call in always}, chosen.copy()
+        while waiting:
+            if id(call := waiting.pop()) not in found:
+                found[id(call)] = call
+                if id(call) not in needed:
+                    needed[id(call)] = list(needs(call))
+                waiting += needed[id(call)]
+        return list(found.values())
+
+    size = 1
+    while not (answer := invalid(closed(free[-size:]))):
+        if answer is None or size >= len(free):
+            return calls
+        size *= 2
+    chosen = free[-size:]
+    while size := size // 2:
+        place = 0
+        while place < len(chosen):
+            fewer = chosen[:place] + chosen[place + size :]
+            if (answer := invalid(closed(fewer))) is None:
+                return closed(chosen)
+            chosen, place = (fewer, place) if answer else (chosen, place + size)
+    return closed(chosen)
+
+
+def anomaly(key: Any, calls: list[Call] | None, model: Model) -> Anomaly:
+    """Return the anomaly of a key.  Its data has the calls, for the picture and for programs."""
+    head = "" if key is None else f"key {show(key)}: "
+    if calls is None:
+        return Anomaly("not-linearizable", f"{head}no order of the operations is legal", [])
+    shown, words = calls[-CALLS_SHOWN:], ""
+    for place, call in enumerate(shown):
+        ended = shown[place - 1].end < call.start
+        words += (
+            f"{'' if not place else '; then ' if ended else '; meanwhile '}{describe(call, model)} (line {call.line})"
+        )
+    if len(calls) > len(shown):
+        words = f"{len(calls) - len(shown)} earlier ones; {words}"
+    why = "no other operation explains this one" if len(calls) == 1 else "no order of these operations is legal"
+    data = {"calls": [_data(call, model) for call in calls[-CALLS_STORED:]], "count": len(calls)}
+    return Anomaly("not-linearizable", f"{head}{why}: {words}", [call.line for call in shown], data)
+
+
+def _data(call: Call, model: Model) -> dict[str, Any]:
+    names = ("action", "value", "start", "process", "line", *(("result", "end") if call.ok else ()))
+    return {"words": describe(call, model), **{name: getattr(call, name) for name in names}}
+
+
+def describe(call: Call, model: Model) -> str:
+    words = call.action if call.value is None or call.action == "read" else f"{call.action} {show(call.value)}"
+    if not call.ok:
+        return f"{words}, not completed"
+    answered = call.action in model.reads or call.result not in (None, call.value)
+    return f"{words} gave {show(call.result)}" if answered else words
+
+
+def show(value: Any) -> str:
+    """Return a value as short text.  A long one loses its middle, because appends differ at the end."""
+    text = json.dumps(value, ensure_ascii=False, default=repr, skipkeys=True)
+    half = CHARACTERS_SHOWN // 2
+    return text if len(text) <= CHARACTERS_SHOWN else f"{text[:half]}...{text[-half:]}"

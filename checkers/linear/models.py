@@ -1,0 +1,200 @@
+"""The bundled models.  Each function takes the model's options."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from itertools import accumulate, pairwise
+from math import inf
+from operator import attrgetter
+from typing import Any
+
+from checkers.linear.model import ILLEGAL, Call, FrozenDict, Model, Needs, Step, frozen
+
+_UNREAD: Any = object()
+"""Stands for all values that no call returns, so that the search takes them for one."""
+_READS, _WRITES = ("read", "r"), ("write", "w")
+
+
+def cas_register(*, initial: Any = None, nil_read: str = "nil") -> Model:
+    """read, write v, cas [from, to].  With `nil_read="any"`, a read of nil matches every state, as in Knossos."""
+    literal = nil_read != "any"
+
+    def step(state: Any, call: Call) -> Any:
+        action = call.action
+        if action == "read":
+            return state if call.result == state or (call.result is None and not literal) else ILLEGAL
+        if action == "write":
+            return call.value
+        return call.value[1] if call.value[0] == state else ILLEGAL
+
+    actions = {"read": None, "write": None, "cas": lambda call: type(call.value) is tuple and len(call.value) == 2}
+    return Model(frozen(initial), step, ("read",), actions, needs=_writers, is_register=True)
+
+
+def register(*, initial: Any = None, nil_read: str = "nil") -> Model:
+    return replace(cas_register(initial=initial, nil_read=nil_read), actions={"read": None, "write": None})
+
+
+def _writers(calls: Sequence[Call]) -> Needs:
+    writers: dict[Any, list[Call]] = defaultdict(list)
+    writes = sorted((call for call in calls if call.action != "read"), key=attrgetter("end"))
+    for call in writes:
+        writers[call.value if call.action == "write" else call.value[1]].append(call)
+    ends, latest_start = [call.end for call in writes], [-inf, *accumulate((call.start for call in writes), max)]
+
+    def needs(call: Call) -> list[Call]:
+        """The writes that the call may have seen.  If there is none, the nearest one, which the reader will ask for."""
+        if call.action == "write":
+            return []
+        same = [
+            other for other in writers[call.result if call.action == "read" else call.value[0]] if other is not call
+        ]
+        earlier = [other for other in same if other.start <= call.end]
+        overwritten = latest_start[bisect_left(ends, call.start)]
+        return [other for other in earlier if other.end >= overwritten] or earlier[-1:] or same[:1]
+
+    return needs
+
+
+def multi_register(*, initial: dict[Any, Any] | None = None, nil_read: str = "nil") -> Model:
+    """txn of [read, key, value] and [write, key, value], as one step."""
+
+    def parts(call: Call) -> Any:
+        return call.result if call.ok and call.result is not None else call.value
+
+    def fits(call: Call) -> bool:
+        shaped = type(parts(call)) is tuple and all(type(part) is tuple and len(part) == 3 for part in parts(call))
+        return shaped and all(part[0] in _READS + _WRITES for part in parts(call))
+
+    def step(state: Any, call: Call) -> Any:
+        for action, key, value in parts(call):
+            if action in _WRITES:
+                state = FrozenDict({**state, key: value})
+            elif call.ok and value != state.get(key) and not (value is None and nil_read == "any"):
+                return ILLEGAL
+        return state
+
+    def sees(call: Call, other: Call) -> bool:
+        read = {part[1:] for part in parts(call) if part[0] in _READS and call.ok}
+        return other.start <= call.end and any(part[0] in _WRITES and part[1:] in read for part in parts(other))
+
+    if not isinstance(initial, dict | None):
+        raise ValueError("initial: has a value for each key, such as {:x 0, :y 0}")
+    return Model(frozen(initial or {}), step, actions={"txn": fits}, needs=_related(sees))
+
+
+def _related(needs: Callable[[Call, Call], bool]) -> Callable[[Sequence[Call]], Needs]:
+    return lambda calls: lambda call: [other for other in calls if needs(call, other)]
+
+
+def kv() -> Model:
+    """get, put and append on a string, which begins empty."""
+
+    def step(state: Any, call: Call) -> Any:
+        if call.action == "get":
+            return state if state == (call.result or "") else ILLEGAL
+        return call.value if call.action == "put" else state + call.value
+
+    def tuned(calls: Sequence[Call]) -> Step:
+        """A string with which no result begins cannot be read before the next put."""
+        results = sorted({call.result or "" for call in calls if call.action == "get"})
+
+        def fast(state: Any, call: Call) -> Any:
+            if call.action == "get":
+                return state if state == (call.result or "") else ILLEGAL
+            if state is _UNREAD and call.action == "append":
+                return state
+            state = step(state, call)
+            place = bisect_left(results, state)
+            return state if place < len(results) and results[place].startswith(state) else _UNREAD
+
+        return fast
+
+    def sees(call: Call, other: Call) -> bool:
+        return call.action == "get" != other.action and other.value in (call.result or "")
+
+    def fits(call: Call) -> bool:
+        return isinstance(call.result, str | None) if call.action == "get" else isinstance(call.value, str)
+
+    return Model("", step, ("get",), dict.fromkeys(("get", "put", "append"), fits), tuned, _related(sees))
+
+
+def mutex() -> Model:
+    """acquire and release.  The lock is free at first, and any process may release it."""
+
+    def step(held: bool, call: Call) -> Any:
+        return ILLEGAL if held == (call.action == "acquire") else not held
+
+    return Model(False, step, actions={"acquire": None, "release": None}, suffixes=_after_releases)
+
+
+def lock() -> Model:
+    """A mutex with an owner, which is the value of acquire and release."""
+
+    def step(owner: tuple[Any, ...], call: Call) -> Any:
+        if call.action == "acquire":
+            return ILLEGAL if owner else (call.value,)
+        return () if owner == (call.value,) else ILLEGAL
+
+    return replace(mutex(), initial=(), step=step)
+
+
+def _after_releases(calls: Sequence[Call]) -> Iterator[list[Call]]:
+    """Cut where each completed acquire has its release, except perhaps the last.  Calls in flight stay."""
+    ordered = sorted(calls, key=attrgetter("end"))
+    held: dict[Any, int] = defaultdict(int)
+    cuts: list[tuple[list[Call], int]] = []
+    for place, (call, following) in enumerate(pairwise(ordered), 1):
+        held[call.value] += 1 if call.action == "acquire" else -1
+        kept = [call] if call.action == "acquire" and held[call.value] == 1 else []
+        if call.end < following.end and sum(map(abs, held.values())) == len(kept):
+            cuts.append((kept, place))
+    return ([*kept, *ordered[place:]] for kept, place in reversed(cuts))
+
+
+def queue() -> Model:
+    """enqueue v and dequeue, first in, first out.  A dequeue returns nil if the queue is empty."""
+
+    def step(state: tuple[Any, ...], call: Call) -> Any:
+        if call.action == "enqueue":
+            return (*state, call.value)
+        return state[1:] if call.result == (state[0] if state else None) else ILLEGAL
+
+    def tuned(calls: Sequence[Call]) -> Step:
+        """With unique values, refuse an order of enqueues at once if their dequeues contradict it."""
+        values = [None, *(call.value for call in calls if call.action == "enqueue")]
+        taken = {call.result: call for call in calls if call.action == "dequeue" and call.ok}
+        starts = {value: call.start for value, call in taken.items()}
+        starts[_UNREAD] = min((call.start for call in calls if call.action == "dequeue" and not call.ok), default=inf)
+
+        def fast(state: tuple[Any, ...], call: Call) -> Any:
+            if call.action == "dequeue":
+                return step(state, call)
+            if call.value not in taken:
+                return (*state, _UNREAD)
+            return (
+                ILLEGAL if state and max(map(starts.__getitem__, state)) > taken[call.value].end else step(state, call)
+            )
+
+        return fast if len(set(values)) == len(values) else step
+
+    def same_element(call: Call, other: Call) -> bool:
+        if call.action == "enqueue":
+            return other.action == "dequeue" and other.result == call.value
+        return call.ok and other.action == "enqueue" and call.result == other.value
+
+    return Model((), step, (), {"enqueue": None, "dequeue": None}, tuned, _related(same_element))
+
+
+MODELS: dict[str, Callable[..., Model]] = {
+    "register": register,
+    "cas-register": cas_register,
+    "multi-register": multi_register,
+    "kv": kv,
+    "mutex": mutex,
+    "lock": lock,
+    "queue": queue,
+}
