@@ -44,6 +44,8 @@ class Run(NamedTuple):
     """Whether clients ask for certificates."""
     observe: frozenset[str]
     """The optional events that the nodes report."""
+    workloads: frozenset[str] = frozenset()
+    """The workloads that are not those of a CRDT type."""
     converges: bool = True
     discovery: bool = False
     """Whether the nodes must become equal."""

@@ -22,6 +22,7 @@ from checkers.evidence.load import OWN_LOAD, lasted
 from checkers.evidence.spans import Span
 from checkers.exposure import exposure
 from checkers.history import History, ObjectEntry, no_search_for_cycles
+from checkers.linear import runs as linearizable
 from checkers.partition import partition
 from checkers.quorum import quorum
 from checkers.service import availability, crashes, membership, telemetry
@@ -43,6 +44,7 @@ _ALL = (
     counter.CHECKER,
     register.CHECKER,
     last_writes.CHECKER,
+    linearizable.CHECKER,
     sessions.CHECKER,
     membership.CHECKER,
     quorum.CHECKER,
@@ -201,7 +203,7 @@ def _never_sent(evidence: Evidence) -> list[str]:
 def _without_checker(evidence: Evidence) -> list[str]:
     """A note for each workload of a user whose results no checker judges."""
     header = evidence.header
-    if any(":" in entry.name for entry in header.checks):
+    if any(":" in entry.name or entry.name == linearizable.CHECKER.name for entry in header.checks):
         return []
     workloads = {entry.workload for entry in header.objects if entry.workload and entry.type not in TYPES}
     return [f"{name} has no checker, so its results were not judged" for name in sorted(workloads)]

@@ -15,9 +15,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
-from harness import commands
+from harness import commands, history_commands
 from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.errors import EXIT_BAD_INPUT, EXIT_CRASH, EXIT_INTERRUPTED, BadInput, require
+from harness.errors import EXIT_BAD_INPUT, EXIT_CRASH, EXIT_INTERRUPTED, EXIT_INVALID, BadInput, require
 from harness.output import say, take_any_encoding
 from harness.project import Project, find_project
 from harness.run.fit import Where
@@ -128,6 +128,22 @@ def _where(options: argparse.Namespace) -> Where:
     return where_to(backend, _subject(options), options.transport)
 
 
+def _check(options: argparse.Namespace) -> int:
+    paths = [options.history, *options.more]
+    if options.model is not None:
+        require(not options.checker, "check", "", "--checker is for our runs, and --model for Jepsen's histories")
+        return history_commands.check_files(paths, options)
+    for name in (*history_commands.OPTIONS, "html"):
+        require(getattr(options, name) is None, f"--{name.replace('_', '-')}", "", "needs --model")
+    for path in paths:
+        require(not {".edn", ".gz"} & {*path.suffixes}, str(path), "", "a history of Jepsen needs --model")
+    codes = [
+        commands.check(path, names=options.checker, all_figures=options.figures, imports=options.imports)
+        for path in paths
+    ]
+    return EXIT_INVALID if EXIT_INVALID in codes else max(codes)
+
+
 def _campaigns(options: argparse.Namespace) -> int:
     real = options.real if "real_given" in options else None
     return commands.campaigns(
@@ -222,7 +238,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     shrink.add_argument("--json", action="store_true", help="print the size of the schedule as one JSON line")
     shrink.set_defaults(call=lambda a: commands.shrink(a.run, budget_s=a.budget_s, as_json=a.json))
 
-    check = subcommands.add_parser("check", help="judge stored runs again, without running them")
+    check = subcommands.add_parser("check", help="judge stored runs again; with --model, histories of Jepsen")
     check.add_argument(
         "history", type=Path, nargs="?", default=project.store, help="directory of a run or of many, or a history.jsonl"
     )
@@ -238,9 +254,14 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
         help="import the users' checkers that the run names; this runs their code",
     )
     check.add_argument("--figures", action="store_true", help="print all figures")
-    check.set_defaults(
-        call=lambda a: commands.check(a.history, names=a.checker, all_figures=a.figures, imports=a.imports)
-    )
+    check.add_argument("more", type=Path, nargs="*", help="further ones")
+    history_commands.add_options(check)
+    check.set_defaults(call=_check)
+
+    export = subcommands.add_parser("export", help="print the history of a stored run as EDN, for Jepsen's tools")
+    export.add_argument("run", type=Path, help="directory of a run, or a history.jsonl")
+    export.add_argument("--object", help="only this object; by default, several objects are independent keys")
+    export.set_defaults(call=lambda a: history_commands.export(a.run, a.object))
 
     report = subcommands.add_parser("report", help="write pages about the runs of a store")
     report.add_argument("store", type=Path, nargs="?", default=project.store, help="default store, or the project's")

@@ -59,10 +59,10 @@ def share_of(what: str) -> Iterator[Callable[..., None] | None]:
 
 
 @contextmanager
-def state_of(what: str) -> Iterator[Callable[[float, str], None]]:
+def state_of(what: str, *, every_s: float | None = None) -> Iterator[Callable[[float, str], None]]:
     """Show progress while the block runs.  Yield the function that sets the share that is done, and the state in words.
 
-    Without a terminal, it prints the state at most once a minute.
+    Without a terminal, it prints the state once in `every_s`, by default once a minute.
     """
     said = time.monotonic()
     with share_of(what) as show:
@@ -71,7 +71,7 @@ def state_of(what: str) -> Iterator[Callable[[float, str], None]]:
             nonlocal said
             if show is not None:
                 show(share, state)
-            elif time.monotonic() - said >= LINE_EVERY_S:
+            elif time.monotonic() - said >= (every_s or LINE_EVERY_S):
                 said = time.monotonic()
                 say(f"{what}: {state}", file=sys.stderr)
 

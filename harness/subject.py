@@ -10,7 +10,7 @@
     offers      what the mesh can do beyond the required part of the contract, see Offer
     deadline_s  the time that bundled campaigns give the mesh to converge, if it is longer than the computed deadline
     previous    the version before this one, for upgrades: a subject's file, or a Python class as "my_mesh:Old"
-    tolerates   which of strangers, small-frames and byzantine the bundled campaigns may use; default: none
+    tolerates   which of strangers, small-frames, byzantine and lost-disks the bundled campaigns may use; default: none
 
 Without a file, the subject is the reference mesh.
 """
@@ -49,7 +49,7 @@ Offer = Literal[
     "members",
 ]
 CLASS_OFFERS = ("discovery", "members")
-Tolerated = Literal["strangers", "small-frames", "byzantine"]
+Tolerated = Literal["strangers", "small-frames", "byzantine", "lost-disks"]
 CONFIG = "{config}"
 NO_SMALL_FRAMES = f"knhk_mesh needs frames of at least {limits.FRAME_BYTES.ge} bytes"
 
@@ -79,7 +79,7 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     def has(self, entry: ObjectEntry) -> bool:
         """Whether the subject has the object's type.  A file that lists no types claims the users' types, too."""
         return not {entry.type, entry.workload}.isdisjoint(self.types) or (
-            self.file is not None and self.types == tuple(WORKLOADS)
+            self.file is not None and ":" in entry.workload and self.types == tuple(WORKLOADS)
         )
 
     @property

@@ -13,12 +13,14 @@ if TYPE_CHECKING:
     from checkers.functions import Unknown
     from checkers.history import History
     from checkers.laws import OneOf, Replica, laws
+    from checkers.linear.model import Model
     from checkers.verdict import Anomaly, Verdict
     from faults.fault import Fault, Nemesis
     from harness import node
     from harness.api.campaigns import campaign, replay, run, shrink
     from harness.api.cluster import CheckFailed, Cluster
     from harness.errors import BadInput, OperationFailed, Unsupported
+    from harness.histories import check
     from harness.plan.workloads.workload import Workload
     from harness.run.execution import Result
 
@@ -30,6 +32,7 @@ __all__ = [
     "Evidence",
     "Fault",
     "History",
+    "Model",
     "Nemesis",
     "OneOf",
     "Operation",
@@ -41,6 +44,7 @@ __all__ = [
     "Verdict",
     "Workload",
     "campaign",
+    "check",
     "laws",
     "node",
     "replay",
@@ -53,12 +57,14 @@ _MODULES = {
     "checkers.functions": ("Unknown",),
     "checkers.history": ("History",),
     "checkers.laws": ("OneOf", "Replica", "laws"),
+    "checkers.linear.model": ("Model",),
     "checkers.verdict": ("Anomaly", "Verdict"),
     "faults.fault": ("Fault", "Nemesis"),
     "harness": ("node",),
     "harness.api.campaigns": ("campaign", "replay", "run", "shrink"),
     "harness.api.cluster": ("CheckFailed", "Cluster"),
     "harness.errors": ("BadInput", "OperationFailed", "Unsupported"),
+    "harness.histories": ("check",),
     "harness.plan.workloads.workload": ("Workload",),
     "harness.run.execution": ("Result",),
 }

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from checkers.checker import Checker
+from checkers.linear.model import Model
 from harness.errors import Unsupported
 from harness.explain.render import failing_anomalies
 from harness.named import reference_to
@@ -37,7 +38,7 @@ def campaign(name: str, shows: str = "The subject keeps its promises.", **tables
 
 def by_reference(value: Any, directories: list[str]) -> Any:
     """Return `value` with a reference in place of each piece of code.  `directories` gets those of the modules."""
-    if isinstance(value, Workload | Checker) or callable(value):
+    if isinstance(value, Workload | Checker | Model) or callable(value):
         return reference_to(value, directories)
     if isinstance(value, dict):
         return {key: by_reference(inner, directories) for key, inner in value.items()}

@@ -207,6 +207,7 @@ BENCHES: dict[str, Callable[[], Iterable[str]]] = {
     "campaign": bench_campaign,
     "set_full": bench_set_full,
     "checking": _later("harness.bench.checking"),
+    "linearizable": _later("harness.bench.linearizable"),
     "transport": _later("harness.bench.transport"),
     "relay": _later("harness.bench.relay"),
     "local": _later("harness.bench.local"),

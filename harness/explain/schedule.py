@@ -79,6 +79,7 @@ def _when(one: PlannedOperation | PlannedFault) -> str:
 def _what(one: PlannedOperation | PlannedFault) -> str:
     if isinstance(one, PlannedOperation):
         value = repr(one.value) if one.seen is None else "an element that it has read"
+        value = value if one.seen is None or one.value is None else f"[the value that it saw last, {one.value!r}]"
         said = f"node {one.node}: {request(one.action, one.object, value, one.level)}"
         return said if one.request is None else f"{said}, in request {one.request}"
     end = "until the heal" if one.duration_ns is None else f"for {one.duration_ns / 1e9:.3f} s"

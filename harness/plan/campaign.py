@@ -28,7 +28,6 @@ from harness.plan.bundled import CAMPAIGNS
 from harness.plan.custom import check_type
 from harness.plan.draw import cases, draw, leaves_open, place_in_file
 from harness.plan.reading import decode, read_bytes
-from harness.plan.workloads import TypeName
 from harness.plan.workloads.workload import Share, Shares
 
 DelayMs = Annotated[float, Meta(ge=0, le=60_000)]
@@ -195,7 +194,7 @@ class Fit(_Table, frozen=True):
     """
 
     enabled: bool = False
-    keep_types: tuple[TypeName, ...] = ()
+    keep_types: tuple[str, ...] = ()
     optional: tuple[Literal["roster", "byzantine", "loss"], ...] = ()
     shows: str = ""
 
@@ -291,6 +290,8 @@ def _decode(tables: dict[str, Any], source: str) -> Campaign:
         campaign = decode(ready, Campaign, msgspec.convert, source=source, kind="a campaign")
         for index, spec in enumerate(campaign.workloads):
             check_type(spec.type, source, f"workloads[{index}].type")
+        for index, name in enumerate(campaign.fit.keep_types):
+            check_type(name, source, f"fit.keep_types[{index}]")
         return campaign
     except BadInput as error:
         raise BadInput(source, place_in_file(tables, error.place), error.problem) from None

@@ -26,7 +26,7 @@ from harness.plan.plan import (
     link_limit,
     requests_of,
 )
-from harness.plan.workloads import WORKLOADS
+from harness.plan.workloads import SERVICES, WORKLOADS
 
 ASKS = ("read", "digest")
 RESERVED = ("digest", "certificate")
@@ -136,7 +136,8 @@ def wrong_field(operation: PlannedOperation, types: dict[str, str], plan: Plan) 
     if name and operation.type not in WORKLOADS:
         if action in RESERVED:
             return "action", f'"{action}" is an action of the harness; choose another name'
-        plain = (operation.level, operation.seen, operation.request) == ("local", None, None)
+        knows = operation.type in SERVICES and SERVICES[operation.type].knows is not None
+        plain = (operation.level, None if knows else operation.seen, operation.request) == ("local", None, None)
         return (
             None if plain else ("level", "seen and request are only for CRDT types, and so are other levels than local")
         )

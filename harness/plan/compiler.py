@@ -271,6 +271,7 @@ def checks_of(
         byzantine=bool(liars),
         stable=any(spec.stable for spec in campaign.workloads),
         observe=frozenset(campaign.cluster.observe),
+        workloads=frozenset(entry.workload for entry in objects),
         converges=any(entry.compared for entry in objects),
         discovery=bool(campaign.cluster.seeds),
     )

@@ -9,12 +9,14 @@ import msgspec
 from checkers.checker import Checker
 from checkers.functions import checker_of
 from checkers.history import ObjectEntry
+from checkers.linear.model import Model
+from checkers.linear.runs import checker_of_model
 from faults.fault import Fault
 from faults.kinds.custom import Custom, CustomSpec
 from harness.errors import BadInput, require
 from harness.named import is_reference, load
 from harness.plan.reading import decode
-from harness.plan.workloads import WORKLOADS
+from harness.plan.workloads import SERVICES, WORKLOADS
 from harness.plan.workloads.workload import Workload
 
 
@@ -22,7 +24,7 @@ def workload_named(name: str, source: str = "", place: str = "") -> Workload:
     """Return a bundled workload, or a user's."""
     if not is_reference(name):
         check_type(name, source, place)
-        return WORKLOADS[name]
+        return WORKLOADS.get(name) or SERVICES[name]
     workload = load(name, source, place)
     if not isinstance(workload, Workload):
         raise BadInput(source, place, f"{name} is no knhk.Workload")
@@ -32,13 +34,14 @@ def workload_named(name: str, source: str = "", place: str = "") -> Workload:
 
 def check_type(name: str, source: str, place: str) -> None:
     """Refuse a name that is neither that of a bundled workload nor a reference."""
-    message = f"Invalid enum value '{name}'; one of {', '.join(WORKLOADS)}, or your own workload as \"module:name\""
-    require(name in WORKLOADS or is_reference(name), source, place, message)
+    bundled = [*WORKLOADS, *SERVICES]
+    message = f"Invalid enum value '{name}'; one of {', '.join(bundled)}, or your own workload as \"module:name\""
+    require(name in bundled or is_reference(name), source, place, message)
 
 
 def object_of(name: str, workload_name: str) -> ObjectEntry:
     """Return all that a run needs to know of an object.  So only the workload's checker needs the user's code again."""
-    if not is_reference(workload_name):
+    if workload_name in WORKLOADS:
         return ObjectEntry(name, workload_name)
     workload = workload_named(workload_name)
     if workload.type in WORKLOADS:
@@ -55,6 +58,8 @@ def checkers_named(names: Iterable[str], source: str = "") -> dict[str, Checker]
         found = found.checker if isinstance(found, Workload) else found
         if isinstance(found, Checker):
             checkers[name] = found._replace(name=name)
+        elif isinstance(found, Model):
+            checkers[name] = checker_of_model(found, name)
         elif callable(found):
             checkers[name] = checker_of(found, name)
         else:

@@ -14,6 +14,7 @@ from harness.explain.ticks_table import ticks_cells
 from harness.report.charts import chart_data
 from harness.report.diagram import diagram
 from harness.report.html import Markup, asset, command, data, lines, page, table, tag, validity
+from harness.report.intervals import fault_spans, intervals
 from harness.report.overview import count, repeated
 from harness.report.stored import StoredRun, explaining_first, first_anomaly, unknown_notes
 from harness.run.store import HISTORY, NODES, PLAN, VERDICT
@@ -66,6 +67,8 @@ def _schedule(run: StoredRun) -> Iterator[Markup]:
         return
     yield tag("h2", "The smallest schedule that shows it" if run.schedule else "The events that contradict each other")
     yield tag("p", tag("strong", f"{first.name}: "), first.message, class_="finding")
+    if first.name == "not-linearizable" and "calls" in first.data:
+        yield intervals(first, fault_spans(shown.evidence))
     yield diagram(shown.evidence, first)
     yield tag("p", "Repeat it:")
     yield command(run.repeat)

@@ -21,7 +21,7 @@ from checkers.history import Complete, Invoke, ObjectEntry
 from harness.backends.backend import Answer, Connection, Op
 from harness.errors import OperationFailed
 from harness.plan.plan import Plan, PlannedOperation, requests_of
-from harness.plan.workloads import WORKLOADS
+from harness.plan.workloads import SERVICES, WORKLOADS
 from harness.run.recorder import Recorder
 from harness.run.tasks import Future, sleep
 
@@ -64,6 +64,7 @@ class Client:
         self._queue: deque[Batch] = deque()
         self._closed = False
         self._seen: dict[str, Sequence[Any]] = {}
+        self._known: dict[str, Any] = {}
         self._current: Batch = ()
 
     @property
@@ -120,6 +121,8 @@ class Client:
         """The operation with its value.  None if it needs an element that the client has read, and there is none."""
         if operation.seen is None:
             return operation
+        if operation.type not in WORKLOADS:
+            return replace(operation, value=[self._known.get(operation.object), operation.value])
         seen = self._seen.get(operation.object)
         return replace(operation, value=seen[int(operation.seen * len(seen))]) if seen else None
 
@@ -138,6 +141,8 @@ class Client:
             outcome = "fail" if reads else outcome
         if outcome == "ok" and reads and crdt is not None:
             self._seen[first.object] = crdt.read.view(answer.value)
+        elif outcome == "ok" and entry and entry.workload in SERVICES and (knows := SERVICES[entry.workload].knows):
+            self._known[first.object] = knows(first.action, first.value, answer.value)
         for place, operation in enumerate(request):
             complete = Complete(
                 op=operation.id,

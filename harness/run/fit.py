@@ -15,9 +15,11 @@ from faults.planned import PlannedFault, all_capabilities, capabilities_needed
 from harness.backends.registry import BACKENDS
 from harness.named import is_reference, search_in
 from harness.plan.campaign import TAKES, Campaign, OpenCampaign, Transport, read_campaign
+from harness.plan.claim import wiped_by
 from harness.plan.compiler import compile_campaign, with_link_limit
 from harness.plan.members import MEMBERS, asks_members
 from harness.plan.plan import Plan, byzantine_seats, link_limit
+from harness.plan.workloads import SERVICES
 from harness.run.abilities import kind_named, probe, why_lacking
 from harness.run.fitting import Fitting
 from harness.subject import REFERENCE, Subject, not_tolerated, why_no_roster
@@ -63,6 +65,8 @@ def _tolerated(plan: Plan, subject: Subject) -> Plan:
     words = {
         fault.id: word for fault in plan.faults if (word := fault.fault.tolerance()) not in ("", *subject.tolerates)
     }
+    if "lost-disks" not in subject.tolerates and any(entry.workload in SERVICES for entry in plan.objects):
+        words |= {fault.id: "lost-disks" for fault in plan.faults if wiped_by([fault], restores=True)}
     skips = [fault for fault in plan.faults if fault.id in words and not fault.required]
     notes = [f"no {fault.what}: {not_tolerated(subject, words.pop(fault.id))}" for fault in skips]
     faults = tuple(fault for fault in plan.faults if fault not in skips)

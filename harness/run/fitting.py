@@ -17,7 +17,7 @@ from faults.kinds.link import LinkSpec
 from faults.streams import stream
 from harness.plan.campaign import Campaign, CheckSpec, NodeLimits
 from harness.plan.custom import workload_named
-from harness.plan.workloads import WORKLOADS
+from harness.plan.workloads import SERVICES, WORKLOADS
 from harness.subject import Subject, previous_of, why_no_roster
 
 REMOVES = 0.3
@@ -60,7 +60,7 @@ class Fitting:
     def _fit_types(self, seed: int) -> None:
         """Replace each type that the subject lacks.  The seed draws among its types that have the fewest workloads."""
         workloads = list(self.campaign.workloads)
-        types = sorted(set(self._subject.types))
+        types = sorted(set(self._subject.types).difference(SERVICES) or set(self._subject.types))
         if self._subject.previous and "upgrade" in map(kind_of, self.campaign.faults):
             types = sorted(set(types).intersection(previous_of(self._subject).types)) or types
         changes: dict[str, dict[str, None]] = {}
@@ -152,6 +152,10 @@ class Fitting:
         The share of answers in such a run measures how fast the reference mesh writes and restarts.  Half of the share
         stays, so that a mesh cannot pass by answering nothing.  Drawn faults may leave no time without faults.
         """
+        if any(spec.type in SERVICES for spec in self.campaign.workloads):
+            others = tuple(check for check in self.campaign.checks if check.name != "availability")
+            if others != self.campaign.checks:
+                self._change("no budget for availability: a linearizable service must refuse at times", checks=others)
         stops = [spec for spec in self.campaign.faults if kind_of(spec) in STOPS]
         checks = list(self.campaign.checks)
         for index, check in enumerate(checks):

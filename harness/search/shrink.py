@@ -22,7 +22,7 @@ from faults.kinds.leave import Leave
 from faults.planned import At, PlannedFault
 from harness.errors import BadInput
 from harness.explain.render import causes, failing_anomalies
-from harness.explain.schedule import size
+from harness.explain.schedule import SHRINK_BADLY, size
 from harness.plan.adapter import adapter_named
 from harness.plan.campaign import Expect
 from harness.plan.check import check_plan
@@ -36,6 +36,7 @@ from harness.run.fit import SIMULATOR, Where
 T = TypeVar("T")
 BUDGET_S = 60.0
 """Of processor time, so that a busy machine does not change the result."""
+CITED_MAX = 4
 LOAD_NS_MIN = 100 * MILLISECOND
 """After a shorter load, the final reads could come before the last write is on disk, and find another bug."""
 
@@ -61,7 +62,7 @@ class Shrinker:
         After every candidate, yield how many operations and faults are left.
         """
         # The longer a plan, the longer it runs: so what makes it short comes first.
-        passes = (self._much_less, self._faster, self._fewer_faults, self._fewer_operations, self._simpler)
+        passes = (self._cited, self._much_less, self._faster, self._fewer_faults, self._fewer_operations, self._simpler)
         before = None
         while before != self.plan:
             before = self.plan
@@ -86,6 +87,23 @@ class Shrinker:
 
     def _verdict(self, plan: Plan) -> Verdict:
         return execute(plan, backend=self._where.backend, subject=self._where.subject).verdict
+
+    def _cited(self) -> Iterator[Plan]:
+        """Yield, for the first few anomalies, a plan with only the operations that the anomaly cites.
+
+        They begin when they did in the run, because the operations for which their clients waited are gone.
+        """
+        plan = self.plan
+        if len(plan.operations) <= CITED_MAX or self.target.startswith(("crashes/", *SHRINK_BADLY)):
+            return
+        self.runs += 1
+        run = execute(plan, backend=self._where.backend, subject=self._where.subject)
+        for anomaly in run.verdict.results[0].anomalies[:CITED_MAX]:
+            lines = set(anomaly.events)
+            times = {op.invoke.op: op.start_ns for op in run.evidence.operations if {op.invoked_at, op.number} & lines}
+            cited = (msgspec.structs.replace(op, at_ns=times[op.id]) for op in plan.operations if op.id in times)
+            if times and self.plan is plan:
+                yield msgspec.structs.replace(plan, operations=tuple(cited))
 
     def _much_less(self) -> Iterator[Plan]:
         yield from self._fewer_operations(parts=4)

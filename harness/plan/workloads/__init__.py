@@ -11,11 +11,13 @@ from harness.plan.workloads import (
     ewflag,
     gcounter,
     gset,
+    lock,
     lwwregister,
     mvregister,
     ormap,
     orset,
     pncounter,
+    register,
     rwset,
     twopset,
 )
@@ -33,6 +35,12 @@ WORKLOADS: dict[str, Workload] = {
     "rwset": rwset.WORKLOAD,
     "twopset": twopset.WORKLOAD,
 }
+"""The CRDT types."""
+SERVICES: dict[str, Workload] = {
+    "lock": lock.WORKLOAD,
+    "register": register.WORKLOAD,
+}
+"""The linearizable types.  A subject has them only if it lists them."""
 
 if TYPE_CHECKING:
     TypeName = Any

@@ -16,6 +16,7 @@ from msgspec import Meta
 from checkers.checker import Checker
 from checkers.functions import CheckFunction
 from checkers.history import Element
+from checkers.linear.model import Model
 from harness.errors import BadInput
 
 ELEMENT_BYTES_MAX = 1024
@@ -76,7 +77,7 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     """The actions that each core node gets after the heal."""
     converges: bool = True
     """Whether all core nodes must give equal answers to those final reads that change nothing."""
-    checker: CheckFunction | Checker | None = None
+    checker: CheckFunction | Checker | Model | None = None
     """A CRDT type is also judged by the checkers that `checkers.types` names for it."""
     writes: Mapping[str, Argument] = {}
     """For a CRDT type, the argument of every action except "read"."""
@@ -87,6 +88,11 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     """Operations that use each action, and the value that they lead to."""
     removes: bool = False
     """Whether a campaign may set the share `removes`."""
+    knows: Callable[[str, Any, Any], Any] | None = None
+    """Of a bundled workload: the object's value after an ok (action, value, result).
+
+    An operation that is planned with `seen` then has [that value, its own value] as its argument.
+    """
 
     def __post_init__(self) -> None:
         if isinstance(self.reads, str) or isinstance(self.final_reads, str):

@@ -1,0 +1,1 @@
+"""Histories in the formats of Jepsen: reading, writing, and the checks that need no order of all operations."""

@@ -1,0 +1,81 @@
+"""Linearizable: each register and each lock behaves like a single copy, in an order that agrees with real time.
+
+`checkers.linear.decide` defines the anomaly.  A lock that was acquired only once makes the result unknown.
+"""
+
+from __future__ import annotations
+
+from math import inf
+from typing import Annotated, Any
+
+from msgspec import Meta
+
+from checkers.checker import Checker, Options
+from checkers.evidence.evidence import Evidence
+from checkers.evidence.operations import Operation
+from checkers.linear.decide import NAME, STEPS_MAX, linearizable
+from checkers.linear.model import ANY, Call, Model, frozen
+from checkers.linear.models import MODELS
+from checkers.verdict import CheckResult, result
+
+MODEL_OF = {"register": "cas-register", "lock": "lock"}
+"""The model of each bundled workload."""
+
+
+class LinearizableOptions(Options, frozen=True, kw_only=True):
+    """With `model`, this model judges all objects, or those in `objects`."""
+
+    model: str = ""
+    objects: list[str] | None = None
+    steps_max: Annotated[int, Meta(ge=1)] = STEPS_MAX
+
+    def __post_init__(self) -> None:
+        if self.model not in ("", *MODELS):
+            raise ValueError(f"model: one of {', '.join(MODELS)}")
+
+
+def check(evidence: Evidence, options: LinearizableOptions, own: Model | None = None) -> CheckResult:
+    """Judge each object apart.  `own` is a user's model."""
+    groups: dict[str, list[Operation]] = {}
+    for entry in evidence.header.objects:
+        name = entry.type if own else options.model or MODEL_OF.get(entry.workload)
+        if name and (options.objects is None or entry.name in options.objects):
+            groups.setdefault(name, []).extend(evidence.ops(object=entry.name))
+    anomalies, unknown, notes, judged = [], [] if groups else ["no object has a model"], [], 0
+    for name, operations in groups.items():
+        calls = [_call(op) for op in operations if op.outcome != "fail"]
+        found = linearizable(calls, own or MODELS[name](), steps_max=options.steps_max)
+        anomalies += found.anomalies
+        unknown += found.notes
+        judged += found.figures["operations"]
+        succeeded = [call.action for call in calls if call.ok]
+        if never := sorted({op.action for op in operations}.difference(succeeded)):
+            notes.append(f"{name}: never succeeded, so not tested: {', '.join(never)}")
+        if succeeded.count("acquire") == 1:
+            unknown.append("only one acquire succeeded")
+    return result(NAME, anomalies, unknown=unknown, notes=notes, figures={"operations": judged})
+
+
+def _call(op: Operation) -> Call:
+    """The order of the lines is the time: it also tells apart events at one instant."""
+    shown, end, line = (frozen(op.result), op.completed_at, op.completed_at) if op.ok else (ANY, inf, op.invoked_at)
+    return Call(op.action, frozen(op.value), shown, op.invoked_at, end, op.object, f"node {op.node}", line)
+
+
+def checker_of_model(model: Model, name: str) -> Checker:
+    """Return a checker for a user's model.  If `name` is that of a workload, it judges this workload's objects."""
+
+    def check_own(evidence: Evidence, options: Any) -> CheckResult:
+        objects = options.objects or [entry.name for entry in evidence.header.objects if entry.workload == name] or None
+        return check(evidence, LinearizableOptions(objects=objects, steps_max=options.steps_max), model)
+
+    return Checker(name, check_own, options=LinearizableOptions)
+
+
+CHECKER = Checker(
+    name=NAME,
+    check=check,
+    anomalies=("not-linearizable",),
+    options=LinearizableOptions,
+    usual=lambda run: not run.workloads.isdisjoint(MODEL_OF),
+)

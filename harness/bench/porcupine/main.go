@@ -1,0 +1,125 @@
+// Checks history files with Porcupine, and prints each verdict and the processor time: porcupine MODEL SECONDS FILE...
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"hash/maphash"
+	"math"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+)
+
+type input struct{ action, key, value, next string }
+
+type output struct {
+	value   string
+	unknown bool
+}
+
+// field returns the value of a key in a flat EDN map.
+func field(line, key string) string {
+	_, rest, _ := strings.Cut(line, key+" ")
+	value, _, _ := strings.Cut(strings.TrimSuffix(rest, "}"), ", ")
+	return strings.Trim(value, `"`)
+}
+
+func event(line string) (process, kind string, in input) {
+	if line[0] == '{' {
+		process, kind = field(line, ":process"), field(line, ":type")
+		in = input{action: field(line, ":f"), key: field(line, ":key"), value: field(line, ":value")}
+	} else {
+		words := strings.Fields(line)[3:]
+		process, kind = words[0], words[1]
+		in = input{action: words[2], value: strings.Join(words[3:], " ")}
+	}
+	if in.action == ":cas" {
+		in.value, in.next, _ = strings.Cut(strings.Trim(in.value, "[]"), " ")
+	}
+	return
+}
+
+// read drops failed operations, and reads with an unknown outcome, as our checker does.
+func read(path string) (operations []porcupine.Operation) {
+	file, err := os.Open(path)
+	if err != nil {
+		panic(err)
+	}
+	defer file.Close()
+	flying := map[string]porcupine.Operation{}
+	unknown := func(op porcupine.Operation) {
+		if action := op.Input.(input).action; action != ":read" && action != ":get" {
+			operations = append(operations, op)
+		}
+	}
+	for lines, now := bufio.NewScanner(file), int64(0); lines.Scan(); now++ {
+		if lines.Text() == "" {
+			continue
+		}
+		process, kind, in := event(lines.Text())
+		op := flying[process]
+		delete(flying, process)
+		switch kind {
+		case ":invoke":
+			flying[process] = porcupine.Operation{Input: in, Call: now, Output: output{unknown: true}, Return: math.MaxInt32 + now}
+		case ":ok":
+			op.Output, op.Return = output{value: in.value}, now
+			operations = append(operations, op)
+		case ":info":
+			unknown(op)
+		}
+	}
+	for _, op := range flying {
+		unknown(op)
+	}
+	return
+}
+
+func step(state, call, result any) (bool, any) {
+	now, in, out := state.(string), call.(input), result.(output)
+	switch in.action {
+	case ":read", ":get":
+		return out.value == now, state
+	case ":append":
+		return true, now + in.value
+	case ":cas":
+		if in.value != now {
+			return out.unknown, state
+		}
+		return true, in.next
+	}
+	return true, in.value
+}
+
+func byKey(operations []porcupine.Operation) (parts [][]porcupine.Operation) {
+	keys := map[string][]porcupine.Operation{}
+	for _, op := range operations {
+		key := op.Input.(input).key
+		keys[key] = append(keys[key], op)
+	}
+	for _, part := range keys {
+		parts = append(parts, part)
+	}
+	return
+}
+
+func main() {
+	model := porcupine.Model{Init: func() any { return "nil" }, Step: step}
+	if os.Args[1] == "kv" {
+		model = porcupine.Model{Init: func() any { return "" }, Step: step, Partition: byKey}
+	}
+	seed := maphash.MakeSeed()
+	model.Hash = func(state any) uint64 { return maphash.String(seed, state.(string)) }
+	limit, _ := time.ParseDuration(os.Args[2] + "s")
+	words := map[porcupine.CheckResult]string{porcupine.Ok: "valid", porcupine.Illegal: "invalid", porcupine.Unknown: "unknown"}
+	for _, path := range os.Args[3:] {
+		fmt.Println(words[porcupine.CheckOperationsTimeout(model, read(path), limit)])
+	}
+	var usage syscall.Rusage
+	syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
+	fmt.Println(float64(usage.Utime.Nano()+usage.Stime.Nano())/1e9, usage.Maxrss)
+}
