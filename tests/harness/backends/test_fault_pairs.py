@@ -20,6 +20,7 @@ from harness.backends.simulator.faults import HANDLERS
 from harness.backends.simulator.host import WALL_START_NS, Host
 from harness.cli import main
 from harness.run.execution import execute
+from tests.harness.backends.test_long_life import PAIRED
 from tests.harness.backends.test_simulator import evidence, plan_with
 
 MS = 1_000_000
@@ -37,7 +38,8 @@ REFUSED = ({"kill"}, {"kill", "byzantine"})
 
 
 def test_every_kind_is_paired():
-    assert set(map(type, FAULTS.values())) == set(HANDLERS)
+    paired = {*FAULTS, *(kind["fault"] for kind in PAIRED)}
+    assert paired == {kind.__struct_config__.tag for kind in HANDLERS}
 
 
 @pytest.mark.parametrize(("first", "second"), [pair for pair in product(FAULTS, FAULTS) if set(pair) not in REFUSED])

@@ -12,6 +12,15 @@ from harness.explain.render import failing_anomalies
 CAMPAIGNS = ["late-join", "leaves", "restores", "rolling-upgrade", "disk-errors", "strangers", "small-frames"]
 CLAIMS = 'previous = "long_lived:Correct"\ntolerates = ["strangers", "small-frames"]'
 WRITES = [("gset", "add"), ("gcounter", "increment")]
+SMALL_FRAMES = {"fault": "small-frames"}
+PAIRED = [
+    *({"fault": kind, "duration_s": 0.7} for kind in ("restore", "disk", "stranger", "pause", "disconnect")),
+    {"fault": "join"},
+    {"fault": "leave"},
+    {"fault": "upgrade", "to": "previous", "duration_s": 0.7},
+    {"fault": "kill", "disk": "wipe", "duration_s": 0.7},
+    SMALL_FRAMES,
+]
 
 
 @pytest.fixture(scope="session")
@@ -75,10 +84,11 @@ def test_an_own_campaign_needs_no_claim_and_shrinks_to_its_fault(on):
 
 @pytest.mark.parametrize("name", ["Correct", "RestartsOnDiskErrors"])
 def test_any_two_faults_may_overlap_on_a_node(on, name):
-    kinds = [{"fault": kind, "duration_s": 0.7} for kind in ("restore", "disk", "stranger", "pause")]
-    kinds += [{"fault": "join"}, {"fault": "leave"}, {"fault": "upgrade", "to": "previous", "duration_s": 0.7}]
-    for pair in permutations([*kinds, {"fault": "kill", "disk": "wipe", "duration_s": 0.7}], 2):
-        faults = [{**kind, "nodes": [0], "start_s": 0.4 * at, "required": False} for at, kind in enumerate(pair, 1)]
+    for pair in permutations(PAIRED, 2):
+        faults = [
+            kind if kind is SMALL_FRAMES else {**kind, "nodes": [0], "start_s": 0.4 * at, "required": False}
+            for at, kind in enumerate(pair, 1)
+        ]
         assert knhk.run(with_faults(*faults), **on(name)).as_expected, pair
 
 
