@@ -117,7 +117,7 @@ def test_a_fault_without_an_effect_is_unknown():
         (lambda cluster: cluster.link(latency=1), "unknown field `latency`"),
         (lambda cluster: cluster.byzantine(1, strategy="forge"), "byzantine=[1]"),
         (lambda cluster: (cluster.kill(0), cluster.kill(0)), "dead already"),
-        (lambda cluster: cluster.sleep(float("inf")), "limit of 86400 s"),
+        (lambda cluster: cluster.sleep(float("inf")), "limit of 3600 s"),
     ],
 )
 def test_a_wrong_step_is_one_line_and_the_run_goes_on(step, message):
