@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from functools import reduce
 from graphlib import CycleError, TopologicalSorter
 from hashlib import blake2b
+from itertools import product
 from typing import Any
 
 import msgspec
@@ -189,6 +190,15 @@ def test_any_order_duplicates_and_snapshots_give_one_state(name, data):
     assert state == expected
     assert state.encode() == expected.encode()
     assert state.value() == expected.value()
+
+
+@pytest.mark.parametrize("name", ["orset", "rwset", "twopset"])
+def test_the_join_of_any_two_parts_of_a_short_run_knows_both(name):
+    for actions in product(["add", "remove"], repeat=3):
+        run = simulate(TYPES[name], [(0, (action, "a")) for action in actions])
+        states = [state_of(name, part_of(run, subset)) for subset in range(8)]
+        for left, right in product(range(8), repeat=2):
+            assert states[left].join(states[right]) == states[left | right]
 
 
 # Arguments
