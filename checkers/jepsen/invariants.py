@@ -85,6 +85,8 @@ def counter(calls: Sequence[Call]) -> Iterator[Anomaly]:
             yield Anomaly(
                 "out-of-bounds", f"line {read.line} reads {read.result}; the adds allow {possible}", [read.line]
             )
+    if not any(read.result for read in reads) and not any(add.end < reads[-1].start for add in adds):
+        raise Unknown("no add was acknowledged before the last read")
 
 
 def _sum_before(amounts: Iterable[tuple[float, float]]) -> Callable[[float], float]:
@@ -95,7 +97,8 @@ def _sum_before(amounts: Iterable[tuple[float, float]]) -> Callable[[float], flo
 
 def bank(calls: Sequence[Call], *, total: float | None = None, negative_balances: bool = False) -> Iterator[Anomaly]:
     """Each read has the accounts of the first read, and their total."""
-    _, reads = _split(calls, "transfer", dict, "a map from account to balance")
+    transfers, reads = _split(calls, "transfer", dict, "a map from account to balance")
+    comparable = len(reads) > 1 or total is not None
     for read in reads:
         balances, line = read.result, read.line
         if balances.keys() != reads[0].result.keys():
@@ -109,6 +112,8 @@ def bank(calls: Sequence[Call], *, total: float | None = None, negative_balances
                 yield Anomaly("wrong-total", f"line {line} has a total of {found}, and not {total}", [line])
             elif not negative_balances and (debts := {name: value for name, value in balances.items() if value < 0}):
                 yield Anomaly("negative-value", f"line {line} has negative balances: {show(debts)}", [line])
+    if transfers and not comparable:
+        raise Unknown("only one read succeeded, and no total is given to compare it with")
 
 
 INVARIANTS: dict[str, Callable[..., Iterator[Anomaly]]] = {

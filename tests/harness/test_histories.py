@@ -98,6 +98,13 @@ def test_each_model(model, before, f, right, wrong):
     assert [knhk.check(events, model).validity for events in histories] == ["valid", "invalid", "unknown"]
 
 
+def test_an_invariant_that_nothing_tested_is_unknown():
+    assert knhk.check(history(("add", 1, "info"), ("read", 0), ("add", 1)), "counter").validity == "unknown"
+    one_read = history(("transfer", {"from": "a", "to": "b", "amount": 1}), ("read", {"a": 1, "b": 1}))
+    found = [knhk.check(one_read, "bank", total=total).validity for total in (None, 2, 3)]
+    assert found == ["unknown", "valid", "invalid"]
+
+
 def test_the_manual():
     names = {}
     exec("\n".join(re.findall(r"```python\n(.*?)```", (ROOT / "docs/linearizability.md").read_text(), re.S)), names)
