@@ -132,7 +132,8 @@ def _search(calls: list[Call], model: Model, limits: _Limits, explain: bool, sou
     except Exception as error:
         if model.actions is not None or isinstance(error, MemoryError):
             raise
-        raise BadInput(source, "the model failed", describe(error)) from None
+        hint = "; a state must be hashable, such as a tuple" if "unhashable" in str(error) else ""
+        raise BadInput(source, "the model failed", describe(error) + hint) from None
 
 
 def _each_key(name: str, calls: list[Call], options: Mapping[str, Any]) -> CheckResult:

@@ -55,7 +55,8 @@ def _numbered(text: str, events: Iterable[tuple[int, Any]]) -> Iterator[Row]:
         line += text.count("\n", counted, error.offset)
         raise HistoryError(f"line {line}: {error}") from None
     except json.JSONDecodeError as error:
-        raise HistoryError(f"line {error.lineno}: is not JSON: {error.msg}") from None
+        cause = f"{error.msg.removesuffix(' at')} at column {error.colno}"
+        raise HistoryError(f"line {error.lineno}: is not JSON: {cause}") from None
     except (RecursionError, ValueError):
         raise HistoryError(f"line {line}: this or the next event is nested too deeply, or has a huge number") from None
 

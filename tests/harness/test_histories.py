@@ -66,6 +66,7 @@ def test_each_format_as_people_save_it(text, capsys):
         ("{:a " * 200, "line 1: is nested deeper"),
         (FORMATS["lines"][:-3], "line 6: is not JSON"),
         (FORMATS["log"][:-2], "line 7: an operation is"),
+        ('{"f": "re', "line 1: is not JSON: Unterminated string starting at column 7"),
         ("hello", "line 1: is neither"),
     ],
 )
@@ -103,6 +104,11 @@ def test_an_invariant_that_nothing_tested_is_unknown():
     one_read = history(("transfer", {"from": "a", "to": "b", "amount": 1}), ("read", {"a": 1, "b": 1}))
     found = [knhk.check(one_read, "bank", total=total).validity for total in (None, 2, 3)]
     assert found == ["unknown", "valid", "invalid"]
+
+
+def test_a_list_as_a_state_is_explained():
+    with pytest.raises(knhk.BadInput, match="a state must be hashable"):
+        knhk.check(STALE, knhk.Model((), lambda state, call: [*state, call.value]))
 
 
 def test_the_manual():
