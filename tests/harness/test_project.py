@@ -17,7 +17,7 @@ SMALL = """
 name = "small"
 shows = "A power cut loses nothing."
 cluster = { nodes = 2, disk_sync_ms_max = 60.0 }
-load.duration_s = 1
+load.duration_s = 3
 workloads = [{ type = "gset", objects = 1, rate = 80, nodes = [0] }]
 faults = [{ fault = "kill", nodes = [0], disk = "lose-unsynced", start_s = 0.5, duration_s = 0.1 }]
 checks = [{ name = "availability", options = { ok_min = 0.2 } }]
