@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterable
+from itertools import groupby
+
 VALUE_SHOWN = 48
+NODES_SHOWN = 8
 
 
 def clip(text: str, width: int) -> str:
@@ -21,3 +25,17 @@ def short(value: object) -> str:
 def counted(number: int, noun: str) -> str:
     """Return "1 node" or "1,000 nodes"."""
     return f"{number:,} {noun}{'' if number == 1 else 's'}"
+
+
+def nodes(numbers: Iterable[int]) -> str:
+    """Return "node 1" or "nodes 1, 2".  Many nodes are given as ranges."""
+    named = sorted(numbers)
+    if len(named) > NODES_SHOWN:
+        runs = [[node for _, node in run] for _, run in groupby(enumerate(named), lambda pair: pair[1] - pair[0])]
+        return "nodes " + clip(", ".join(f"{run[0]}-{run[-1]}" if run[1:] else str(run[0]) for run in runs), 60)
+    return f"node{'s' if len(named) != 1 else ''} {', '.join(map(str, named))}"
+
+
+def nodes_that(numbers: Collection[int], singular: str, plural: str) -> str:
+    """Return the nodes with the right form of a verb: "node 1 has" or "nodes 1, 2 have"."""
+    return f"{nodes(numbers)} {singular if len(numbers) == 1 else plural}"

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.verdict import CheckResult
+from checkers.words import counted
 
 CHARS_MAX = 300
 
@@ -25,8 +26,8 @@ def error_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[str]
         return []
     kind = Counter(map(_kind, final or failed)).most_common(1)[0][0]
     alike = [op for op in failed if _kind(op) == kind]
-    share = f"{len(alike)} of all {len(evidence.operations)} operations"
-    return [f"most frequent error{' of final reads' if final else ''} ({share}): {_error(alike[-1])}"]
+    times = counted(len(alike), "time")
+    return [f"most frequent error{' of final reads' if final else ''} ({times}): {_error(alike[-1])}"]
 
 
 def commonest_error(operations: Sequence[Operation]) -> str:

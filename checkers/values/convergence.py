@@ -33,7 +33,7 @@ from checkers.history import Deadline
 from checkers.types import TYPES
 from checkers.values.equal_reads import EqualReads
 from checkers.verdict import Anomaly, CheckResult, Doubt, result
-from checkers.words import counted
+from checkers.words import counted, nodes
 
 NAME = "convergence"
 STUCK_DEADLINES = 1.5
@@ -193,10 +193,10 @@ def _diverged(evidence: Evidence, final: dict[int, _Digest]) -> Anomaly:
         more = f"; they also differ in {counted(len(apart) - 1, 'other object')}" if len(apart) > 1 else ""
         return Anomaly("diverged", apart[0].message + more, apart[0].events, data)
     said = "; ".join(
-        f"nodes {nodes}: root {root[:12]}, values {values[:12]}" for (root, values), nodes in groups.items()
+        f"{nodes(group)}: root {root[:12]}, values {values[:12]}" for (root, values), group in groups.items()
     )
     events = [final[nodes[0]].event for nodes in groups.values()]
-    return Anomaly("diverged", f"core nodes end apart, though no final read shows a difference: {said}", events, data)
+    return Anomaly("diverged", f"the digests differ, though no final read shows a difference: {said}", events, data)
 
 
 def _hidden_by_digests(evidence: Evidence, digests: list[_Digest]) -> list[Anomaly]:
@@ -204,8 +204,8 @@ def _hidden_by_digests(evidence: Evidence, digests: list[_Digest]) -> list[Anoma
     objects = [entry for entry in evidence.header.objects if entry.type in TYPES]
     for anomaly in EqualReads(evidence, objects).diverged:
         around = []
-        for nodes, read in zip(anomaly.data["groups"], anomaly.events, strict=True):
-            own = [digest for digest in digests if digest.node == nodes[0]]
+        for group, read in zip(anomaly.data["groups"], anomaly.events, strict=True):
+            own = [digest for digest in digests if digest.node == group[0]]
             around += [digest for digest in own if digest.event < read][-1:]
             around += [digest for digest in own if digest.event > read][:1]
         if len(around) == 2 * len(anomaly.events) and len({(digest.root, digest.values) for digest in around}) == 1:

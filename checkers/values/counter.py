@@ -167,7 +167,7 @@ def _judge_finals(name: str, finals: dict[int, Operation], bounds: _Bounds) -> l
     values = {node: one.complete.value for node, one in finals.items()}
     if len(set(values.values())) > 1:
         groups = grouped({node: str(value) for node, value in values.items()})
-        said = f"{name}: core nodes end with different values: {differences(groups)}"
+        said = f"{name}: the final reads differ: {differences(groups)}"
         ends = {"object": name, "nodes": [*values], "values": [*values.values()]}
         anomalies.append(Anomaly("unequal-final", said, [finals[nodes[0]].number for nodes in groups.values()], ends))
     for node, value in values.items():

@@ -36,7 +36,7 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
 from checkers.history import Element
 from checkers.verdict import Anomaly, CheckResult, result
-from checkers.words import short
+from checkers.words import nodes, short
 
 NAME = "durability"
 
@@ -117,13 +117,13 @@ def _lost(evidence: Evidence, found: _Object, element: Element, adds: list[Opera
     vouched = _vouched(evidence, found, element, adds) if lacking else []
     if not vouched:
         return None
-    nodes = [node for node, _ in lacking]
+    absent = [node for node, _ in lacking]
     said = (
         f"{found.name}: element {short(element)}, acknowledged by node {vouched[0].node}, is absent from the "
-        f"final reads of nodes {nodes}"
+        f"final reads of {nodes(absent)}"
     )
     events = [vouched[0].number, *(event for _, event in lacking)]
-    return Anomaly("lost-write", said, events, {"object": found.name, "element": element, "nodes": nodes})
+    return Anomaly("lost-write", said, events, {"object": found.name, "element": element, "nodes": absent})
 
 
 def _went_with_disks(evidence: Evidence, found: _Object, element: Element, adds: list[Operation]) -> bool:

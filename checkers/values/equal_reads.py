@@ -13,7 +13,7 @@ from checkers.evidence.operations import Operation
 from checkers.history import ObjectEntry
 from checkers.types import TYPES
 from checkers.verdict import Anomaly
-from checkers.words import clip
+from checkers.words import clip, nodes_that
 
 CHARACTERS_SHOWN = 60
 ELEMENTS_SHOWN = 4
@@ -61,7 +61,7 @@ class EqualReads:
             self.missing.append(f"{entry.name}: no final {action} of core nodes {absent}")
         groups = grouped({node: values[node] for node in final})
         if len(groups) > 1:
-            message = f"{entry.name}: core nodes end apart: {differences(groups)}"
+            message = f"{entry.name}: the final reads differ: {differences(groups)}"
             lines = [final[nodes[0]].number for nodes in groups.values()]
             self.diverged.append(Anomaly("diverged", message, lines, {"groups": list(groups.values())}))
         self._agreeing += [since] if since else []
@@ -102,20 +102,22 @@ def differences(groups: dict[str, list[int]]) -> str:
         lacking = [sorted(set().union(*sets) - elements, key=lambda text: (len(text), text)) for elements in sets]
         if any(lacking):
             pairs = zip(groups.values(), lacking, strict=True)
-            return "; ".join(f"nodes {nodes} lack {_some(absent)}" for nodes, absent in pairs if absent)
+            return "; ".join(
+                f"{nodes_that(nodes, 'lacks', 'lack')} {_some(absent)}" for nodes, absent in pairs if absent
+            )
     if all(isinstance(value, dict) for value in values):
         maps = {node: value for nodes, value in zip(groups.values(), values, strict=True) for node in nodes}
         for key in sorted(set().union(*values)):
             name = _some([canonical(key, "")])
             if without := sorted(node for node in maps if key not in maps[node]):
-                return f"nodes {without} lack the key {name}"
+                return f"{nodes_that(without, 'lacks', 'lack')} the key {name}"
             if len(inner := grouped({node: canonical(maps[node][key], "") for node in maps})) > 1:
                 return f"at {name}, {differences(inner)}"
     long = max(map(len, groups)) > CHARACTERS_SHOWN
     common = takewhile(lambda column: len(set(column)) == 1, zip(*groups, strict=False))
     skip = max(0, len(list(common)) - CHARACTERS_SHOWN // 4) if long else 0
     return "; ".join(
-        f"nodes {nodes} have {'...' if skip else ''}{clip(value[skip:], CHARACTERS_SHOWN)}"
+        f"{nodes_that(nodes, 'has', 'have')} {'...' if skip else ''}{clip(value[skip:], CHARACTERS_SHOWN)}"
         for value, nodes in groups.items()
     )
 

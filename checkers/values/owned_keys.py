@@ -25,7 +25,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER, Span
 from checkers.verdict import Anomaly, CheckResult, Doubt, result
-from checkers.words import counted, short
+from checkers.words import counted, nodes_that, short
 
 NAME = "owned_keys"
 TYPE = "owned-keys"
@@ -134,8 +134,7 @@ def _wrong_ends(key: str, finals: list[Operation], writes: list[Operation], last
 
 
 def _end_with(reads: list[Operation]) -> str:
-    nodes, value = [read.node for read in reads], reads[0].result
-    subject = f"node {nodes[0]} ends" if len(nodes) == 1 else f"nodes {nodes} end"
+    subject, value = nodes_that([read.node for read in reads], "ends", "end"), reads[0].result
     return f"{subject} without it" if value is None else f"{subject} with {short(value)}"
 
 

@@ -70,7 +70,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
         values = {node: one.complete.value for node, one in finals.items()}
         if len({_key(value) for value in values.values()}) > 1:
             groups = grouped({node: canonical(value, "") for node, value in values.items()})
-            said = f"{name}: core nodes end with different values: {differences(groups)}"
+            said = f"{name}: the final reads differ: {differences(groups)}"
             data = {"object": name, "nodes": [*values], "values": [*values.values()]}
             anomalies.append(
                 Anomaly("unequal-registers", said, [finals[nodes[0]].number for nodes in groups.values()], data)

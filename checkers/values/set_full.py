@@ -40,7 +40,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import Element
 from checkers.verdict import Anomaly, CheckResult, percentiles_ms, result
-from checkers.words import short
+from checkers.words import nodes, short
 
 NAME = "set_full"
 WORST_SHOWN = 5
@@ -226,7 +226,7 @@ class _Set:
                 counts["excused_by_wipe"] += 1
             elif vouched:
                 counts["lost"] += 1
-                said = f"is absent from the final reads of nodes {lacking}, and no remove explains it"
+                said = f"is absent from the final reads of {nodes(lacking)}, and no remove explains it"
                 events = [*(add.number for add in vouched), *(self.final[node][0] for node in lacking)]
                 self._found("lost", element, said, events, nodes=lacking)
             counts["never_read"] += element not in self._ever_shown

@@ -27,4 +27,4 @@ class RestoreSpec(NodesSpec, frozen=True, tag="restore"):
 
     def draw(self, regions: Sequence[str], random: Random) -> tuple[Restore, str]:
         nodes, where = self.draw_nodes(len(regions), random)
-        return Restore(nodes=nodes), f"back up {where}, and restore at the end"
+        return Restore(nodes=nodes), f"back up {where}, and restore that backup"

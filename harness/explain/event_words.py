@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from itertools import groupby
 from typing import Any
 
 from checkers.evidence.evidence import Evidence
@@ -20,7 +19,7 @@ from checkers.history import (
     as_set_read,
 )
 from checkers.types import TYPES
-from checkers.words import clip, counted, short
+from checkers.words import clip, counted, nodes, short
 
 ELEMENTS_SHOWN = 8
 ID_SHOWN = 8
@@ -66,15 +65,6 @@ def request(action: str, object: str, value: str, level: str = "local") -> str:
         return " ".join([action, *([value] if value not in ("None", "") else []), *(["on", object] if object else [])])
     said = template.format(value=value, object=object)
     return said if level == "local" else f"{said} ({level})"
-
-
-def nodes(numbers: Iterable[int]) -> str:
-    """Return "node 1" or "nodes 1, 2"."""
-    named = sorted(numbers)
-    if len(named) > ELEMENTS_SHOWN:
-        runs = [[node for _, node in run] for _, run in groupby(enumerate(named), lambda pair: pair[1] - pair[0])]
-        return "nodes " + clip(", ".join(f"{run[0]}-{run[-1]}" if run[1:] else str(run[0]) for run in runs), 60)
-    return f"node{'s' if len(named) != 1 else ''} {', '.join(map(str, named))}"
 
 
 class EventWords:

@@ -8,8 +8,7 @@ from collections.abc import Iterable, Sequence
 from checkers.history import FIRST_LINE, History
 from checkers.service.crashes import Unhandled, unhandled
 from checkers.verdict import Anomaly
-from checkers.words import clip
-from harness.explain.event_words import nodes
+from checkers.words import clip, nodes
 from harness.run.log import Line, load_begins, node_events, read_log
 
 LINES_SHOWN, CHARACTERS_SHOWN = 6, 160

@@ -13,6 +13,7 @@ from checkers.verdict import Verdict
 from checkers.words import clip, short
 from faults.kinds.kind import LinksFault
 from faults.kinds.leave import Leave
+from faults.kinds.restore import Restore
 from faults.kinds.small_frames import SmallFrames
 from faults.planned import At, PlannedFault, Trigger
 from harness.explain.event_words import EventWords, between, request
@@ -118,6 +119,8 @@ def _what(one: PlannedOperation | PlannedFault) -> str:
     end = "until the heal" if one.duration_ns is None else f"for {duration(one.duration_ns / 1e9)}"
     if isinstance(one.fault, Leave | SmallFrames):
         return one.what
+    if isinstance(one.fault, Restore):
+        end = "at the heal" if one.duration_ns is None else f"{duration(one.duration_ns / 1e9)} later"
     start = one.start
     trigger = f", after {start.after} {start.count} of node {start.node}" if isinstance(start, Trigger) else ""
     links = between(one.fault.links) if isinstance(one.fault, LinksFault) and not one.leader else ""

@@ -12,9 +12,9 @@ import msgspec
 from checkers.evidence.reach import DOWN
 from checkers.history import FIRST_LINE, Element, History
 from checkers.verdict import Verdict
-from checkers.words import clip, counted
+from checkers.words import clip, counted, nodes
 from harness.errors import BadInput
-from harness.explain.event_words import ID_SHOWN, EventWords, nodes
+from harness.explain.event_words import ID_SHOWN, EventWords
 from harness.explain.figures import rule
 from harness.explain.program_log import exception_lines, relevant_lines
 from harness.explain.schedule import EVENTS_SHOWN, schedule_lines, size, targets

@@ -10,8 +10,7 @@ from math import inf
 from operator import attrgetter
 from typing import NamedTuple
 
-from checkers.words import clip
-from harness.explain.event_words import nodes
+from checkers.words import clip, nodes
 from harness.explain.figures import duration
 
 STEPS_SHOWN = 12

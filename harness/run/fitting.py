@@ -269,7 +269,7 @@ class Fitting:
                 options.setdefault("calm_ok_min", share)
             checks[index] = replace(check, options=options)
             budgets = ", ".join(f"{name} {value:g}" for name, value in options.items())
-            note = f"availability {budgets}: fitting halves the budget if faults stop nodes"
+            note = f"half as many requests must succeed, because faults stop nodes (availability: {budgets})"
             self._change(note, checks=tuple(checks))
 
 

@@ -15,8 +15,8 @@ def fail(book, node, error, **more):
 @pytest.mark.parametrize(
     ("end", "notes"),
     [
-        ("failed", ["most frequent error of final reads (3 of all 8 operations): no bucket on n2"]),
-        ("none", ["most frequent error (4 of all 5 operations): busy"]),
+        ("failed", ["most frequent error of final reads (3 times): no bucket on n2"]),
+        ("none", ["most frequent error (4 times): busy"]),
         ("answered", []),
     ],
 )

@@ -50,7 +50,7 @@ def test_core_nodes_that_end_apart_have_diverged(ends):
     found = the_anomaly(run(finals=ends).judge("convergence"), "diverged")
     apart = [node for group in found.data["groups"] for node in group]
     assert sorted(apart) == [node for node, root in enumerate(ends) if root]
-    assert len(found.data["groups"]) == 2 and str(found.data["groups"][0]) in found.message
+    assert len(found.data["groups"]) == 2 and f"{', '.join(map(str, found.data['groups'][0]))}: root" in found.message
 
 
 def test_values_that_end_apart_have_diverged_though_the_roots_are_one():
@@ -172,18 +172,18 @@ def test_divergence_names_values_and_nodes_and_no_empty_status():
     for node, elements in enumerate([[1, 2], [2, 1], [1]]):
         book.read(node, elements, final=True)
     found = book.judge("convergence")
-    assert the_anomaly(found, "diverged").message == "s: core nodes end apart: nodes [2] lack 2"
+    assert the_anomaly(found, "diverged").message == "s: the final reads differ: node 2 lacks 2"
     assert found.notes == ["not converged; node 1: held 2"]
 
 
 @pytest.mark.parametrize(
     ("values", "message"),
     [
-        ([5, 5, 6], "nodes [0, 1] have 5; nodes [2] have 6"),
-        ([[*range(100)], []], "nodes [1] lack 0, 1, 2, 3 and 96 more"),
-        ([{"a": 1, "b": [1]}, {"a": 1, "b": []}], 'at "b", nodes [1] lack 1'),
-        ([{"a": None}, {}], 'nodes [1] lack the key "a"'),
-        (["x" * 500 + middle + "x" * 500 for middle in "AB"], "nodes [1] have ...xxxxxxxxxxxxxxxB"),
+        ([5, 5, 6], "nodes 0, 1 have 5; node 2 has 6"),
+        ([[*range(100)], []], "node 1 lacks 0, 1, 2, 3 and 96 more"),
+        ([{"a": 1, "b": [1]}, {"a": 1, "b": []}], 'at "b", node 1 lacks 1'),
+        ([{"a": None}, {}], 'node 1 lacks the key "a"'),
+        (["x" * 500 + middle + "x" * 500 for middle in "AB"], "node 1 has ...xxxxxxxxxxxxxxxB"),
     ],
 )
 def test_the_part_that_differs_is_shown(values, message):

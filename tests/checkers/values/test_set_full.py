@@ -180,7 +180,7 @@ def test_planted_bugs_are_found(kind, script, ends, name, element, nodes):
     assert found[0].data["object"] == "s" and f"s: element {element!r} " in found[0].message and found[0].events
     if nodes is not None:
         assert nodes in [one.data["nodes"] for one in found]
-        assert str(nodes) in found[-1].message or f"node {nodes[0]}" in found[-1].message
+        assert f"nodes {', '.join(map(str, nodes))}," in found[-1].message or f"node {nodes[0]}" in found[-1].message
 
 
 @pytest.mark.parametrize("bug", [bug for bug in BUGS if BUGS[bug][3] in ("phantom", "duplicate", "failed-but-visible")])

@@ -112,7 +112,7 @@ def test_without_a_digest_convergence_is_equal_reads(echo):
 
     assert run_with(echo).validity == "valid"
     (found,) = [result for result in run_with(echo, Spoil).results if result.validity != "valid"]
-    assert 'nodes [0, 2, 3] have "hello"; nodes [1] have "nemesis/' in found.anomalies[0].message
+    assert 'nodes 0, 2, 3 have "hello"; node 1 has "nemesis/' in found.anomalies[0].message
 
 
 async def endless(nemesis):
