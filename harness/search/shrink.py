@@ -94,7 +94,15 @@ class Shrinker:
         """
         # The longer a plan, the longer it runs: so what makes it short comes first.
         passes: tuple[Callable[[], Iterator[Plan]], ...]
-        passes = (self._cited, self._much_less, self._faster, self._fewer_faults, self._fewer_operations, self._simpler)
+        passes = (
+            self._cited,
+            self._much_less,
+            self._faster,
+            self._fewer_faults,
+            self._fewer_actions,
+            self._fewer_operations,
+            self._simpler,
+        )
         if not has_virtual_time(self._where.backend):  # here a run takes as long with few operations as with many
             passes = (
                 self._until_the_anomaly,
@@ -184,6 +192,16 @@ class Shrinker:
     def _fewer_faults(self) -> Iterator[Plan]:
         for faults in _without_parts(lambda: self.plan.faults):
             yield _with_faults(self.plan, faults)
+
+    def _fewer_actions(self) -> Iterator[Plan]:
+        """Yield plans without all operations of one action, such as the reads.
+
+        They lie between the writes, so a bug that needs many writes would let them go only one by one.
+        """
+        actions = sorted({op.action for op in self.plan.operations})
+        for action in actions if len(self.plan.operations) > len(actions) else ():
+            others = tuple(op for op in self.plan.operations if op.action != action)
+            yield msgspec.structs.replace(self.plan, operations=others)
 
     def _fewer_operations(self, parts: int = 0) -> Iterator[Plan]:
         for operations in _without_parts(lambda: self.plan.operations, parts):

@@ -5,6 +5,8 @@ from pathlib import Path
 import pytest
 
 import knhk
+from harness.run.where import where_to
+from harness.search.shrink import Shrinker
 
 SOURCE = (Path(__file__).parents[3] / "docs/examples/gossip-log/gossip_log.py").read_text()
 
@@ -21,7 +23,7 @@ def test_equal_digests_do_not_hide_reads_that_differ(tmp_path):
     for action in ("add", "remove"):
         cluster[0].invoke(action, 1)
     convergence = next(result for result in cluster.close().verdict.results if result.checker == "convergence")
-    assert "nodes [0] lack 1; their digests are equal" in convergence.anomalies[0].message
+    assert "node 0 lacks 1; their digests are equal" in convergence.anomalies[0].message
 
 
 def test_a_fault_is_shrunk_to_the_mildest_that_shows_the_bug(tmp_path):
@@ -34,3 +36,13 @@ def test_a_fault_is_shrunk_to_the_mildest_that_shows_the_bug(tmp_path):
         knhk.replay(failed.path / "smallest")
     small = knhk.shrink(failed).plan
     assert [fault.what for fault in small.faults] == ["kill node 0"] and small.cluster.nodes == 1
+
+
+def test_reads_between_needed_writes_go_all_at_once(tmp_path):
+    cluster = cluster_with(tmp_path, "keeps_seven", "operation.number == len(log)", "operation.number == len(log) < 7")
+    for element in range(8):
+        cluster[0].invoke("add", element)
+        cluster[0].invoke("read")
+    failed = cluster.close()
+    shrinker = Shrinker(failed.plan, "durability/lost-write", where=where_to("sim", tmp_path / "subject.toml"))
+    assert sorted(set(shrinker.steps()))[:2] == [8, 16]
