@@ -20,7 +20,9 @@ from harness.run.fit import Where, possible
 from harness.search.coverage import Coverage
 from harness.search.smallest import (
     AT_ONCE_S,
+    SMALLEST,
     knhk,
+    smallest_size,
     stored_lines,
 )
 from harness.search.sweep import SweepResult, failure_of, sweep_campaign, with_smallest
@@ -125,7 +127,7 @@ def timed_sweep(
     coverage.merge(swept.coverage)
     say(*coverage.lines())
     say(*swept.lines(), *(f"lost: {one}" for one in swept.lost), f"details: {knhk('report', store)}")
-    for kept in list(swept.kept.values())[: None if verbose else 1]:
+    for kept in sorted(swept.kept.values(), key=smallest_size)[: None if verbose else 1]:
         say("", *stored_lines(Path(kept)))
     names = ("seeds", "passed", "virtual_s", "unshrunk", "unreached", "lost", "interrupted")
     record({**{name: getattr(swept, name) for name in names}, "failures": swept.kept, "coverage": coverage})
@@ -183,6 +185,10 @@ def nightly(*, seconds: float, subject: Path | None, nights: Path, bugs: Path, j
     store, night = run_night(nights, seconds=seconds, subject=subject, bugs=bugs, jobs=jobs)
     for part in night.parts:
         say(f"{part.name}: {part.said}")
+    if night.failures:
+        say("", *(f"failure in {name} on {backend}: {failure}" for failure, (name, backend) in night.seen_in.items()))
+        shrunk = (path.parent for path in sorted(store.glob(f"*/*-*/{SMALLEST}")))
+        say(*(stored_lines(run) if (run := min(shrunk, key=smallest_size, default=None)) else ()), "")
     say(f"the night is {'red' if night.red else 'green'}")
     record({**msgspec.structs.asdict(night), "red": night.red, "store": store})
     report(store)

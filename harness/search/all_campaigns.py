@@ -1,7 +1,7 @@
-"""Runs every campaign once, some also on real processes, and prints a table of the verdicts: `make campaign`.
+"""Runs every campaign once, some also on real processes, and prints the verdicts and failures: `make campaign`.
 
 Each real run has CORES_A_RUN cores, because a node without a processor is late with everything.  Nothing else runs
-beside real nodes.
+beside real nodes, so failures are shrunk after the last run.
 """
 
 from __future__ import annotations
@@ -19,16 +19,19 @@ from rich.console import Console
 from rich.table import Table
 
 from harness.backends.kind import in_checkout
+from harness.backends.registry import has_virtual_time
 from harness.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from harness.explain.schedule import targets
 from harness.output import record, say
 from harness.plan.campaign import read_campaign
+from harness.progress import progress
 from harness.project import find_project
 from harness.run.fit import Where, needs
 from harness.run.where import where_to
 from harness.search.coverage import Coverage
 from harness.search.seed import SeedResult
-from harness.search.smallest import AT_ONCE_S
-from harness.search.sweep import explain, one_seed_each
+from harness.search.smallest import AT_ONCE_S, smallest_size
+from harness.search.sweep import explain, failure_of, one_seed_each, worker_pool
 
 CORES_A_RUN = 2
 REAL = ("baseline", "halves", "kills")
@@ -78,8 +81,8 @@ def run_all(
 ) -> int:
     """Run each campaign once with `seed`: `simulated` in the simulator, and `real` on local processes.
 
-    Print each verdict when its run ends, and a table at the end.  Return the exit code.  After `seconds`, simulated
-    campaigns that still wait are left out.
+    Print each verdict when its run ends, then a table, then each distinct failure.  Return the exit code.  After
+    `seconds`, simulated campaigns that still wait are left out.
     """
     begun = time.monotonic()
     cores = os.cpu_count() or 1
@@ -87,9 +90,10 @@ def run_all(
     rows = [_row(path, where_to("sim", subject), seed) for path in simulated]
     in_images = subject is not None and find_project().backend(subject) == "docker"
     rows += [_row(path, where_to("docker" if in_images else "local", subject), seed) for path in real]
-    say(f"{len(simulated)} campaigns in the simulator, {cores} at a time")
-    say(f"{len(real)} campaigns on real processes, {on_processes} at a time")
     runnable = [row for row in rows if not row.lacks]
+    virtual = sum(has_virtual_time(row.where.backend) for row in runnable)
+    say(f"{virtual} campaigns in the simulator, {cores} at a time")
+    say(f"{len(runnable) - virtual} campaigns on real processes, {on_processes} at a time")
     runs = [(row.path, row.where) for row in runnable]
     results = one_seed_each(
         runs, seed=seed, simulated=cores, real=on_processes, store=store, until=begun + (seconds or inf)
@@ -97,28 +101,28 @@ def run_all(
     for done, (at, result) in enumerate(results, start=1):
         row = runnable[at]
         row.result = result
-        explained = [earlier.line() for earlier in result.retried]
-        if not result.as_expected:
-            explained += result.lines if verbose else result.summary
-            explained += explain(row.path, result, row.where, AT_ONCE_S)
-        say(f"[{done:2}/{len(runnable)}] {row.name}: {row.verdict}", *(f"    {line}" for line in explained))
+        found = "" if result.as_expected else "".join(f": {name}" for name in targets(result.anomalies)[:1])
+        tries = (f"    {earlier.line()}" for earlier in result.retried)
+        say(f"[{done:2}/{len(runnable)}] {row.name}: {row.verdict}{found}", *tries)
     late = [row for row in runnable if row.result is None]
     for row in late:
         row.lacks = ["the time of --for was over"]
     for row in rows:
         fields = msgspec.structs.asdict(row.result) if row.result else {"validity": "unknown", "lacking": row.lacks}
         record({"campaign": row.path.stem, "backend": row.where.backend, **fields})
-    say("", *_coverage(rows).lines(), "")
+    say("")
     console = Console(width=None if sys.stdout.isatty() else WIDTH_IN_A_FILE, markup=False, highlight=False)
-    console.print(_table(rows))
+    console.print(_table([row for row in rows if verbose or row.result is not None]))
+    say("", *_coverage(rows).lines())
     left_out = ", ".join(row.name for row in late)
     unexpected = [row for row in rows if row.result is not None and not row.result.as_expected]
     say(
         f"{len(rows)} campaigns, {len(unexpected)} not as expected, in {time.monotonic() - begun:.0f} s"
         f"; {len(rows) - len(runnable) + len(late)} of them skipped",
         *([f"left out for lack of time: {left_out}; `knhk campaigns` runs all"] if late else []),
-        *(["", *NEXT] if in_checkout() and subject is None else []),
+        *(["", *NEXT] if in_checkout() and subject is None and not unexpected else []),
     )
+    _print_failures(unexpected, cores, verbose=verbose)
     unstored = next((row.result.unstored for row in rows if row.result and row.result.unstored), None)
     if unstored is not None:
         say(f"not stored: {unstored}", file=sys.stderr)
@@ -127,6 +131,22 @@ def run_all(
     if unexpected or not runnable:
         return EXIT_UNKNOWN
     return EXIT_VALID if unstored is None else EXIT_BAD_INPUT
+
+
+def _print_failures(rows: Sequence[Row], jobs: int, *, verbose: bool) -> None:
+    """Shrink each failure.  Of those with one anomaly, explain the smallest, or with `verbose` all."""
+    failed = [(row, row.result) for row in rows if row.result is not None]
+    with worker_pool(jobs) as pool:
+        searches = [pool.submit(explain, row.path, result, row.where, AT_ONCE_S) for row, result in failed]
+        schedules = [search.result() for search in progress(searches, total=len(failed), what="smallest schedules")]
+    groups: dict[object, list[int]] = {}
+    for at in sorted(range(len(failed)), key=lambda at: (smallest_size(failed[at][1].kept), rows[at].name)):
+        result = failed[at][1]
+        groups.setdefault(failure_of(result) if result.anomalies and not verbose else at, []).append(at)
+    for first, *others in reversed(groups.values()):
+        result = failed[first][1]
+        also = [f"the same anomaly is in: {', '.join(rows[at].name for at in others)}"] if others else []
+        say("", *(result.lines if verbose else result.summary), *also, *schedules[first])
 
 
 def _coverage(rows: Sequence[Row]) -> Coverage:

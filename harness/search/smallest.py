@@ -10,6 +10,7 @@ import dataclasses
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from math import inf
 from pathlib import Path
 from shlex import quote
 from shutil import rmtree
@@ -190,6 +191,13 @@ def unshrunk_lines(plan: Plan, run: Path | None, where: Where | None = None) -> 
             if failing_anomalies(read_verdict(run)):
                 repeat.insert(0, f"    to shrink it: {knhk('shrink', run)} --for 300")
     return ["the whole schedule, not shrunk:", *schedule_lines(plan), *repeat]
+
+
+def smallest_size(run: Path | str | None) -> float:
+    """Return the number of steps in the smallest schedule of a stored run.  It is infinite if there is none."""
+    with suppress(BadInput):
+        return size(read_plan(Path(run, SMALLEST, PLAN))) if run is not None else inf
+    return inf
 
 
 def stored_lines(run: Path) -> list[str]:

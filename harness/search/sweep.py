@@ -216,8 +216,7 @@ def one_seed_each(
     """Run each campaign in `runs` once, with the same seed.  Yield (index in `runs`, result) as each run ends.
 
     First the simulator runs, `simulated` runs at a time.  Then real nodes have the machine alone, `real` runs at a
-    time.  Their results come after the last of them, so that the caller does not shrink a failure beside real nodes.
-    Simulated runs that still wait at the monotonic time `until` are left out.
+    time.  Simulated runs that still wait at the monotonic time `until` are left out.
     """
     for virtual, jobs in ((True, simulated), (False, real)):
         with worker_pool(jobs) as pool:
@@ -226,8 +225,7 @@ def one_seed_each(
                 for at, (path, where) in enumerate(runs)
                 if has_virtual_time(where.backend) == virtual
             }
-            ended = as_completed(begun)
-            for done in ended if virtual else list(progress(ended, total=len(begun), what="real nodes")):
+            for done in as_completed(begun):
                 if virtual and time.monotonic() > until:
                     for waiting in begun:
                         waiting.cancel()

@@ -29,6 +29,14 @@ load = { duration_s = 1 }
 workloads = [{ type = "gset", rate = 100 }]
 faults = [{ fault = "pause", nodes = [0], start_s = 0.2, duration_s = 0.3 }]
 """
+POWER_LOSS = """
+name = "NAME"
+shows = "x"
+load = { duration_s = 1 }
+workloads = [{ type = "gset", rate = 1000 }]
+faults = [{ fault = "kill", disk = "lose-unsynced", nodes = [0, 1, 2, 3], start_s = 0.2, duration_s = 0.1 }]
+cluster = { nodes = 4, disk_sync_ms_max = 20 }
+"""
 
 
 @pytest.fixture
@@ -154,3 +162,15 @@ def test_a_missed_share_is_not_shrunk_to_one_request_to_a_dead_node(knhk):
     Path("small.toml").write_text(SMALL.replace("pause", "kill") + checks)
     run = json.loads(knhk("run", "small.toml", "--json", code=1))
     assert run["anomalies"] == ["availability/over-budget"] and run["smallest"]["steps"] > 50
+
+
+def test_campaigns_ends_with_one_explanation_of_alike_failures(knhk):
+    for name in ("first", "second"):
+        Path(f"{name}.toml").write_text(POWER_LOSS.replace("NAME", name))
+    arguments = ("campaigns", "first.toml", "second.toml", "forgers", *HASTY)
+    text = knhk(*arguments, code=1)
+    assert "first: invalid, NOT as expected: durability/lost-write" in text
+    assert text.count("verdict: ") == 1 and "the same anomaly is in: second" in text
+    assert text.splitlines()[-2].startswith("repeat it: ") and text.count("forgers") == 1
+    everything = knhk(*arguments, "--verbose", code=1)
+    assert everything.count("repeat it: ") == everything.count("forgers") == 2
