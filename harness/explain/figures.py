@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import suppress
 
 from checkers.compose import CHECKERS
@@ -51,3 +52,11 @@ def measured(result: CheckResult) -> str:
         with suppress(KeyError):
             phrases.append(phrase.format_map(figures))
     return "; ".join(phrases) or rule(result.checker) or "no anomaly"
+
+
+def outcome_words(result: CheckResult) -> str:
+    """Return the main figures of a valid result, and otherwise how many anomalies of each name it has."""
+    if result.validity == "valid":
+        return measured(result)
+    counts = result.figures.get("anomalies") or Counter(anomaly.name for anomaly in result.anomalies)
+    return ", ".join(f"{count} {name}" for name, count in counts.items())

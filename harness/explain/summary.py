@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -12,7 +11,7 @@ from checkers.history import FaultEvent, History, Invoke
 from checkers.verdict import CheckResult, Verdict
 from checkers.words import clip, counted
 from faults.planned import PlannedFault
-from harness.explain.figures import duration, measured
+from harness.explain.figures import duration, measured, outcome_words
 from harness.explain.program_log import exception_lines, exceptions_of
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import targets
@@ -172,7 +171,6 @@ def _invalid(verdict: Verdict) -> Iterator[str]:
     examples = list(distinct.values())[:EXAMPLES_SHOWN]
     for result in verdict.results:
         if result.validity == "invalid":
-            counts = result.figures.get("anomalies") or Counter(anomaly.name for anomaly in result.anomalies)
-            yield _head(result, clip(", ".join(f"{count} {name}" for name, count in counts.items()), MESSAGE_SHOWN))
+            yield _head(result, clip(outcome_words(result), MESSAGE_SHOWN))
             for anomaly in (first[name] for name in examples if name.startswith(f"{result.checker}/")):
                 yield f"{_INDENT}{anomaly.name}: {clip(anomaly.message, MESSAGE_SHOWN)}"

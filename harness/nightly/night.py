@@ -205,7 +205,7 @@ def _lanes(
         where = where_to(backend, subject)
         problem = kind.missing(where.subject)
         if problem is not None:
-            left_out.append(Part(backend, None, f"left out: {problem}"))
+            left_out.append(Part(backend, None, f"left out: {problem.removeprefix(f'{backend}: ')}"))
             continue
         fitting, others = possible(everything if kind.virtual_time else some, where)
         (simulated if kind.virtual_time else real).extend(fitting)

@@ -77,8 +77,13 @@ def compared(store: Path) -> Compared | None:
         seen={one: _when(one, nights) for one in tonight.failures},
         gone={one: _when(one, nights) for one in left_open if one not in tonight.failures},
         times=[one.timestamp() for one in times],
-        trends=[Trend(name, [one.figures.get(name) for one in nights]) for name in tonight.figures],
+        trends=[Trend(_title(name), [one.figures.get(name) for one in nights]) for name in tonight.figures],
     )
+
+
+def _title(figure: str) -> str:
+    """nights.jsonl keeps the released names of figures, so that a trend includes older nights."""
+    return figure.replace("seeds a second", "seeds per second")
 
 
 def _when(failure: str, nights: list[Night]) -> str:

@@ -39,7 +39,8 @@ class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
 class Failure(msgspec.Struct, kw_only=True):
     """Failed runs of one subject with the same cause, as far as their smallest schedules tell.
 
-    The newest run explains the failure.  `alike` counts further runs that are not stored.
+    The newest run explains the failure.  `alike` counts further runs that are not stored.  `is_shrunk` says that the
+    schedule has few steps.
     """
 
     fingerprint: str
@@ -50,6 +51,7 @@ class Failure(msgspec.Struct, kw_only=True):
     repeat: str
     runs: list[RunEntry]
     alike: int = 0
+    is_shrunk: bool = False
     subject: SubjectEntry = NOT_RECORDED
 
 
@@ -133,12 +135,14 @@ class Collector:
         self._unreadable.append(str(error) if str(path) in str(error) else f"{path}: {error}")
 
     def overview(self) -> Overview:
-        """What the runs taken so far show.  Failures are sorted by their first run, the newest first."""
+        """What the runs taken so far show.  Shrunk failures come first, and among equals the newest."""
         counted = [(self._subject_of(run), run) for run in self._counted]
         alike = Counter((subject.identity, run.fingerprint) for subject, run in counted)
         for key, failure in self._failures.items():
             failure.alike = alike[key]
-        failures = sorted(self._failures.values(), key=lambda one: min(run.when for run in one.runs), reverse=True)
+        failures = sorted(
+            self._failures.values(), key=lambda one: (one.is_shrunk, min(run.when for run in one.runs)), reverse=True
+        )
         runs = sorted(self._runs, key=lambda one: one.when, reverse=True)
         return Overview(failures, _tallies(runs, counted), runs, self._unreadable, self._night)
 
@@ -164,6 +168,7 @@ def _failure(run: StoredRun, runs: list[RunEntry]) -> Failure:
         schedule=run.schedule,
         repeat=run.repeat,
         runs=runs,
+        is_shrunk=run.is_shrunk,
         subject=run.subject,
     )
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -12,6 +12,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.history import History
 from checkers.verdict import Anomaly, CheckResult
 from harness.errors import BadInput
+from harness.explain.figures import outcome_words
 from harness.explain.program_log import exceptions_of, relevant_lines, traceback_lines
 from harness.explain.ticks_table import ticks_cells
 from harness.report.charts import chart_data
@@ -25,6 +26,7 @@ from harness.run.store import HISTORY, LOG, NODES, PLAN, VERDICT
 from harness.search.smallest import knhk
 
 EXAMPLES = 5
+HIT_KEYS = ("bites", "bit", "of")
 LOG_BYTES = 8_000
 POINTS_MIN = 5
 """Charts of fewer operations say nothing."""
@@ -72,7 +74,7 @@ def _schedule(run: StoredRun) -> Iterator[Markup]:
     first = first_anomaly(shown)
     if first is None or shown.evidence is None:
         return
-    yield tag("h2", "The smallest schedule that shows it" if run.schedule else "The events that contradict each other")
+    yield tag("h2", "The smallest schedule that shows it" if run.is_shrunk else "The events that contradict each other")
     yield tag("p", tag("strong", f"{first.name}: "), first.message, class_="finding")
     if first.name == "not-linearizable" and "calls" in first.data:
         yield intervals(first, fault_spans(shown.evidence))
@@ -89,7 +91,7 @@ def _schedule(run: StoredRun) -> Iterator[Markup]:
     yield command(run.repeat)
     if run.schedule:
         yield tag("details", tag("summary", "The schedule in words"), lines(run.schedule))
-    else:
+    if not run.is_shrunk:
         yield tag("p", "Search for a smaller schedule:")
         yield command(knhk("shrink", run.path))
 
@@ -193,8 +195,10 @@ def _checkers(results: Sequence[CheckResult]) -> Iterator[Markup]:
             yield tag("h2", "Ticks of 250 ns against their budgets")
             yield table(headers, cells, numbers=len(headers) - 2)
     yield tag("h2", "Checkers")
-    rows = [[one.checker, validity(one.validity), _notes([_figures(one), *one.notes])] for one in results]
-    yield table(["checker", "verdict", "figures and notes"], rows)
+    rows = [[one.checker, validity(one.validity), _notes([outcome_words(one), *one.notes])] for one in results]
+    yield table(["checker", "verdict", "what it found"], rows)
+    counters = table(["checker", "counters"], [[one.checker, _figures(one)] for one in results])
+    yield tag("details", tag("summary", "All counters"), counters)
 
 
 def _notes(texts: Sequence[str]) -> Markup:
@@ -220,9 +224,17 @@ def _proofs(evidence: Evidence) -> Iterator[list[str]]:
     for entry in evidence.header.faults:
         events = [one.event for one in evidence.faults if one.event.fault == entry.id]
         when = ", ".join(f"{one.stage} {one.t / 1e9:.3f} s" for one in events)
-        seen = [f"{key} {value}" for one in events for key, value in one.evidence.items()]
+        seen = [words for one in events for words in _seen(one.evidence)]
         notes = [one.note for one in events if one.note and one.note != entry.what]
         yield [entry.what, when or "never", ", ".join([*seen, *notes]) or "not seen"]
+
+
+def _seen(evidence: Mapping[str, object]) -> Iterator[str]:
+    """The evidence of a fault.  The history's keys `bites`, `bit` and `of` count its effects and its targets."""
+    if isinstance(hits := evidence.get("bites"), int):
+        targets = f" on {evidence['bit']} of {evidence['of']} targets" if {"bit", "of"} <= evidence.keys() else ""
+        yield count(hits, "effect") + targets
+    yield from (f"{key.replace('_', ' ')} {value}" for key, value in evidence.items() if key not in HIT_KEYS)
 
 
 def _files(run: Path) -> Iterator[Markup]:

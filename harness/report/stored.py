@@ -69,10 +69,13 @@ class StoredRun(NamedTuple):
 
     @property
     def schedule(self) -> list[str]:
-        """The smallest schedule as lines of text.  Empty if there is none, or if it is long."""
-        if self.smallest is None or size(self.smallest.plan) > EVENTS_SHOWN:
-            return []
-        return [one.strip() for one in schedule_lines(self.smallest.plan)]
+        """The smallest schedule as lines of text, folded if it is long.  Empty if there is none."""
+        return [one.strip() for one in schedule_lines(self.smallest.plan)] if self.smallest is not None else []
+
+    @property
+    def is_shrunk(self) -> bool:
+        """Whether the run has a smallest schedule of few steps."""
+        return self.smallest is not None and size(self.smallest.plan) <= EVENTS_SHOWN
 
     @property
     def repeat(self) -> str:

@@ -93,15 +93,15 @@ def reason(error: BaseException) -> str:
 
 def _no_answer(said: str) -> str:
     """Return one line about an error that is not an answer of the Docker engine."""
-    lower = said.lower()
+    lower, named = said.lower(), os.environ.get("DOCKER_HOST")
+    host = f" (DOCKER_HOST is {named})" if named else ""
     if "permission denied" in lower:
         return "permission to use the Docker daemon is denied: join the group docker, or be root"
     if any(one in lower for one in SILENCES):
-        return f"no Docker daemon answers: start dockerd, or set DOCKER_HOST ({said[:200]})"
+        return f"no Docker daemon answers: start dockerd, or set DOCKER_HOST{host}"
     if "timed out" in lower:
         return f"the Docker daemon does not answer in time ({said[:200]})"
-    named = os.environ.get("DOCKER_HOST")
-    return f"{said[:300]} (DOCKER_HOST is {named})" if named else said[:300]
+    return f"{said[:300]}{host}"
 
 
 def _bad_address(error: BaseException) -> str:

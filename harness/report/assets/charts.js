@@ -253,7 +253,7 @@
   const line = (label, name, dash) => ({ label, stroke: () => color(name), width: 2, dash, points: { show: false } });
   timeChart("throughput", {
     series: [{}, line("acknowledged", "good"), line("refused", "other", [8, 4]), line("no answer", "text", [2, 3])],
-    axes: axes("a second"),
+    axes: axes("per second"),
   }, run.throughput);
 
   const curves = Object.entries(run.percentiles.lines);

@@ -5,7 +5,7 @@ import re
 import shlex
 from html.parser import HTMLParser
 from pathlib import Path
-from shutil import copytree, rmtree, which
+from shutil import copytree, ignore_patterns, rmtree, which
 from subprocess import run
 from threading import Thread
 
@@ -88,6 +88,21 @@ def test_the_pages_name_the_failure_and_the_command_that_repeats_it(store):
     assert "1 distinct failure in 2 runs" in text_of(index)
     assert "wrong-value" not in text_of(runs["baseline"])
     assert all((index.parent / name).is_file() for name in re.findall(r'href="([^"]+\.html)"', index.read_text()))
+
+
+def test_a_page_has_words_before_counters(store):
+    text = text_of(pages(store)[1]["registers"])
+    assert text.index("requests succeeded") < text.index("All counters") < text.index("latency_p50_ms")
+    assert re.search(r"\d effects, .*dropped \d", text) and "bites" not in text
+
+
+def test_a_long_schedule_is_folded_and_follows_the_short_ones(store, tmp_path):
+    short = copytree(store / "registers/latest", tmp_path / "registers/20260101T000000.000000Z-0")
+    long = tmp_path / "registers/20260102T000000.000000Z-0"
+    for copy in (long, long / "smallest"):
+        copytree(short, copy, ignore=ignore_patterns("smallest"))
+    first, second = json.loads((write_report(tmp_path).parent / "report.json").read_text())["failures"]
+    assert str(short) in first["repeat"] and "operations within" in " ".join(second["schedule"])
 
 
 def test_a_node_that_only_ends_like_another_is_left_out(store, tmp_path):
