@@ -1,0 +1,120 @@
+"""The manual's commands and TOML samples are accepted, and its adapters run beside stand-ins for the user's program."""
+
+import re
+import shlex
+import sys
+import tomllib
+from pathlib import Path
+
+import pytest
+import tomli_w
+
+import knhk
+from harness.cli import build_parser, main
+from harness.plan.campaign import parse_campaign
+from harness.project import find_project
+from harness.run.fit import SIMULATOR, plan_for
+from harness.subject import read_subject
+from tests.harness.servers.servers_here import needs_namespaces
+
+ROOT = Path(__file__).parents[2]
+DOCS = ROOT / "docs"
+LEAST = {"name": "a", "shows": "b", "workloads": [{"type": "gset"}]}
+MYMESH = """
+from async_set import AsyncSet, Journal
+
+class Mesh(AsyncSet):
+    def __init__(self, listen, seeds, path):
+        super().__init__(Journal(path / "journal"), listen[0], [ip for ip, _ in seeds], secret=b"")
+
+    async def add(self, key, value):
+        super().add(key, value)
+
+    elements = AsyncSet.read
+"""
+MYDB = """
+import json, sqlite3
+
+class connect:
+    def __init__(self, ip, port, retries):
+        self.db = sqlite3.connect(__file__ + ".db", isolation_level=None, check_same_thread=False)
+        self.db.executescript("pragma synchronous = off; create table if not exists kv (key primary key, value)")
+
+    def get(self, key):
+        row = self.db.execute("select value from kv where key = ?", [key]).fetchone()
+        return row and json.loads(row[0])
+
+    def put(self, key, value):
+        self.db.execute("replace into kv values (?, ?)", [key, json.dumps(value)])
+
+    def swap(self, key, old, new):
+        self.db.execute("insert or ignore into kv values (?, 'null')", [key])
+        values = [json.dumps(new), key, json.dumps(old)]
+        return self.db.execute("update kv set value = ? where key = ? and value = ?", values).rowcount
+"""
+GREETS_ITS_PEERS = """
+import socket, sys, time
+
+while not time.sleep(0.1):
+    for peer in sys.argv[-1].split(","):
+        socket.socket(type=socket.SOCK_DGRAM).sendto(b"hello", (peer, 7000))
+"""
+
+
+def blocks(page, language=r"\w*"):
+    found = re.findall(r"^```(\w*)\n(.*?)^```", (DOCS / page).read_text(encoding="utf-8"), re.S | re.M)
+    return [text for name, text in found if re.fullmatch(language, name)]
+
+
+@pytest.mark.parametrize("page", sorted(str(path.relative_to(DOCS)) for path in DOCS.rglob("*.md")))
+def test_commands_have_options_campaigns_and_files_that_exist(page):
+    text = "".join(blocks(page)).replace("\\\n", " ")
+    for line in re.findall(r"^(?:\$ |sudo )?(?:\./)?knhk (.*)", text, re.M):
+        words = shlex.split(re.sub(r" [>|] .*", "", line), comments=True)
+        options = build_parser().parse_args(words)
+        assert all((ROOT / word).exists() for word in words if word.startswith("docs/")), line
+        named = [*getattr(options, "campaigns", []), *filter(None, [getattr(options, "campaign", None)])]
+        for campaign in (name for name in named if name.name != "my-campaign" and not name.suffix):
+            assert find_project().campaign_file(campaign).is_file(), line
+
+
+@pytest.mark.parametrize("sample", [*blocks("checkers.md", "toml"), *blocks("campaigns.md", "toml")[1:]])
+def test_a_part_of_a_campaign_compiles(sample):
+    campaign = parse_campaign(tomli_w.dumps(LEAST | tomllib.loads(sample)).encode(), source="docs")
+    assert plan_for(campaign, 0, SIMULATOR, source="docs").operations
+
+
+def test_the_samples_of_subjects_and_settings_are_read(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("campaigns").mkdir()
+    Path("adapter.py").write_text(blocks("servers.md", "python")[0])
+    ports, toxic = blocks("toxics.md", "toml")
+    for sample in (*blocks("images.md", "toml"), *blocks("owned-keys.md", "toml"), ports):
+        table = tomllib.loads(blocks("servers.md", "toml")[0]) | tomllib.loads(sample)
+        Path("subject.toml").write_text(tomli_w.dumps(table))
+        assert list(read_subject(Path("subject.toml")).types) == table["types"]
+    assert parse_campaign(tomli_w.dumps(LEAST | tomllib.loads(toxic)).encode(), source="docs").faults[0].port == "peer"
+    Path("pyproject.toml").write_text(blocks("project.md", "toml")[0])
+    assert find_project().subject.name == "subject.toml"
+
+
+def test_the_adapter_of_an_asyncio_program(tmp_path):
+    (tmp_path / "async_set.py").write_text((DOCS / "examples/async-set/async_set.py").read_text())
+    (tmp_path / "mymesh.py").write_text(MYMESH)
+    (tmp_path / "adapter.py").write_text(blocks("asyncio.md", "python")[0])
+    (tmp_path / "subject.toml").write_text('name = "mymesh"\nadapter = "adapter.py"\ntypes = ["gset"]')
+    assert knhk.run("halves", seed=1, subject=tmp_path / "subject.toml", store=tmp_path).verdict.validity == "valid"
+
+
+@needs_namespaces
+def test_the_adapter_of_a_server(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    monkeypatch.setattr("harness.diagnose.check_subject.adapter.LOAD_S", 1.3)
+    Path("mydb").write_text(f"#!{sys.executable}{GREETS_ITS_PEERS}")
+    Path("mydb").chmod(0o755)
+    Path("mydb.py").write_text(MYDB)
+    empties_the_data = "def prepare(nodes): open(mydb.__file__ + '.db', 'w').close()"
+    Path("adapter.py").write_text(blocks("servers.md", "python")[0] + empties_the_data)
+    Path("subject.toml").write_text(blocks("servers.md", "toml")[0])
+    assert main(["check-subject", "subject.toml"]) == 0, capsys.readouterr().out
