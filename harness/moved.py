@@ -83,6 +83,9 @@ NAMES = {
         ),
         **dict.fromkeys(("init", "clean", "doctor", "completion", "check_subject", "bench"), "harness.setup_commands"),
     },
+    "harness.diagnose.mutants": dict.fromkeys(
+        ("ENDING_S", "PROCESSES", "TIMEOUT_S", "marks"), "harness.diagnose.launcher"
+    ),
     "harness.node_class": {"NOT_THEIRS": "harness.watchdog.detect"},
     "harness.plan.bounds": {"RETURNS": "harness.adapters.mesh.header", "quorum_entry": "harness.adapters.mesh.header"},
     "harness.plan.check": {"SAMPLED": "harness.adapters.mesh.deadline"},

@@ -17,7 +17,8 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from harness.diagnose.mutants import Launcher, PlantedBug, campaign_of, chosen_bugs, last_line
+from harness.diagnose.launcher import Launcher, last_line
+from harness.diagnose.mutants import PlantedBug, campaign_of, chosen_bugs
 from harness.errors import EXIT_VALID, BadInput
 from harness.output import plain, record, say
 from harness.progress import progress

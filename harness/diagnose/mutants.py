@@ -20,13 +20,10 @@ subject, and the harness itself has no bug.  A bug that only costs time has no S
 from __future__ import annotations
 
 import ast
-import os
-import subprocess
 import sys
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -34,8 +31,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from harness.backends.kind import ROOT
-from harness.backends.local.processes import OWNER, owner_mark
+from harness.diagnose.launcher import LAUNCHER, Launcher, last_line
 from harness.errors import EXIT_INVALID, EXIT_VALID, BadInput
 from harness.output import plain, record, say
 from harness.plan.bundled import bundled, large
@@ -44,16 +40,12 @@ from harness.run.fit import Where
 from harness.search.sweep import SweepResult, sweep_campaign
 from harness.subject import CONFIG, REFERENCE, Subject
 
-LAUNCHER = "launch.py"
+BATCH = 6
+"""So many campaigns share a process when they run without a bug, because its start takes as long as a run."""
 NOTHING = "nothing"
-TIMEOUT_S = 1800
-ENDING_S = 10
 PLANTED_IN_IMAGE = "/opt/knhk/app/tests/planted_bugs"
 _PATHS = ("property", "campaign")
-PROCESSES = Path("/proc/self")
 _STALE = ("TypeError", "AttributeError", "NameError", "ImportError", "ModuleNotFoundError", "KeyError")
-_WIDE = "1000"
-"""Columns of pytest's output.  The summary then shows the full reason why a test failed."""
 
 
 @dataclass(frozen=True)
@@ -231,60 +223,7 @@ def _hunts(launcher: Launcher, bugs: Sequence[PlantedBug], seeds: int, jobs: int
             return _hunt_property(launcher, bug)
         return _hunt_campaign(launcher, bug, seeds)
 
-    with ThreadPoolExecutor(max_workers=jobs) as pool:
-        try:
-            yield from pool.map(hunt, bugs)
-        except BaseException:  # interrupted, or a bug that cannot run: do not wait for the rest
-            pool.shutdown(wait=False, cancel_futures=True)
-            launcher.end()
-            raise
-
-
-def marks() -> dict[str, str]:
-    """Variables for the environment of a process, by which `clean` finds it."""
-    return {OWNER: owner_mark()} if PROCESSES.exists() else {}
-
-
-class Launcher:
-    """Runs commands with a planted bug in the mesh, each in a new process.  Several threads may use it."""
-
-    def __init__(self, directory: Path) -> None:
-        self.directory = directory.resolve()
-        self._running: set[subprocess.Popen[str]] = set()
-        self._ended = False
-
-    def run(self, bug: str, arguments: Sequence[str]) -> subprocess.CompletedProcess[str]:
-        """Run a command such as pytest in a new process in which `bug` is planted.  Raises TimeoutExpired."""
-        command = [sys.executable, str(self.directory / LAUNCHER), bug, *arguments]
-        environment = {**os.environ, "COLUMNS": _WIDE, **marks()}
-        # In a user's project, a command of the harness would test that project's subject.
-        cwd = ROOT if "harness" in arguments[:1] else None
-        with subprocess.Popen(
-            command, cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environment
-        ) as process:
-            self._running.add(process)
-            try:
-                if self._ended:
-                    process.terminate()
-                out, said = process.communicate(timeout=TIMEOUT_S)
-            except BaseException:
-                process.terminate()  # SIGTERM lets it end its own worker processes
-                with suppress(subprocess.TimeoutExpired):
-                    process.wait(ENDING_S)
-                process.kill()
-                raise
-            finally:
-                self._running.discard(process)
-        return subprocess.CompletedProcess(command, process.returncode, out, said)
-
-    def end(self) -> None:
-        """End all commands that still run, and each command that begins later.
-
-        This uses SIGTERM, because processes that a shell has started in the background may ignore SIGINT.
-        """
-        self._ended = True
-        for process in list(self._running):
-            process.terminate()
+    return launcher.each(hunt, bugs, jobs)
 
 
 def _hunt_property(launcher: Launcher, bug: PlantedBug) -> Hunt:
@@ -349,26 +288,37 @@ def _false_alarms(
     where = {campaign_of(launcher.directory, bug.where) for bug in bugs if bug.path == "campaign"}
     if everything:
         where |= set(bundled().values())
-    for tests in properties:
-        hunt = _hunt_property(launcher, PlantedBug(NOTHING, "", "property", tests))
-        if hunt.caught_by or hunt.trouble:
-            yield f"{tests}: {hunt.caught_by or hunt.trouble}"
-    for path in progress(sorted(where), total=len(where), what="unchanged mesh"):
-        sweep = ["harness", "sweep", str(path), "--seeds", f"0-{seeds - 1}", "--jobs", str(jobs), "--json"]
-        done = launcher.run(NOTHING, sweep)
+    paths = sorted(where)
+    checks = [
+        partial(_failing_campaigns, launcher, paths[at : at + BATCH], seeds, jobs if len(paths) <= BATCH else 1)
+        for at in range(0, len(paths), BATCH)
+    ]
+    checks += [partial(_failing_tests, launcher, tests) for tests in properties]
+    results = launcher.each(lambda check: list(check()), checks, jobs)
+    for alarms in progress(results, total=len(checks), what="unchanged mesh"):
+        yield from alarms
+
+
+def _failing_tests(launcher: Launcher, tests: str) -> Iterator[str]:
+    hunt = _hunt_property(launcher, PlantedBug(NOTHING, "", "property", tests))
+    if hunt.caught_by or hunt.trouble:
+        yield f"{tests}: {hunt.caught_by or hunt.trouble}"
+
+
+def _failing_campaigns(launcher: Launcher, paths: Sequence[Path], seeds: int, jobs: int) -> Iterator[str]:
+    """Sweep the campaigns in one process.  If that ends early, another one takes the campaigns that are left."""
+    sweep = ["harness", "sweep", *map(str, paths), "--seeds", f"0-{seeds - 1}", "--jobs", str(jobs), "--json"]
+    done = launcher.run(NOTHING, sweep)
+    lines = done.stdout.splitlines()
+    for at, path in enumerate(paths):
         try:
-            result = msgspec.json.decode(done.stdout, type=SweepResult)
+            result = msgspec.json.decode("".join(lines[at : at + 1]), type=SweepResult)
         except msgspec.DecodeError:
             yield f"{path.name}: {last_line(done)}"
-            continue
+            yield from _failing_campaigns(launcher, paths[at + 1 :], seeds, jobs) if paths[at + 1 :] else ()
+            return
         for one in result.unexpected:
             yield f"{path.name} seed {one.seed}: {one.validity}, {', '.join(one.anomalies)}"
-
-
-def last_line(done: subprocess.CompletedProcess[str]) -> str:
-    """Return the last line that a command printed.  It says why the command gave no result."""
-    lines = (done.stderr.strip() or done.stdout.strip()).splitlines()
-    return lines[-1][:200] if lines else f"exit {done.returncode}, nothing said"
 
 
 def _print_table(hunts: Sequence[Hunt]) -> None:

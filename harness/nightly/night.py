@@ -22,7 +22,8 @@ import msgspec
 
 from harness.backends.registry import BACKENDS
 from harness.diagnose import canary
-from harness.diagnose.mutants import LAUNCHER, hunt
+from harness.diagnose.launcher import LAUNCHER
+from harness.diagnose.mutants import hunt
 from harness.errors import BadInput
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import fingerprint

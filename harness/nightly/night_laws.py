@@ -20,7 +20,7 @@ from typing import Literal
 import msgspec
 
 from harness.backends.kind import ROOT, in_checkout
-from harness.diagnose.mutants import marks
+from harness.diagnose.launcher import marks
 
 ROUNDS = (5, 25, 100, 500, 2_500, 20_000)
 """The examples per property in each round."""

@@ -22,7 +22,7 @@ from harness.backends.local import processes
 from harness.backends.local.processes import OWNER, owner_mark
 from harness.cli import main
 from harness.diagnose import doctor
-from harness.diagnose.mutants import Launcher
+from harness.diagnose.launcher import Launcher
 from harness.ending import end_as_interrupted
 from harness.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from harness.plan.bundled import bundled
@@ -438,6 +438,18 @@ def test_mutants_names_what_catches_a_bug_and_what_escapes(launcher, capsys):
     printed = capsys.readouterr().out
     assert "NOT CAUGHT" in printed and "0 of 1 planted bugs caught" in printed
     assert "they show only on real nodes (--backend local): slow" in printed
+
+
+def test_false_alarms_are_named_although_campaigns_share_a_process(launcher, capsys):
+    (launcher / "campaigns").mkdir()
+    tiny = 'name = "a"\nshows = "b"\nload.duration_s = 1\nworkloads = [{ type = "gset" }]\n'
+    wrong = tiny + 'expect = { validity = "invalid", anomalies = ["lost-write"] }'
+    for name, text in {"a": tiny, "b": "unreadable", "c": wrong}.items():
+        (launcher / f"campaigns/{name}.toml").write_text(text)
+        (launcher / f"{name}.py").write_text(f'"""None."""\nSHOWS = "campaign {name}.toml"\nplant = dict')
+    assert main(["mutants", "a", "b", "c", "--bugs", str(launcher), "--seeds", "1", "--false-alarm-seeds", "1"]) == 1
+    alarms = re.findall("^false alarm on the unchanged mesh: (.*?):", capsys.readouterr().out, re.M)
+    assert alarms == ["b.toml", "c.toml seed 0"]
 
 
 @pytest.mark.parametrize("field", ["name", "shows"])
