@@ -29,6 +29,7 @@ from harness.search.judge import Imports, expected, judge, judge_all, stored_his
 from harness.search.smallest import (
     AT_ONCE_S,
     SMALLEST,
+    UNFINISHED,
     Smallest,
     find_smallest,
     found_lines,
@@ -188,6 +189,7 @@ def show(path: Path, *, event: int | None) -> int:
     With `event`, show the event in this line.
     """
     from harness.explain.show import event_lines, explanation
+    from harness.report.stored import read_messages
 
     whole = find(path, HISTORY)
     if event is not None:
@@ -201,7 +203,14 @@ def show(path: Path, *, event: int | None) -> int:
     header = history.header
     record({**run_record(history, verdict), "run": shown.parent})
     say(f"{header.campaign} seed {header.seed}: {verdict.validity}")
-    say(f"the claim under test: {header.plan.get('shows', '-')}", "", *explanation(history, verdict), "")
+    try:
+        messages = read_messages(shown.parent)
+    except BadInput as error:  # the verdict does not depend on this file
+        messages = None
+        say(f"note: {error}")
+    is_smallest = shown.parent.name == SMALLEST and not shown.with_name(UNFINISHED).exists()
+    say(f"the claim under test: {header.plan.get('shows', '-')}", "")
+    say(*explanation(history, verdict, messages=messages, is_smallest=is_smallest), "")
     say(f"one event in full, by its line: {knhk('show', shown.parent)} --event LINE")
     say(f"repeat it: {knhk('replay', shown.parent)}")
     if shown != whole:

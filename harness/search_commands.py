@@ -20,7 +20,6 @@ from harness.run.fit import Where, possible
 from harness.search.coverage import Coverage
 from harness.search.smallest import (
     AT_ONCE_S,
-    SMALLEST,
     knhk,
     smallest_size,
     stored_lines,
@@ -181,14 +180,10 @@ def nightly(*, seconds: float, subject: Path | None, nights: Path, bugs: Path, j
     Return 0 if the night is green.
     """
     from harness.nightly.night import run_night
+    from harness.nightly.night_words import night_lines
 
     store, night = run_night(nights, seconds=seconds, subject=subject, bugs=bugs, jobs=jobs)
-    for part in night.parts:
-        say(f"{part.name}: {part.said}")
-    if night.failures:
-        say("", *(f"failure in {name} on {backend}: {failure}" for failure, (name, backend) in night.seen_in.items()))
-        shrunk = (path.parent for path in sorted(store.glob(f"*/*-*/{SMALLEST}")))
-        say(*(stored_lines(run) if (run := min(shrunk, key=smallest_size, default=None)) else ()), "")
+    say(*night_lines(night, store))
     say(f"the night is {'red' if night.red else 'green'}")
     record({**msgspec.structs.asdict(night), "red": night.red, "store": store})
     report(store)

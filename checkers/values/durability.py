@@ -36,7 +36,7 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
 from checkers.history import Element
 from checkers.verdict import Anomaly, CheckResult, result
-from checkers.words import nodes, short
+from checkers.words import nodes, nodes_that, short
 
 NAME = "durability"
 
@@ -122,6 +122,8 @@ def _lost(evidence: Evidence, found: _Object, element: Element, adds: list[Opera
         f"{found.name}: element {short(element)}, acknowledged by node {vouched[0].node}, is absent from the "
         f"final reads of {nodes(absent)}"
     )
+    if holders := [node for node, _, members in finals if element in members]:
+        said += f"; {nodes_that(holders, 'has', 'have')} it"
     events = [vouched[0].number, *(event for _, event in lacking)]
     return Anomaly("lost-write", said, events, {"object": found.name, "element": element, "nodes": absent})
 

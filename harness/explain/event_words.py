@@ -77,6 +77,9 @@ class EventWords:
         for one in (*self.evidence.operations, *self.evidence.unfinished):
             self.operations[one.invoked_at] = self.operations[one.completed_at] = one
         self._faults = {one.id: one for one in self.evidence.header.faults}
+        planned = history.header.plan.get("faults", [])
+        self.lasting = {fault["id"] for fault in planned if fault["fault"].get("mode") == "step"}
+        """The skews that leave a clock wrong after their end."""
         self._crdts = {entry.name for entry in history.header.objects if entry.type in TYPES}
         self._agents = {one.agent: one.index for one in history.header.nodes}
         self._reads = {one.invoke.op: one for one in self.evidence.operations if one.invoke.action == "read"}
@@ -160,7 +163,10 @@ class EventWords:
             if count and isinstance(count, int)
         )
         hits = event.evidence.get("bites")
-        counts = counts or (counted(hits, "effect") if hits and isinstance(hits, int) else "")
+        if not counts and hits and isinstance(hits, int) and hits != event.evidence.get("of"):  # more than its nodes
+            counts = counted(hits, "effect")
+        if event.stage == "lifted" and event.fault in self.lasting:
+            counts = "the clock stays wrong"
         return f"fault {self.fault(event.fault)} {stage[event.stage]}{f' ({counts})' if counts else ''}"
 
     def _node(self, event: NodeEvent) -> str:

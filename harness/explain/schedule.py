@@ -14,6 +14,7 @@ from checkers.words import clip, short
 from faults.kinds.kind import LinksFault
 from faults.kinds.leave import Leave
 from faults.kinds.restore import Restore
+from faults.kinds.skew import Skew
 from faults.kinds.small_frames import SmallFrames
 from faults.planned import At, PlannedFault, Trigger
 from harness.explain.event_words import EventWords, between, request
@@ -95,6 +96,11 @@ def fingerprint(plan: Plan, verdict: Verdict) -> str:
     return f"{target}: {', '.join(kinds)}"
 
 
+def folded(failure: str) -> str:
+    """Return a fingerprint for people: "add, add, add, kill" becomes "3 x add, kill"."""
+    return re.sub(r"\b([\w-]+)(?:, \1(?=,|$)){2,}", lambda run: f"{run[0].count(',') + 1} x {run[1]}", failure)
+
+
 def _kind(one: PlannedOperation | PlannedFault) -> str:
     return one.action if isinstance(one, PlannedOperation) else one.fault.__struct_config__.tag  # type: ignore[return-value]
 
@@ -121,6 +127,8 @@ def _what(one: PlannedOperation | PlannedFault) -> str:
         return one.what
     if isinstance(one.fault, Restore):
         end = "at the heal" if one.duration_ns is None else f"{duration(one.duration_ns / 1e9)} later"
+    if isinstance(one.fault, Skew) and one.fault.mode == "step":
+        end = "and the clock stays wrong, also after the heal"
     start = one.start
     trigger = f", after {start.after} {start.count} of node {start.node}" if isinstance(start, Trigger) else ""
     links = between(one.fault.links) if isinstance(one.fault, LinksFault) and not one.leader else ""

@@ -5,6 +5,7 @@ If the run has a smallest schedule, that is explained, because it has only the e
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
@@ -13,6 +14,7 @@ from checkers.evidence.reach import DOWN
 from checkers.history import FIRST_LINE, Element, History
 from checkers.verdict import Verdict
 from checkers.words import clip, counted, nodes
+from harness.backends.simulator.messages import Messages
 from harness.errors import BadInput
 from harness.explain.event_words import ID_SHOWN, EventWords
 from harness.explain.figures import rule
@@ -24,18 +26,24 @@ from harness.plan.plan import Plan
 LINES_SHOWN = 24
 """The most events that are shown for one anomaly."""
 NEIGHBOURS = 5
+SENDERS_SHOWN = 5
 _TURNS = ("crashed", "state", "proven", "suspected", "cleared")
 """The events that change what a node does."""
 
 
-def explanation(history: History, verdict: Verdict) -> Iterator[str]:
+def explanation(
+    history: History, verdict: Verdict, *, messages: Messages | None = None, is_smallest: bool = False
+) -> Iterator[str]:
     """Yield lines that explain a run: its schedule, then the first anomaly of each name with what led to it.
 
-    At the end come the checkers with an unknown result, and their reasons.
+    At the end come the checkers with an unknown result, and their reasons.  `is_smallest` says that shrinking has
+    come to its end.
     """
     words = EventWords(history)
     if history.header.plan:
-        yield from _schedule(msgspec.convert(history.header.plan, Plan), words)
+        yield from _schedule(msgspec.convert(history.header.plan, Plan), words, is_smallest)
+    if messages is not None:
+        yield _traffic(words, messages)
     found = {
         f"{one.checker}/{anomaly.name}": (one, anomaly) for one in verdict.results for anomaly in one.anomalies[::-1]
     }
@@ -47,11 +55,11 @@ def explanation(history: History, verdict: Verdict) -> Iterator[str]:
         yield from ("", f"{anomaly.name}{times}: {clip(anomaly.message, 2000)}")
         if demanded := rule(result.checker):
             yield f"  the rule of {result.checker}: {demanded}."
-        same = explained.setdefault(tuple(anomaly.events), anomaly.name)
+        same = explained.setdefault(tuple(_around(words, anomaly.events)), anomaly.name)
         if same == anomaly.name or not anomaly.events:
             yield from _what_happened(words, anomaly.events, anomaly.data.get("element"))
         else:
-            yield f"  the events are those of {same}"
+            yield f"  the events are those of {same}; this anomaly cites {clip(str(anomaly.events)[1:-1], 80)}"
     for name in targets(list(found))[:1]:
         yield from relevant_lines(history, found[name][1])
     yield from exception_lines(history)
@@ -60,10 +68,23 @@ def explanation(history: History, verdict: Verdict) -> Iterator[str]:
             yield from ("", f"{one.checker} is unknown:", *(f"  {note}" for note in one.notes))
 
 
-def _schedule(plan: Plan, words: EventWords) -> Iterator[str]:
-    hint = " (knhk shrink searches for the steps that matter)" if size(plan) > EVENTS_SHOWN else ""
+def _schedule(plan: Plan, words: EventWords, is_smallest: bool) -> Iterator[str]:
+    hint = "shrinking could leave out no step" if is_smallest else "knhk shrink searches for the steps that matter"
+    hint = f" ({hint})" if size(plan) > EVENTS_SHOWN else ""
     yield f"the schedule, on {counted(plan.cluster.nodes, 'node')}{hint}:"
     yield from schedule_lines(plan, words)
+
+
+def _traffic(words: EventWords, record: Messages) -> str:
+    """Return how many messages were lost, and how many each node sent after the heal.  A silent node stands out."""
+    lost = sum(message.fate in ("dropped", "target down") for message in record.messages)
+    text = f"messages between nodes: {len(record.messages):,} sent, {lost:,} of them lost"
+    healed = next((phase.t for _, phase in words.evidence.phases if phase.phase == "heal"), None)
+    if record.full_at is not None or healed is None:
+        return f"{text}; the record ends early"
+    sent = Counter(message.source for message in record.messages if message.sent >= healed)
+    fewest = sorted((node.index for node in words.evidence.header.nodes), key=sent.__getitem__)[:SENDERS_SHOWN]
+    return f"{text}; after the heal, " + ", ".join(f"node {node} sent {sent[node]:,}" for node in fewest)
 
 
 def _what_happened(words: EventWords, cited: list[int], element: Element | None) -> Iterator[str]:
@@ -104,6 +125,8 @@ def _in_force(words: EventWords, line: int) -> str:
             break
         if event.stage == "injected":
             begun[event.fault] = None
+        elif event.stage == "lifted" and event.fault in words.lasting:
+            continue
         elif event.stage in ("lifted", "skipped") and event.fault in begun:
             del begun[event.fault]
             ended = f"none; the last, {words.fault(event.fault)}, ended at {_at(words, number)}"

@@ -81,6 +81,10 @@ class Part(msgspec.Struct, frozen=True):
     partial: bool = False
     """Whether the time was too short for some of its campaigns."""
 
+    @property
+    def names_skipped_campaigns(self) -> bool:
+        return self.ok is None and self.name.startswith("skipped")
+
 
 class Night(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one night: a line of nights.jsonl.  `name` is the directory of its store, and `subject` the mesh.
@@ -224,12 +228,12 @@ def _canary(bugs: Path) -> Part:
     """Check that a known bug is found.  It is planted in the reference mesh or, without a checkout, in a small mesh."""
     if (bugs / LAUNCHER).is_file():
         hunted = hunt(bugs, CANARY, CANARY_SEEDS)
-        bug, caught_by, trouble = f"the planted bug {CANARY}", hunted.caught_by, hunted.trouble
+        bug, caught_by, trouble = f"the reference mesh's planted bug {CANARY}", hunted.caught_by, hunted.trouble
     else:
-        bug, caught_by, trouble = "the bug of a small mesh", ", ".join(canary.found()), None
+        bug, caught_by, trouble = "the bug of the harness's own test mesh", ", ".join(canary.found()), None
     if not caught_by:
         return Part("canary", False, f"{bug} was NOT found: {trouble or 'all runs passed'}")
-    return Part("canary", True, f"{bug} was found, as {caught_by}")
+    return Part("canary", True, f"the checkers work: {bug} was found, as {caught_by.partition(', ')[0]}")
 
 
 def _corpus(project: Project, subject: Path | None) -> Part:
@@ -247,7 +251,7 @@ def _corpus(project: Project, subject: Path | None) -> Part:
     if not results:
         return Part("known bugs", None, "the corpus has none of this subject")
     failed = [lines[0] for lines in results if lines]
-    return Part("known bugs", not failed, "; ".join(failed or [f"none of {len(results)} is back", *caveats]))
+    return Part("known bugs", not failed, "; ".join(failed or [f"{len(results)} tried, and none is back", *caveats]))
 
 
 def _still_there(last: Path, store: Path, subject: Path | None) -> dict[str, tuple[str, str]]:

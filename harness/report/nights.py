@@ -53,7 +53,7 @@ def sign(part: Part) -> str:
 
 def by_urgency(parts: list[Part]) -> tuple[list[Part], list[Part]]:
     """Return the parts with the failed ones first, and separately those that only name skipped campaigns."""
-    skipped = [part for part in parts if part.ok is None and part.name.startswith("skipped")]
+    skipped = [part for part in parts if part.names_skipped_campaigns]
     others = (part for part in parts if part not in skipped)
     return sorted(others, key=lambda part: (False, True, None).index(part.ok)), skipped
 

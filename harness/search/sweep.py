@@ -176,7 +176,7 @@ def count_situations(campaign: Campaign, results: Iterable[SeedResult], where: W
 
 
 def reached_line(situations: dict[str, int]) -> str:
-    return "seeds that reached " + ", ".join(f"{name}: {count}" for name, count in situations.items())
+    return "seeds that reached a rare situation: " + ", ".join(f"{name} {count}" for name, count in situations.items())
 
 
 def unreached(campaign: str, seeds: int, situations: dict[str, int]) -> list[str]:

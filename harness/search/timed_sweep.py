@@ -24,7 +24,7 @@ import msgspec
 
 from harness.backends.registry import has_virtual_time
 from harness.errors import BadInput
-from harness.explain.schedule import fingerprint, targets
+from harness.explain.schedule import fingerprint, folded, targets
 from harness.output import say
 from harness.plan.bundled import large
 from harness.plan.campaign import Campaign
@@ -327,7 +327,7 @@ class _Sweep:
             else:
                 swept.failures[kind.fingerprint] = course.campaign.name, course.where.backend
                 swept.kept[kind.fingerprint] = kept
-                say(f"{what}: {kind.fingerprint}", f"  {knhk('show', Path(kept))}")
+                say(f"{what}: {folded(kind.fingerprint)}", f"  {knhk('show', Path(kept))}")
             self._count_later(kind)
 
         arguments = course.campaign, result, course.where, self._store, self._until

@@ -106,7 +106,7 @@ def test_an_acknowledged_element_that_is_edited_out_is_named_with_its_nodes(kept
     assert main(["check", str(edited)]) == EXIT_INVALID
     printed = capsys.readouterr().out
     assert f"lost-write: numbers: element {element}," in printed
-    assert "final reads of node 2\n" in printed
+    assert "final reads of node 2; nodes 0, 1, 3 have it\n" in printed
 
 
 def test_a_torn_last_line_is_said_and_the_verdict_is_unknown(kept, tmp_path, capsys):

@@ -76,7 +76,7 @@ def test_a_bug_is_found_at_night_kept_and_fixed(mesh, knhk, monkeypatch):
     code, printed = knhk("pytest")
     assert code == 0 and "2 passed" in printed and "tested: my-mesh, 1 campaign in 1 run on sim" in printed
     code, printed = knhk(*nightly)
-    assert code == 0 and "known bugs: none of 1 is back" in printed
+    assert code == 0 and "known bugs: 1 tried, and none is back" in printed
 
 
 def test_a_known_bug_does_not_pass_for_a_mesh_that_does_nothing(mesh, knhk):

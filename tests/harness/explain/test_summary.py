@@ -8,11 +8,12 @@ from shlex import split
 
 import pytest
 
-from checkers.history import FaultEntry, FaultEvent, History
+from checkers.history import FaultEntry, FaultEvent, History, read_history
 from checkers.verdict import Anomaly, Verdict, result
 from harness import commands
 from harness.cli import main
 from harness.explain.event_words import EventWords
+from harness.explain.schedule import folded
 from harness.explain.steps import STEPS_SHOWN, Step, step_lines
 from harness.explain.summary import summary_lines
 from harness.output import json_output, record, say
@@ -112,7 +113,9 @@ def test_a_sweep_ends_with_a_command_that_shows_the_write_before_the_kill(knhk):
     assert text.count("verdict: ") == 1 and "also seed 1: invalid, durability/lost-write" in text
     command, run = split(text.splitlines()[-1].removeprefix("  repeat it: knhk "))
     assert json.loads(knhk(command, run, "--json", code=1))["smallest"]["steps"] == 2
-    assert re.search(r"add 1 to gset0: invoked.*\n.*kill node 0.* BEGINS", knhk("show", run))
+    shown = knhk("show", run)
+    assert re.search(r"add 1 to gset0: invoked.*\n.*kill node 0.* BEGINS", shown)
+    assert re.search(r"messages between nodes: \d+ sent, \d+ of them lost; after the heal, node \d sent \d", shown)
 
 
 def test_campaigns_names_what_its_time_left_out(knhk, monkeypatch):
@@ -174,3 +177,15 @@ def test_campaigns_ends_with_one_explanation_of_alike_failures(knhk):
     assert text.splitlines()[-2].startswith("repeat it: ") and text.count("forgers") == 1
     everything = knhk(*arguments, "--verbose", code=1)
     assert everything.count("repeat it: ") == everything.count("forgers") == 2
+
+
+def test_a_step_of_the_clock_is_not_said_to_end(knhk):
+    Path("small.toml").write_text(SMALL.replace('"pause"', '"skew", mode = "step", offset_ms = -900'))
+    run = json.loads(knhk("run", "small.toml", "--json"))["run"]
+    assert "-900 ms, and the clock stays wrong, also after the heal" in knhk("show", run)
+    words = EventWords(read_history(Path(run, "history.jsonl")))
+    assert words.say(words.evidence.faults[-1].number).endswith("ENDS (the clock stays wrong)")
+
+
+def test_a_fingerprint_is_folded_for_people():
+    assert folded("a/b: add, add, add, kill, add, add, add-all") == "a/b: 3 x add, kill, add, add, add-all"

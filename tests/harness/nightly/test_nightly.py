@@ -16,6 +16,7 @@ from harness.diagnose.mutants import Hunt, PlantedBug
 from harness.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_VALID
 from harness.nightly import night
 from harness.nightly.night import NIGHTS, Night
+from harness.nightly.night_words import night_lines
 from harness.node import Answer, Persist
 from harness.plan.campaign import parse_campaign
 from harness.plan.reading import read_lines
@@ -115,7 +116,7 @@ def test_a_night_that_breaks_off_does_not_leave_the_last_report_as_its_own(night
 
 def test_the_report_counts_the_situations(nightly, tmp_path):
     nightly(TINY + 'requires.situations = ["one-victim"]')
-    assert "seeds that reached one-victim: 0" in (tmp_path / "nights/latest/report/index.html").read_text()
+    assert "a rare situation: one-victim 0" in (tmp_path / "nights/latest/report/index.html").read_text()
 
 
 def test_a_night_without_a_campaign_that_fits_is_red(nightly, capsys):
@@ -159,7 +160,7 @@ def test_the_failures_of_the_last_night_are_repeated(tmp_path, monkeypatch):
 
 def test_a_night_that_would_find_nothing_is_red(nightly, tmp_path, capsys):
     assert nightly(TINY, caught_by=None) == EXIT_INVALID
-    assert "the planted bug reads_from_a_cache was NOT found" in capsys.readouterr().out
+    assert "planted bug reads_from_a_cache was NOT found" in capsys.readouterr().out
     summary = (tmp_path / "nights" / "latest" / "report" / "summary.md").read_text()
     assert "✗ canary" in summary and "– docker: left out: no engine" in summary
 
@@ -181,3 +182,10 @@ def test_a_campaign_that_fits_one_backend_is_not_skipped_for_the_reason_of_anoth
     real, _, left_out = night._lanes(night.Project(), tmp_path / "subject.toml", 1, coverage, 1.0)
     assert all("time was over" in coverage.skipped[campaign.name] for campaign, _ in real.campaigns)
     assert left_out and not any("--knhk" in part.said for part in left_out)
+
+
+def test_many_reasons_for_skips_are_one_line_on_the_terminal(tmp_path):
+    parts = [night.Part(f"skipped {name}", None, "why") for name in "abcd"] + [night.Part("canary", True, "found")]
+    record = Night(name="n", subject="s", next_seed=0, failures=[], parts=parts, figures={})
+    skipped, other = night_lines(record, tmp_path)
+    assert "for 4 reasons" in skipped and other == "canary: found"

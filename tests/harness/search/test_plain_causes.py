@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 import knhk
+from harness.cli import main
 from harness.run.where import where_to
 from harness.search.shrink import Shrinker
 
@@ -46,3 +47,11 @@ def test_reads_between_needed_writes_go_all_at_once(tmp_path):
     failed = cluster.close()
     shrinker = Shrinker(failed.plan, "durability/lost-write", where=where_to("sim", tmp_path / "subject.toml"))
     assert sorted(set(shrinker.steps()))[:2] == [8, 16]
+
+
+def test_a_long_schedule_that_is_minimal_does_not_ask_for_shrinking(tmp_path, capsys):
+    cluster = cluster_with(tmp_path, "keeps_20", "operation.number == len(log)", "operation.number == len(log) < 20")
+    for element in range(21):
+        cluster[0].invoke("add", element)
+    assert main(["show", str(knhk.shrink(cluster.close()).path)]) == 0
+    assert "(shrinking could leave out no step)" in capsys.readouterr().out
