@@ -72,6 +72,9 @@ MODULES = {
 """The new path of each module or package."""
 EMPTIED = ("harness.tools",)
 NAMES = {
+    "harness.adapters.mesh.rounds": dict.fromkeys(
+        ("MODES", "ROUNDS_MAX", "rounds_sample"), "harness.adapters.mesh.rounds_sampler"
+    ),
     "harness.backends.backend": {"Ask": "harness.backends.backend:Op", "Evidence": "faults.fault:Proof"},
     "harness.backends.docker.watcher": {"Vigil": "harness.backends.docker.watcher:ContainerWatcher"},
     "harness.backends.real.event_poller": {"Hearing": "harness.backends.real.event_poller:EventPoller"},

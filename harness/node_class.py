@@ -107,8 +107,8 @@ class CheckedNode:
             self._open.add(arguments[1].number)
         try:
             returned = getattr(self._node, name)(*arguments)
-            several = returned is None or isinstance(returned, Iterable)
-            _need(several, f"returned {_kind(returned)}, and not a list of effects")
+            if returned is not None:
+                _need_a(Iterable, returned, "returned {}, and not a list of effects")
             effects = list(islice(returned or (), EFFECTS_MAX + 1))
             _need(len(effects) <= EFFECTS_MAX, f"asked for more than {EFFECTS_MAX} effects")
             return [self._checked(effect) for effect in effects]
@@ -139,15 +139,15 @@ class CheckedNode:
         match effect:
             case Send(peer, frame):
                 _need(peer in self._peers, f"Send: {peer!r} is no peer")
-                _need(isinstance(frame, bytes), f"Send: the frame is {_kind(frame)}, and not bytes")
+                _need_a(bytes, frame, "Send: the frame is {}, and not bytes")
                 most = self._frame_bytes_max
                 _need(len(frame) <= most, f"Send: a frame of {len(frame)} bytes; at most {most}")
             case SetTimer(name, after_ns):
-                _need(isinstance(name, str), f"SetTimer: the name is {_kind(name)}, and not a text")
-                _need(isinstance(after_ns, int), f"SetTimer: after_ns is {_kind(after_ns)}, and not an integer")
+                _need_a(str, name, "SetTimer: the name is {}, and not a text")
+                _need_a(int, after_ns, "SetTimer: after_ns is {}, and not an integer")
                 return SetTimer(name, max(after_ns, TIMER_NS_MIN))
             case Persist(record):
-                _need(isinstance(record, bytes), f"Persist: the record is {_kind(record)}, and not bytes")
+                _need_a(bytes, record, "Persist: the record is {}, and not bytes")
             case Answer(request, value):
                 self._close(effect)
                 return Answer(request, _answered(request, value))
@@ -159,7 +159,7 @@ class CheckedNode:
 
     def _close(self, effect: Answer | Refuse) -> None:
         kind, request = type(effect).__name__, effect.request
-        _need(isinstance(request, Request), f"{kind}: the request is {_kind(request)}, and not the Request")
+        _need_a(Request, request, kind + ": the request is {}, and not the Request")
         _need(request.number in self._open, f"{kind}: the request has been answered before")
         self._open.remove(request.number)
 
@@ -190,13 +190,19 @@ def _answered(request: Request, value: Any) -> Any:
 
 def _in_order(value: Any) -> list[Any]:
     """Return a set as a list, in an order that is the same in every process.  Raises Misuse for any other value."""
-    _need(isinstance(value, set | frozenset), f"Answer: {_kind(value)} is no value of JSON")
+    _need_a((set, frozenset), value, "Answer: {} is no value of JSON")
     return sorted(value, key=repr)
 
 
 def _need(holds: bool, problem: str) -> None:
     if not holds:
         raise Misuse(problem)
+
+
+def _need_a(kind: type | tuple[type, ...], value: object, problem: str) -> None:
+    """The value is put into `problem` only if it is wrong, because the `repr` of each frame would slow down a run."""
+    if not isinstance(value, kind):
+        raise Misuse(problem.format(_kind(value)))
 
 
 def _kind(value: Any) -> str:

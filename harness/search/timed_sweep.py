@@ -262,7 +262,7 @@ class _Sweep:
             return None
         course = min(courses, key=lambda course: course.spent_s / (LARGE_SHARE if course.large else 1))
         each_s = course.spent_s / course.runs if course.runs else BATCH_S
-        size = max(1, min(BATCH_MAX, int(BATCH_S / max(each_s, 0.001))))
+        size = max(1, min(BATCH_MAX, int(min(BATCH_S, left) / max(each_s, 0.001))))
         seeds = list(islice(course.seeds, size))
         expected_s = each_s * len(seeds)
         course.spent_s += expected_s  # so that another campaign is next

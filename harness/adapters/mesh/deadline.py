@@ -9,8 +9,6 @@ of FRAMES_AN_EXCHANGE frames.
 
 If a verdict says "late", the mesh must be the reason, not the sample.  A sample can be too small to show the QUANTILE.
 In this case TAIL_ROUNDS are added to the largest number of rounds in the sample.
-
-The model is imported when it is used, because numpy takes long to import and most commands compute no deadline.
 """
 
 from __future__ import annotations
@@ -19,6 +17,7 @@ from collections.abc import Iterable
 from math import isclose
 
 from checkers.history import Deadline
+from harness.adapters.mesh.rounds import default_trials, rounds_quantile, specification_rounds
 from harness.errors import BadInput
 from harness.plan import limits
 from harness.plan.campaign import Between, Network
@@ -48,8 +47,6 @@ FRAMES_AN_EXCHANGE = 8
 
 def deadline_for(cluster: PlannedCluster, *, core: tuple[int, ...], writes: int) -> Deadline:
     """Return the deadline for a cluster in which the nodes `core` must converge after this number of `writes`."""
-    from harness.adapters.mesh.rounds import specification_rounds
-
     links: list[Network | Between] = [cluster.network, *cluster.network.between]
     one_way_ms = max(link.latency_ms + link.jitter_ms for link in links)
     loss = max(link.loss for link in links)
@@ -87,8 +84,6 @@ def writes_in(operations: Iterable[PlannedOperation]) -> int:
 def _rounds(cluster: PlannedCluster, *, loss: float, silent: float) -> int:
     if cluster.nodes == 1:
         return 0
-    from harness.adapters.mesh.rounds import default_trials, rounds_quantile
-
     rounds = rounds_quantile(
         nodes=cluster.nodes,
         fanout=cluster.fanout,

@@ -275,8 +275,8 @@ class LocalHosts(Instances):
 
     def memory(self) -> dict[int, int]:
         """Return the resident bytes of each node, with its child processes, because its command may be a wrapper."""
-        resident = resident_bytes()
         pids = {node: process.pid for node, process in self._processes.copy().items()}
+        resident = resident_bytes(set(pids.values()))
         return {node: resident[pids[node]] for node in self._members(pids) if pids[node] in resident}
 
     async def pause(self, node: int) -> None:

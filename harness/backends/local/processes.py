@@ -17,7 +17,7 @@ import signal
 import subprocess
 import time
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -117,13 +117,16 @@ def _stat(pid: int) -> list[str] | None:
     return text.rpartition(")")[2].split()
 
 
-def resident_bytes() -> dict[int, int]:
-    """Return how many bytes the processes of each session have in memory, by the session's id."""
+def resident_bytes(sessions: Container[int] | None = None) -> dict[int, int]:
+    """Return how many bytes the processes of these sessions, or of all, have in memory, by the session's id."""
     found: Counter[int] = Counter()
     for pid in psutil.pids():
         with suppress(psutil.Error, OSError):
+            session = os.getsid(pid)
+            if sessions is not None and session not in sessions:
+                continue
             if resident := psutil.Process(pid).memory_info().rss:  # 0 if it is ending, or a kernel thread
-                found[os.getsid(pid)] += resident
+                found[session] += resident
     return found
 
 

@@ -7,8 +7,9 @@ from typing import Any
 import numpy as np
 import pytest
 
-from harness.adapters.mesh import rounds
-from harness.adapters.mesh.rounds import default_trials, rounds_quantile, rounds_sample, specification_rounds
+from harness.adapters.mesh import rounds_sampler
+from harness.adapters.mesh.rounds import default_trials, rounds_quantile, specification_rounds
+from harness.adapters.mesh.rounds_sampler import rounds_sample
 
 TABLE = {
     # nodes, fanout: mean of push, pull, push-pull, and push-pull with 30 % loss and a third silent; most of the latter
@@ -51,7 +52,7 @@ def test_the_row_of_ten_nodes_was_sampled_with_repeats(column: int, monkeypatch:
         others = generator.integers(0, nodes - 1, size=(trials, choosers, fanout))
         return others + (others >= np.arange(choosers)[None, :, None])
 
-    monkeypatch.setattr(rounds, "_choose", with_repeats)
+    monkeypatch.setattr(rounds_sampler, "_choose", with_repeats)
     assert_mean(10, 5, column)
 
 
@@ -87,7 +88,9 @@ def test_two_nodes_need_as_many_rounds_as_a_coin_needs_tosses(mode: str, sent: t
 def test_choices_are_distinct_never_oneself_and_uniform(nodes: int, fanout: int) -> None:
     """For both ways of choosing: few of many, and many of few."""
     trials, choosers, others = 6000, min(nodes, 4), nodes - 1
-    chosen = rounds._choose(np.random.default_rng(3), trials=trials, nodes=nodes, fanout=fanout, choosers=choosers)
+    chosen = rounds_sampler._choose(
+        np.random.default_rng(3), trials=trials, nodes=nodes, fanout=fanout, choosers=choosers
+    )
     assert chosen.shape == (trials, choosers, fanout)
     for node in range(choosers):
         picked = np.sort(chosen[:, node], axis=1)
@@ -145,7 +148,7 @@ def test_one_seed_gives_one_sample_and_batches_do_not_show(monkeypatch: pytest.M
     first = rounds_sample(**asked, seed=4)
     assert (first == rounds_sample(**asked, seed=4)).all()
     assert (first != rounds_sample(**asked, seed=5)).any()
-    monkeypatch.setattr(rounds, "_CELLS_A_BATCH", 10_000)
+    monkeypatch.setattr(rounds_sampler, "_CELLS_A_BATCH", 10_000)
     assert abs(rounds_sample(**asked, seed=4).mean() - first.mean()) < 0.1
 
 
@@ -179,3 +182,10 @@ def test_arguments_that_cannot_be_are_refused(wrong: dict[str, Any], message: st
     with pytest.raises(ValueError) as caught:
         rounds_quantile(**({"nodes": 10, "fanout": 3, "trials": 10} | wrong))
     assert message in str(caught.value)
+
+
+@pytest.mark.parametrize("nodes", [2, 3, 4, 9])
+def test_the_shortcut_for_a_full_fanout_agrees_with_the_sample(nodes):
+    assert {*rounds_sample(nodes=nodes, fanout=nodes - 1, trials=500)} == {
+        rounds_quantile(nodes=nodes, fanout=nodes - 1)
+    }
