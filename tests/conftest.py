@@ -11,6 +11,7 @@ nightly run's reach.
 import gc
 import os
 import signal
+from collections import Counter
 from collections.abc import Iterator, Mapping
 
 import pytest
@@ -81,3 +82,14 @@ def registers(tmp_path_factory: pytest.TempPathFactory) -> str:
     path = tmp_path_factory.mktemp("campaigns") / "registers.toml"
     path.write_text(bundled()["registers"].read_text() + "\n[load]\nduration_s = 6\n")
     return str(path)
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """With several workers, let the files with the fewest and with the most tests take turns.
+
+    The former start processes and wait for them, and the latter compute.  Mixed, they keep all cores busy to the end.
+    """
+    if hasattr(config, "workerinput"):
+        files = [path for path, _ in Counter(item.path for item in items).most_common()]
+        turn = {path: min(rank, len(files) - 1.5 - rank) for rank, path in enumerate(files)}
+        items.sort(key=lambda item: turn[item.path])
