@@ -166,7 +166,7 @@ async def _hammer(plan: Plan) -> str:
                 f"{len(latencies) / WRITES_S:,.0f} {level} writes/s, p50 {_p(latencies, 50):.0f} ms, "
                 f"p99 {_p(latencies, 99):.0f} ms" + (f", {failed} failed" if failed else "")
             )
-        return f"{CLIENTS_A_NODE} clients a node: " + "; ".join(said)
+        return f"{CLIENTS_A_NODE} clients per node: " + "; ".join(said)
     finally:
         await control.close()
         await hosts.stop(None)
