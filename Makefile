@@ -77,7 +77,7 @@ toxiproxy: $(MISSING)
 # There are more workers than cores, because many tests wait for real processes. The tests of a file run in one
 # worker, because they share the processes that the file starts.
 test: $(INSTALLED)-test toxiproxy ## run the tests (pytest)
-	$(VENV_PYTHON) -m pytest -n 5 --dist loadscope --no-loadscope-reorder $(ARGS)
+	$(VENV_PYTHON) -m pytest -n 4 --dist loadscope --no-loadscope-reorder $(ARGS)
 
 check: lint types layers ## lint, format, types and layer contracts; make -k check shows all
 
@@ -106,7 +106,10 @@ clean: ## remove caches and build products; .venv and store/ stay
 
 REQUIREMENTS := pyproject.toml constraints.txt $(MISSING)
 ENSURE_PIP := $(VENV_PYTHON) -c 'import pip' 2>/dev/null || $(VENV_PYTHON) -m ensurepip --default-pip >/dev/null
-PIP_INSTALL := $(ENSURE_PIP); $(VENV_PYTHON) -m pip install --disable-pip-version-check --no-compile
+# pip 22.3 and later can install into another environment. This saves the five seconds of ensurepip.
+OUTER_PIP := $(PYTHON) -m pip --python $(VENV_PYTHON)
+PIP_INSTALL := pip='$(OUTER_PIP)'; $$pip --version >/dev/null 2>&1 || { $(ENSURE_PIP); pip='$(VENV_PYTHON) -m pip'; }; \
+	$$pip install --disable-pip-version-check --no-compile
 
 define install
 @echo "installing $(1) into $(VENV) with $(if $(UV),uv,pip)"

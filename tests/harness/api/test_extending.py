@@ -65,7 +65,7 @@ def test_the_manual_runs_on_the_pool_and_on_dask(capsys):
     assert main(["sweep", "mine.toml", "--seeds", "0-1", "--jobs", "2"]) == 0
     assert "faults that took effect: kill, my_code:RollingRestart" in capsys.readouterr().out
     sys.path.remove(str(Path.cwd()))
-    with pytest.importorskip("distributed").LocalCluster(n_workers=1, dashboard_address=None) as cluster:
+    with pytest.importorskip("distributed").LocalCluster(n_workers=1, dashboard_address="127.0.0.1:0") as cluster:
         assert main(["sweep", "mine.toml", "--for", "0.1s", "--dask", cluster.scheduler_address]) == 0
 
 

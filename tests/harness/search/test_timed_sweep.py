@@ -161,7 +161,7 @@ def test_a_run_that_cannot_be_stored_is_no_success(sweep, tmp_path, capsys, opti
 
 def test_dask_runs_the_same_batches(sweep, tmp_path):
     distributed = pytest.importorskip("distributed")
-    options = {"n_workers": 1, "threads_per_worker": 1, "dashboard_address": None}
+    options = {"n_workers": 1, "threads_per_worker": 1, "dashboard_address": "127.0.0.1:0"}
     with distributed.LocalCluster(**options) as cluster:
         assert sweep(TINY, "--dask", cluster.scheduler_address) == EXIT_VALID
     seeds = [one.seed for one in counted(tmp_path)]
