@@ -12,6 +12,7 @@ from checkers.history import (
     Element,
     Event,
     FaultEvent,
+    Header,
     History,
     NodeEvent,
     Phase,
@@ -67,6 +68,11 @@ def request(action: str, object: str, value: str, level: str = "local") -> str:
     return said if level == "local" else f"{said} ({level})"
 
 
+def lasting_skews(header: Header) -> set[str]:
+    """Return the ids of the skews that leave a clock wrong after their end."""
+    return {fault["id"] for fault in header.plan.get("faults", []) if fault["fault"].get("mode") == "step"}
+
+
 class EventWords:
     """Puts the events of one history into words.  An event is given by its line in history.jsonl."""
 
@@ -77,9 +83,7 @@ class EventWords:
         for one in (*self.evidence.operations, *self.evidence.unfinished):
             self.operations[one.invoked_at] = self.operations[one.completed_at] = one
         self._faults = {one.id: one for one in self.evidence.header.faults}
-        planned = history.header.plan.get("faults", [])
-        self.lasting = {fault["id"] for fault in planned if fault["fault"].get("mode") == "step"}
-        """The skews that leave a clock wrong after their end."""
+        self.lasting = lasting_skews(history.header)
         self._crdts = {entry.name for entry in history.header.objects if entry.type in TYPES}
         self._agents = {one.agent: one.index for one in history.header.nodes}
         self._reads = {one.invoke.op: one for one in self.evidence.operations if one.invoke.action == "read"}

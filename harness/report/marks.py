@@ -11,6 +11,7 @@ from checkers.evidence.operations import Operation
 from checkers.history import FaultEntry, HistoryError, NodeEvent, SetRead, as_set_read
 from checkers.verdict import Anomaly
 from harness.backends.simulator.messages import Message
+from harness.explain.event_words import lasting_skews
 
 LETTERS = 20
 """A longer value is cut."""
@@ -186,13 +187,15 @@ def _arrivals(evidence: Evidence, writes: Iterable[Mark]) -> Iterator[Mark]:
 
 def _faults(evidence: Evidence, begin: int, end: int) -> list[Mark]:
     entries = {one.id: one for one in evidence.header.faults}
+    lasting = lasting_skews(evidence.header)
     spans: dict[str, list[Mark]] = {}
     for _, event in evidence.faults:
         entry = entries[event.fault]
         if event.stage == "injected":
             spans[event.fault] = [Mark(event.t, "injected", (_what(evidence, entry),), fault=entry.id)]
         elif event.stage in ("lifted", "skipped") and event.fault in spans:
-            spans[event.fault].append(Mark(event.t, "lifted", ("end",), fault=entry.id))
+            words = "the clock stays wrong" if event.stage == "lifted" and entry.id in lasting else "end"
+            spans[event.fault].append(Mark(event.t, "lifted", (words,), fault=entry.id))
     near = [one for one in spans.values() if one[0].t <= end and one[-1].t >= begin]
     return [mark for one in near[:FAULTS_MAX] for mark in one]
 

@@ -65,8 +65,8 @@ def _circumstances(run: StoredRun) -> Iterator[Markup]:
     if run.retried is not None:
         yield tag("p", f"{repeated(run.retried).capitalize()}.")
     if run.plan.fitted:
-        yield tag("p", "The campaign was fitted to the subject and the backend:")
-        yield tag("ul", *(tag("li", change) for change in run.plan.fitted))
+        changes = tag("ul", *(tag("li", change) for change in run.plan.fitted))
+        yield tag("details", tag("summary", "The campaign was fitted to the subject and the backend"), changes)
 
 
 def _schedule(run: StoredRun) -> Iterator[Markup]:
