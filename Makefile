@@ -106,10 +106,7 @@ clean: ## remove caches and build products; .venv and store/ stay
 
 REQUIREMENTS := pyproject.toml constraints.txt $(MISSING)
 ENSURE_PIP := $(VENV_PYTHON) -c 'import pip' 2>/dev/null || $(VENV_PYTHON) -m ensurepip --default-pip >/dev/null
-# pip 22.3 and later can install into another environment. This saves the five seconds of ensurepip.
-OUTER_PIP := $(PYTHON) -m pip --python $(VENV_PYTHON)
-PIP_INSTALL := pip='$(OUTER_PIP)'; $$pip --version >/dev/null 2>&1 || { $(ENSURE_PIP); pip='$(VENV_PYTHON) -m pip'; }; \
-	$$pip install --disable-pip-version-check --no-compile
+PIP_INSTALL := $(ENSURE_PIP); $(VENV_PYTHON) -m pip install --disable-pip-version-check --no-compile
 
 define install
 @echo "installing $(1) into $(VENV) with $(if $(UV),uv,pip)"

@@ -51,18 +51,8 @@ def test_a_users_own_environment_stays_as_it_is(shell, tmp_path):
 )
 def test_a_target_installs_one_extra(shell, target, extra):
     planned = shell(f"make --dry-run {target} UV=").stdout
-    assert planned.count("pip install") == 1 and f"-e '.[{extra}]'" in planned
+    assert planned.count("-m pip install") == 1 and f"-e '.[{extra}]'" in planned
 
 
 def test_ci_runs_the_campaigns_without_a_limit():
     assert " campaign CAMPAIGN_FOR=\n" in (ROOT / ".ci/run").read_text()
-
-
-@pytest.mark.parametrize(("outer_works", "used"), [(True, "outer"), (False, "inner")])
-def test_the_environment_gets_its_own_pip_only_if_the_outer_one_is_too_old(shell, tmp_path, outer_works, used):
-    (tmp_path / ".venv/bin").mkdir(parents=True)
-    for name, path, works in (("outer", "python", outer_works), ("inner", ".venv/bin/python", True)):
-        (tmp_path / path).write_text(f'#!/bin/sh\n{str(works).lower()} && echo {name} "$@" >>calls\n')
-        (tmp_path / path).chmod(0o755)
-    assert shell("make .venv/.installed-run UV= PYTHON=./python").returncode == 0
-    assert [call.split()[0] for call in (tmp_path / "calls").read_text().splitlines() if " install " in call] == [used]
