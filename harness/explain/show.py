@@ -36,8 +36,8 @@ def explanation(
 ) -> Iterator[str]:
     """Yield lines that explain a run: its schedule, then the first anomaly of each name with what led to it.
 
-    At the end come the checkers with an unknown result, and their reasons.  `is_smallest` says that shrinking has
-    come to its end.
+    At the end come the checkers with an unknown result, and their reasons.  `is_smallest` says that the run is the
+    result of shrinking, and that nothing marks the search as unfinished.
     """
     words = EventWords(history)
     if history.header.plan:
@@ -69,7 +69,7 @@ def explanation(
 
 
 def _schedule(plan: Plan, words: EventWords, is_smallest: bool) -> Iterator[str]:
-    hint = "shrinking could leave out no step" if is_smallest else "knhk shrink searches for the steps that matter"
+    hint = "already shrunk" if is_smallest else "knhk shrink searches for the steps that matter"
     hint = f" ({hint})" if size(plan) > EVENTS_SHOWN else ""
     yield f"the schedule, on {counted(plan.cluster.nodes, 'node')}{hint}:"
     yield from schedule_lines(plan, words)
@@ -84,7 +84,8 @@ def _traffic(words: EventWords, record: Messages) -> str:
         return f"{text}; the record ends early"
     sent = Counter(message.source for message in record.messages if message.sent >= healed)
     fewest = sorted((node.index for node in words.evidence.header.nodes), key=sent.__getitem__)[:SENDERS_SHOWN]
-    return f"{text}; after the heal, " + ", ".join(f"node {node} sent {sent[node]:,}" for node in fewest)
+    others = ", and the others no fewer" if len(words.evidence.header.nodes) > SENDERS_SHOWN else ""
+    return f"{text}; after the heal, " + ", ".join(f"node {node} sent {sent[node]:,}" for node in fewest) + others
 
 
 def _what_happened(words: EventWords, cited: list[int], element: Element | None) -> Iterator[str]:

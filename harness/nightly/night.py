@@ -233,7 +233,7 @@ def _canary(bugs: Path) -> Part:
         bug, caught_by, trouble = "the bug of the harness's own test mesh", ", ".join(canary.found()), None
     if not caught_by:
         return Part("canary", False, f"{bug} was NOT found: {trouble or 'all runs passed'}")
-    return Part("canary", True, f"the checkers work: {bug} was found, as {caught_by.partition(', ')[0]}")
+    return Part("canary", True, f"a self-test: {bug} was found, as {caught_by.partition(', ')[0]}")
 
 
 def _corpus(project: Project, subject: Path | None) -> Part:

@@ -83,7 +83,7 @@ def end_laws(handle: Laws | None) -> tuple[bool | None, str, str]:
     The first is None if no property failed, but one had no turn.
     """
     if handle is None:
-        return None, "left out: these are the property tests of the reference mesh, not of your subject", ""
+        return None, "left out: these property tests are only for the reference mesh, in a checkout", ""
     with handle.scratch:
         try:
             _await_first_round(handle)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
 from checkers.words import counted
 from harness.explain.schedule import folded
-from harness.nightly.night import Night
+from harness.nightly.night import Night, Part
 from harness.run.store import safe_name
 from harness.search.smallest import SMALLEST, smallest_size, stored_lines
 
@@ -21,7 +22,8 @@ def night_lines(night: Night, store: Path) -> Iterator[str]:
         if len(skipped) <= SKIPS_SHOWN or part not in skipped:
             yield f"{part.name}: {part.said}"
         elif part is skipped[0]:
-            yield f"skipped: campaigns that did not run, for {counted(len(skipped), 'reason')}; the report lists them"
+            count = counted(sum(map(_campaigns_in, skipped)), "campaign")
+            yield f"skipped: {count}, for {counted(len(skipped), 'reason')}; the report lists them"
     if not night.failures:
         return
     yield ""
@@ -32,3 +34,9 @@ def night_lines(night: Night, store: Path) -> Iterator[str]:
     if runs:
         yield from stored_lines(min(runs, key=lambda run: (smallest_size(run), run.name)))
     yield ""
+
+
+def _campaigns_in(part: Part) -> int:
+    """Count the campaigns in a name such as "skipped a, b and 18 more"."""
+    more = re.search(r" and (\d+) more$", part.name)
+    return len(part.name.split(", ")) + (int(more[1]) if more else 0)

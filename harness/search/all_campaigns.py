@@ -102,8 +102,10 @@ def run_all(
         row = runnable[at]
         row.result = result
         found = "" if result.as_expected else "".join(f": {name}" for name in targets(result.anomalies)[:1])
-        tries = (f"    {earlier.line()}" for earlier in result.retried)
-        say(f"[{done:2}/{len(runnable)}] {row.name}: {row.verdict}{found}", *tries)
+        lines = [earlier.line() for earlier in result.retried]
+        if not result.as_expected:  # scripts read these lines, and an interrupt must not hide where the run is
+            lines += [result.summary[0], *(line for line in result.summary if line.startswith(("verdict: ", "run: ")))]
+        say(f"[{done:2}/{len(runnable)}] {row.name}: {row.verdict}{found}", *(f"    {line}" for line in lines))
     late = [row for row in runnable if row.result is None]
     for row in late:
         row.lacks = ["the time of --for was over"]

@@ -1,4 +1,4 @@
-"""What a set of runs has tested, and what it has not.  Every summary begins with these lines.
+"""What a set of runs has tested, and what it has not.  Every summary has these lines.
 
 A kind of fault counts as tested only if such a fault took effect in a run whose verdict is not unknown.
 """

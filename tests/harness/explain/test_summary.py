@@ -173,7 +173,8 @@ def test_campaigns_ends_with_one_explanation_of_alike_failures(knhk):
     arguments = ("campaigns", "first.toml", "second.toml", "forgers", *HASTY)
     text = knhk(*arguments, code=1)
     assert "first: invalid, NOT as expected: durability/lost-write" in text
-    assert text.count("verdict: ") == 1 and "the same anomaly is in: second" in text
+    assert re.search(r"second seed 0: invalid .*\n +verdict: invalid\n +run: store/second/", text)
+    assert text.count("smallest schedule") == 1 and "the same anomaly is in: second" in text
     assert text.splitlines()[-2].startswith("repeat it: ") and text.count("forgers") == 1
     everything = knhk(*arguments, "--verbose", code=1)
     assert everything.count("repeat it: ") == everything.count("forgers") == 2

@@ -185,7 +185,8 @@ def test_a_campaign_that_fits_one_backend_is_not_skipped_for_the_reason_of_anoth
 
 
 def test_many_reasons_for_skips_are_one_line_on_the_terminal(tmp_path):
-    parts = [night.Part(f"skipped {name}", None, "why") for name in "abcd"] + [night.Part("canary", True, "found")]
+    coverage = Coverage(skipped={f"campaign-{number}": f"reason {min(number, 3)}" for number in range(12)})
+    parts = [*night._coverage_parts(coverage)[2:], night.Part("canary", True, "found")]
     record = Night(name="n", subject="s", next_seed=0, failures=[], parts=parts, figures={})
     skipped, other = night_lines(record, tmp_path)
-    assert "for 4 reasons" in skipped and other == "canary: found"
+    assert "12 campaigns, for 4 reasons" in skipped and other == "canary: found"

@@ -54,4 +54,4 @@ def test_a_long_schedule_that_is_minimal_does_not_ask_for_shrinking(tmp_path, ca
     for element in range(21):
         cluster[0].invoke("add", element)
     assert main(["show", str(knhk.shrink(cluster.close()).path)]) == 0
-    assert "(shrinking could leave out no step)" in capsys.readouterr().out
+    assert "(already shrunk)" in capsys.readouterr().out
