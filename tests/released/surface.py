@@ -1,20 +1,34 @@
 """Lists what a checkout offers to users.  To pin a release, run this in its checkout:
 
-PYTHONPATH=. python tests/released/surface.py > tests/released/RELEASE/surface.txt
+PYTHONPATH=.:api python tests/released/surface.py > tests/released/RELEASE/surface.txt
+
+Each line has a place and its words.  A later checkout must list each word at the same place.  Of the internal modules
+only the paths are listed. The surfaces of earlier releases, which had no `knhk`, also have their names.
 """
 
 from __future__ import annotations
 
 import argparse
-import ast
+import inspect
 import re
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from importlib import import_module
 from pathlib import Path
 
+import msgspec
+
+import knhk
+from checkers.compose import CHECKERS
+from harness import project
 from harness.cli import build_parser
+from harness.plan.campaign import Campaign
+from harness.subject import Subject
+from knhk_mesh.settings import NodeFile
 
 PACKAGES = ("checkers", "faults", "harness", "knhk_mesh")
+OF_THE_MACHINE = ("--jobs", "--bugs")
+"""The defaults of these flags depend on the machine."""
 
 
 def commands(root: Path) -> Iterator[tuple[str, list[str]]]:
@@ -33,6 +47,10 @@ def commands(root: Path) -> Iterator[tuple[str, list[str]]]:
 def _flags(command: str, parser: argparse.ArgumentParser) -> Iterator[tuple[str, list[str]]]:
     yield command, [flag for action in parser._actions for flag in action.option_strings]
     for action in parser._actions:
+        for flag in action.option_strings:
+            default = None if flag in OF_THE_MACHINE or action.default == argparse.SUPPRESS else action.default
+            yield f"{command} {flag}", [*_default("default", default), *map(str, action.choices or ())]
+    for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             for name, subparser in action.choices.items():
                 yield from _flags(f"{command} {name}", subparser)
@@ -42,28 +60,89 @@ def _modules(root: Path) -> list[Path]:
     return sorted([*root.glob("*.py"), *(path for package in PACKAGES for path in (root / package).rglob("*.py"))])
 
 
-def imports(root: Path) -> Iterator[tuple[str, list[str]]]:
-    """Yield the public names that each module defines or exports."""
+def _default(name: str, value: object) -> list[str]:
+    """The words for a default.  None stands for a default that is computed, and a list may grow."""
+    if isinstance(value, tuple | list):
+        return [word for item in value for word in _default(f"{name}[]", item)]
+    return [f"{name}={value}".replace(" ", "_")] if isinstance(value, str | int | float | Path) else []
+
+
+def tables() -> Iterator[tuple[str, list[str]]]:
+    """Yield the keys of each TOML table, with their defaults and their choices."""
+    files = {"campaign": Campaign, "subject": Subject, "tool.knhk": project._Table, "node": NodeFile}
+    for name, shape in (files | {f"check {name}": checker.options for name, checker in CHECKERS.items()}).items():
+        yield from _keys(f"toml {name}", msgspec.inspect.type_info(shape))
+
+
+def _keys(place: str, shape: msgspec.inspect.Type) -> Iterator[tuple[str, list[str]]]:
+    if isinstance(shape, msgspec.inspect.StructType):
+        place += f"({shape.tag})" if shape.tag else ""
+        for field in shape.fields:
+            name = field.encode_name
+            yield place, [name, *([] if field.required else [f"{name}?"]), *_default(name, field.default)]
+            yield from _keys(f"{place}.{name}", field.type)
+    elif isinstance(shape, msgspec.inspect.LiteralType):
+        yield place, [str(value) for value in shape.values]
+    for inner in (*getattr(shape, "types", ()), *filter(None, [getattr(shape, "item_type", None)])):
+        yield from _keys(place, inner)
+
+
+def calls(is_public: Callable[[str], bool] = lambda pattern: True) -> Iterator[tuple[str, list[str]]]:
+    """Yield the arguments of what `knhk` offers.  `is_public` says whether the manual has a regular expression."""
+    offered = {name: getattr(knhk, name) for name in knhk.__all__}
+    for name, value in (offered | {f"node.{name}": getattr(knhk.node, name) for name in _own(knhk.node)}).items():
+        if inspect.isfunction(value) or (inspect.isclass(value) and is_public(rf"\b{value.__name__}\(")):
+            yield f"call knhk.{name}", _arguments(value)
+        if inspect.isclass(value):
+            known = {*dir(value), *inspect.get_annotations(value)} - {*dir(Exception), *dir(tuple)}
+            members = [one for one in known if one[0] != "_" and is_public(rf"[`.]{one}[`(]|node\.{one}\b")]
+            yield f"class knhk.{name}", members
+            for member in members:
+                if inspect.isfunction(method := getattr(value, member, None)):
+                    yield f"call knhk.{name}.{member}", _arguments(method)
+
+
+def _arguments(function: Callable[..., object]) -> list[str]:
+    try:
+        parameters = inspect.signature(function).parameters.values()
+    except ValueError:  # an exception without its own constructor
+        return []
+    words = []
+    for position, parameter in enumerate(parameters):
+        if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
+            words.append("*" if parameter.kind == parameter.VAR_POSITIONAL else "**")
+        elif not parameter.name.startswith("_"):
+            words += [parameter.name, *_default(parameter.name, parameter.default)]
+            words += [] if parameter.default is parameter.empty else [f"{parameter.name}?"]
+            words += [] if parameter.kind == parameter.KEYWORD_ONLY else [f"{parameter.name}@{position}"]
+    return words
+
+
+def _own(module: object) -> list[str]:
+    """The names that a module exports, or else defines."""
+    if hasattr(module, "__all__"):
+        return module.__all__
+    return re.findall(r"^(?:class |def |(?=\w+ = ))([A-Za-z]\w*)", inspect.getsource(module), re.MULTILINE)
+
+
+def imports(root: Path, manual: str) -> Iterator[tuple[str, list[str]]]:
+    """Yield the path of each module, and the names of the modules that the manual imports from."""
     for path in _modules(root):
-        module = ".".join(path.relative_to(root).with_suffix("").parts).removesuffix(".__init__")
-        names = [name for statement in ast.parse(path.read_text()).body for name in _defined(statement)]
-        yield f"import {module}", [name for name in names if not name.startswith("_")]
+        yield "import " + ".".join(path.relative_to(root).with_suffix("").parts).removesuffix(".__init__"), []
+    for module in {"knhk", *re.findall(rf"from ((?:{'|'.join(PACKAGES)})[\w.]*) import", manual)}:
+        yield f"import {module}", _own(import_module(module))
 
 
-def _defined(statement: ast.stmt) -> list[str]:
-    match statement:
-        case ast.FunctionDef(name) | ast.AsyncFunctionDef(name) | ast.ClassDef(name) | ast.AnnAssign(ast.Name(name)):
-            return [name]
-        case ast.Assign([ast.Name("__all__")], value):
-            return list(ast.literal_eval(value))
-        case ast.Assign(targets):
-            found = [node for target in targets for node in ast.walk(target) if isinstance(node, ast.Name)]
-            return [node.id for node in found if isinstance(node.ctx, ast.Store)]
-        case ast.ImportFrom(names=aliases):
-            return [alias.name for alias in aliases if alias.asname == alias.name]
-    return []
+def by_place(*found: tuple[str, list[str]]) -> dict[str, set[str]]:
+    places: dict[str, set[str]] = {}
+    for place, words in found:
+        places.setdefault(place, set()).update(words)
+    return places
 
 
 if __name__ == "__main__":
-    for place, offered in (*commands(Path()), *imports(Path())):
-        print(f"{place}:", *sorted(set(offered)))
+    text = "".join(page.read_text() for page in (Path("README.md"), *Path("docs").glob("*.md")))
+    public = calls(lambda pattern: re.search(pattern, text) is not None)
+    for place, offered in sorted(by_place(*commands(Path()), *tables(), *public, *imports(Path(), text)).items()):
+        if offered or place.startswith("import "):
+            print(f"{place}:", *sorted(offered))

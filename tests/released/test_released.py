@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.backends.local.ports import free_ports
 from harness.cli import main
 from harness.moved import MODULES
 from harness.plan.bundled import bundled, campaign_file
@@ -17,11 +18,12 @@ from harness.report.stored import first_anomaly, read_run
 from harness.report.write import write_report
 from harness.subject import read_subject
 from tests.node_process import ROOT, Node
-from tests.released.surface import commands
+from tests.released.surface import by_place, calls, commands, tables
 
 HERE = Path(__file__).parent
-FIRST, SECOND = "678abb5", "5ee419d"
-each_release = pytest.mark.parametrize("release", [FIRST, SECOND])
+FIRST, SECOND, THIRD = "678abb5", "5ee419d", "3c86468"
+ADDRESS = r"(?<=127\.0\.0\.1:)\d+"
+each_release = pytest.mark.parametrize("release", [FIRST, SECOND, THIRD])
 
 
 def pinned(release):
@@ -38,16 +40,23 @@ def files(release, tmp_path, monkeypatch):
     return tmp_path
 
 
+def program(folder, *command):
+    """Each has its own process, because the programs have modules with the same names."""
+    done = subprocess.run([sys.executable, "-m", *command], cwd=folder, capture_output=True, text=True, timeout=300)
+    return done.returncode, done.stdout + done.stderr
+
+
 @each_release
-def test_commands_flags_targets_and_campaigns_stay(release):
-    today = dict(commands(ROOT))
+def test_commands_flags_keys_arguments_and_defaults_stay(release):
+    today = by_place(*commands(ROOT), *tables(), *calls())
     offered = {place: names for place, names in pinned(release).items() if not place.startswith("import ")}
-    assert [(place, name) for place, names in offered.items() for name in names - set(today[place])] == []
+    assert [(place, name) for place, names in offered.items() for name in names - today.get(place, set())] == []
 
 
-def test_every_public_name_can_still_be_imported():
+@each_release
+def test_every_public_name_can_still_be_imported(release):
     lost = []
-    for place, names in pinned(SECOND).items():
+    for place, names in pinned(release).items():
         if place.startswith("import "):
             module = import_module(place.removeprefix("import "))
             lost += [f"{module.__name__}.{name}" for name in sorted(names) if not hasattr(module, name)]
@@ -102,7 +111,7 @@ def test_the_report_of_a_night_is_replaced(files):
 def test_campaigns_and_subjects_are_accepted(files):
     assert main(["run", "campaigns/short-cut.toml"]) == 0
     assert main(["run", "campaigns/too-strict.toml"]) == 1
-    assert "naive-gset" in [read_subject(path).name for path in files.glob("subjects/*/*.toml")]
+    assert "naive-gset" in [read_subject(path).name for path in files.glob("*/*/subject.toml")]
 
 
 @pytest.mark.parametrize("release", [FIRST])
@@ -112,13 +121,18 @@ def test_the_upgrade_notes_restore_a_verdict_that_depends_on_a_default(files):
     assert main(["run", str(campaign)]) == 0
 
 
-@pytest.mark.parametrize(("release", "root"), [(FIRST, "e3faa920499d"), (SECOND, "0251401beeb7")])
-def test_a_killed_node_has_its_data(files, root):
+@pytest.mark.parametrize(
+    ("release", "folder", "root"),
+    [(FIRST, "node", "e3faa920499d"), (SECOND, "node", "0251401beeb7"), (THIRD, "node/b", "e0f5bd1e6b16")],
+)
+def test_a_killed_node_has_its_data(files, folder, root):
     node = Node(files / "fresh")
-    config = files / "node/node.toml"
-    ports = iter((node.listen, node.port))
-    config.write_text(re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda _: str(next(ports)), config.read_text()))
-    node.command[-1], node.token = str(config), (files / "node/node.token").read_text().strip()
+    config = files / folder / "node.toml"
+    text = config.read_text()
+    old = dict.fromkeys(re.findall(ADDRESS, text))
+    new = dict(zip(old, (node.listen, node.port, *free_ports(1)), strict=False))
+    config.write_text(re.sub(ADDRESS, lambda port: str(new[port[0]]), text))
+    node.command[-1], node.token = str(config), (files / folder / "node.token").read_text().strip()
     try:
         node.start()
         objects = ("numbers?type=gset", "cart?type=orset", "count?type=pncounter")
@@ -126,6 +140,55 @@ def test_a_killed_node_has_its_data(files, root):
         assert node.call("GET", "/digest")[1]["root"].startswith(root)
     finally:
         node.end()
+
+
+@pytest.mark.parametrize("release", [THIRD])
+@pytest.mark.parametrize(
+    ("folder", "run", "anomaly", "trace_hash"),
+    [
+        (".", "store/short-cut/*-0", "", "5bcc6984424839c0d885e16acb90c318"),
+        (".", "store/too-strict/latest", "over-budget", "6cbea2836160"),
+        (".", "store/too-strict/latest/smallest", "over-budget", "3e69e9ff9a41"),
+        ("programs/mesh", "runs/test_scripted/latest", "", "a8cd397936a9"),
+        ("programs/mesh", "runs/restarts/latest", "", "4d19299f0e62"),
+        ("programs/mesh", "runs/blackout/latest/smallest", "lost-write", "bf7cde0f2d7a"),
+        ("programs/asyncio", "store/short-cut/latest", "", "8269a791f849"),
+    ],
+)
+def test_a_stored_plan_replays_with_its_verdict_and_trace_hash(files, folder, run, anomaly, trace_hash):
+    (path,) = (files / folder).glob(run)
+    for command in ("check", "replay"):
+        code, output = program(files / folder, "harness", command, str(path))
+        assert code == bool(anomaly) and anomaly in output, output
+    assert f"trace hash: {trace_hash}" in output
+
+
+@pytest.mark.parametrize("release", [THIRD])
+@pytest.mark.parametrize(
+    ("folder", "command", "exit_code", "said"),
+    [
+        ("programs/mesh", "pytest test_api.py", 0, "5 passed"),
+        ("programs/mesh", "pytest bugs", 1, "lost-write"),
+        ("programs/server", "harness check store/leader-away/latest", 0, "verdict: valid"),
+        ("programs/histories", "pytest", 0, "2 passed"),
+        ("programs/histories", "harness check stack.edn --model stack:STACK", 1, "invalid"),
+        ("programs/laws", "pytest", 0, "1 passed"),
+    ],
+)
+def test_programs_give_their_results(files, folder, command, exit_code, said):
+    code, output = program(files / folder, *command.split())
+    assert code == exit_code and said in output, output
+
+
+@pytest.mark.parametrize("release", [THIRD])
+def test_the_report_counts_runs_that_were_not_kept(files):
+    assert "1 distinct failure in 6 runs" in write_report(files / "store").read_text()
+
+
+@pytest.mark.parametrize("release", [THIRD])
+def test_the_subjects_of_servers_are_accepted(files):
+    names = [read_subject(files / f"programs/server/{name}.toml").name for name in ("subject", "async", "image")]
+    assert names == ["relay-db", "relay-db-async", "relay-db-image"]
 
 
 def test_an_old_path_gives_the_same_module():
