@@ -17,6 +17,7 @@
     timeout_s   the time that clients of bundled campaigns wait for an answer, if it is longer than the campaign's
     previous    the version before this one, for upgrades: a subject's file, or a Python class as "my_mesh:Old"
     tolerates   which of strangers, small-frames, lost-disks and byzantine the bundled campaigns may use; default: none
+    durable     false if the nodes keep nothing on disk: a power loss is then a plain kill; default: true
     owned_keys  what the type owned-keys promises and takes: see docs/owned-keys.md
 
 An adapter with `async def start` is an asyncio program.  docs/asyncio.md has the further keys for it.
@@ -45,7 +46,7 @@ from harness.plan.members import asks_members
 from harness.plan.plan import Plan, PlannedCluster
 from harness.plan.reading import decode, read_bytes
 from harness.plan.workloads import WORKLOADS
-from harness.plan.workloads.owned_keys import Keys
+from harness.plan.workloads.owned_keys import OWNED_KEYS, Keys
 
 Offer = Literal[
     "events",
@@ -98,6 +99,7 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     deterministic: bool = True
     expected_exceptions: tuple[str, ...] = ()
     owned_keys: Keys = Keys()
+    durable: bool = True
 
     def __hash__(self) -> int:
         return hash((self.name, self.file))  # `options` cannot be hashed
@@ -121,6 +123,11 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     def is_reference(self) -> bool:
         """Whether this is the reference mesh, perhaps with a planted bug.  The bundled budgets were set for it."""
         return self.file is None and not self.python and self.directory == REFERENCE.directory
+
+    @property
+    def claims_durability(self) -> bool:
+        """Whether the subject has data that must survive a power loss.  A list of members is no such data."""
+        return self.durable and any(name != OWNED_KEYS or self.owned_keys.durable for name in self.types)
 
     def command_for(self, config: Path) -> list[str]:
         """Return the command that starts a node with the configuration file `config`.  It is run in `directory`."""

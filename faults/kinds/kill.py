@@ -1,7 +1,7 @@
 """Kill: nodes die and start again.  `disk` says what is left of their disk.
 
 The fault took effect if a running node died.  On real nodes, it must have stopped answering and started again as a new
-process, after a wipe with an empty disk.
+process, after a wipe with an empty disk.  A power loss also needs a disk to which the subject writes.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from typing import Literal, get_args
 from faults.kinds.kind import NodesFault, NodesSpec
 
 DiskFate = Literal["keep", "lose-unsynced", "torn", "wipe"]
+POWER_LOSSES = ("lose-unsynced", "torn")
 _WORDS = {"keep": "", "lose-unsynced": " by power loss", "torn": " with a torn write", "wipe": " with a disk wipe"}
 
 
@@ -31,6 +32,10 @@ class Kill(NodesFault, frozen=True, tag="kill"):
 
     def needs(self) -> list[str]:
         return [f"kill-{self.disk}"]
+
+    def plain(self, what: str) -> tuple[Kill, str]:
+        """Return the kill that keeps the disk, and its description.  `what` describes this kill."""
+        return Kill(nodes=self.nodes), what.replace(_WORDS[self.disk], "")
 
 
 class KillSpec(NodesSpec, frozen=True, tag="kill"):

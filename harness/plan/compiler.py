@@ -35,7 +35,7 @@ from harness.plan.custom import checkers_named, fault_of, object_of, workload_na
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.load import plan_workload
 from harness.plan.members import CHECK, asks_members, plan_members
-from harness.plan.plan import Plan, PlannedCluster, PlannedOperation, link_limit, nodes_under, seats_of
+from harness.plan.plan import MACHINES, Plan, PlannedCluster, PlannedOperation, link_limit, nodes_under, seats_of
 from harness.plan.requests import in_requests, plan_large_request, with_a_write
 from harness.plan.size import check_size
 from harness.plan.workloads import WORKLOADS
@@ -113,6 +113,7 @@ def compile_campaign(
         requires=campaign.requires.capabilities,
         takes=("long-strings",) if long_strings else (),
         adapter=adapter,
+        machines=MACHINES,
         python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
     )
     plan = with_link_limit(plan, [fault for fault in faults if fault.required])

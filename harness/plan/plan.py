@@ -79,6 +79,23 @@ class PlannedCluster(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     start_as: Version = "current"
 
 
+class Machines(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """How the nodes' machines behave.  The defaults are those of a stored plan without this field."""
+
+    flush_setup: bool = False
+    """What a node has written until it is first ready survives a power loss."""
+    must_write: bool = False
+    """A power loss counts only if the subject writes to that disk at some time."""
+    silent_power_loss: bool = False
+    """A real power loss closes no TCP connection."""
+    own_macs: bool = False
+    """Each network namespace has its own MAC address."""
+
+
+MACHINES = Machines(flush_setup=True, must_write=True, silent_power_loss=True, own_macs=True)
+"""Those of a new plan."""
+
+
 class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
     """Everything that a backend and the runner need for one run.
 
@@ -107,6 +124,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     takes: tuple[str, ...] = ()
     """What the subject must take."""
     adapter: str = "mesh"
+    machines: Machines = Machines()
     python_path: tuple[str, ...] = ()
     """The directories with the modules that the plan names.  It is empty if the plan names none."""
 

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from checkers.history import CheckEntry
 from checkers.values import owned_keys
+from faults.kinds.kill import POWER_LOSSES, Kill
 from harness.plan.members import CHECK, MEMBERS, asks_members, plan_members
 from harness.plan.plan import Plan, byzantine_seats
 from harness.subject import Subject
@@ -38,6 +39,20 @@ def with_membership(plan: Plan, subject: Subject, *, interval_ns: int) -> Plan:
 
 def with_durable_keys(plan: Plan, subject: Subject) -> Plan:
     return _with_defaults(plan, owned_keys.NAME, durable=True) if subject.owned_keys.durable else plan
+
+
+def with_plain_kills(plan: Plan, subject: Subject) -> Plan:
+    """Turn each power loss into a kill, if the subject claims no durability.  A script's power loss needs no writes."""
+    if subject.claims_durability:
+        return plan
+    faults = list(plan.faults)
+    for index, planned in enumerate(faults):
+        if isinstance(planned.fault, Kill) and planned.fault.disk in POWER_LOSSES:
+            kill, what = planned.fault.plain(planned.what)
+            faults[index] = replace(planned, fault=kill, what=what)
+    notes = [f"a kill instead of a power loss: {subject.name} claims no durability"] * (tuple(faults) != plan.faults)
+    machines = replace(plan.machines, must_write=False)
+    return replace(plan, faults=tuple(faults), fitted=(*plan.fitted, *notes), machines=machines)
 
 
 def with_server_checks(plan: Plan) -> Plan:

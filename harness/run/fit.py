@@ -22,7 +22,13 @@ from harness.plan.members import CHECK
 from harness.plan.plan import Plan, link_limit, strategy_seats
 from harness.plan.workloads import SERVICES
 from harness.run.abilities import kind_named, probe, why_lacking
-from harness.run.claims import with_durable_keys, with_membership, with_server_checks, with_stale_reads
+from harness.run.claims import (
+    with_durable_keys,
+    with_membership,
+    with_plain_kills,
+    with_server_checks,
+    with_stale_reads,
+)
 from harness.run.fitting import Fitting
 from harness.subject import REFERENCE, Subject, not_tolerated, why_no_roster
 
@@ -60,6 +66,7 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str) -> Pla
     if not subject.adapter and (refused := [name for name in TAKES if name not in subject.takes]):
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
     plan = with_membership(plan, subject, interval_ns=int(campaign.load.digest_interval_ms * MILLISECOND))
+    plan = with_plain_kills(plan, subject)
     plan = with_durable_keys(with_last_writes(plan, subject), subject)
     return with_server_checks(plan) if subject.adapter else plan
 
@@ -200,7 +207,7 @@ def situations_for(campaign: Campaign, where: Where) -> tuple[str, ...]:
     reasons, no_roster = why_not(where), why_no_roster(where.subject)
     impossible = {
         "cut-during-votes": no_roster or reasons["partition"],
-        "crash-between-writes": reasons["torn write"],  # only simulated disks count lost records
+        "crash-between-writes": reasons["torn write"] or not where.subject.claims_durability,  # it needs lost records
         "fork-seen-by-two": no_roster or reasons["byzantine"],
         "lies-in-recovery": no_roster or reasons["byzantine"],
         "limit-reached": no_roster or reasons["byzantine"],

@@ -212,7 +212,8 @@ class Fitting:
             i: spec for i, spec in enumerate(faults) if isinstance(spec, KillSpec) and spec.required and spec.every_s
         }
         real_disks = "kill-lose-unsynced" in self._capabilities and "kill-torn" not in self._capabilities
-        if not real_disks or all(spec.disk != "lose-unsynced" for spec in kills.values()):
+        loses_power = self._subject.claims_durability and any(spec.disk == "lose-unsynced" for spec in kills.values())
+        if not (real_disks and loses_power):
             return
         for index, spec in kills.items():
             faults[index] = replace(spec, every_s=(spec.every_s or 0.0) + RESTART_S)
