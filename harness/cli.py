@@ -293,9 +293,14 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     subject.add_argument(
         "--transport", choices=("quic", "tcp"), default=None, help="default: the first that the file names"
     )
-    subject.add_argument("--backend", choices=tuple(BACKENDS), help="for an adapter (default: as for run)")
+    subject.add_argument("--backend", choices=tuple(BACKENDS), help="for an adapter or a class (default: as for run)")
+    subject.add_argument(
+        "--nodes", type=int, metavar="N", help="for an adapter or a class; 1 for a single server (default: 3)"
+    )
     subject.set_defaults(
-        call=lambda a: setup_commands.check_subject(_subject(a), transport=a.transport, backend=a.backend)
+        call=lambda a: setup_commands.check_subject(
+            _subject(a), transport=a.transport, backend=a.backend, nodes=a.nodes
+        )
     )
 
     clean = subcommands.add_parser("clean", help="remove what a killed harness left on this machine")

@@ -16,7 +16,7 @@ from harness.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_
 from harness.output import json_output, record, say
 from harness.plan.bundled import campaign_file, large
 from harness.project import find_project
-from harness.run.fit import Where, possible
+from harness.run.fit import Where, plan_for, possible
 from harness.search.coverage import Coverage
 from harness.search.smallest import (
     AT_ONCE_S,
@@ -195,7 +195,7 @@ def list_campaigns(*, where: Where) -> int:
     found, others = possible(
         [*find_project().campaigns(), *(large().values() if has_virtual_time(where.backend) else ())], where
     )
-    shown = [f"{one.name:24} {one.shows}" for one, _ in found]
+    shown = [f"{one.name:24} {plan_for(one, 0, where, source=one.name).shows}" for one, _ in found]
     say(*shown, *(f"{name:24} needs more: {needed}" for name, needed in others))
     return EXIT_VALID if found else EXIT_UNKNOWN
 

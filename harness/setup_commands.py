@@ -71,11 +71,13 @@ def completion(parser: ArgumentParser, shell: str) -> int:
     return EXIT_VALID
 
 
-def check_subject(path: Path | None, *, transport: Transport | None, backend: str | None = None) -> int:
+def check_subject(
+    path: Path | None, *, transport: Transport | None, backend: str | None = None, nodes: int | None = None
+) -> int:
     """Check that a mesh fulfils the node contract.  Return 1 if it does not, and 2 if this machine cannot check it."""
     from harness.diagnose.check_subject.check import check_subject as check
 
-    return check(path, transport=transport, backend=backend)
+    return check(path, transport=transport, backend=backend, nodes=nodes)
 
 
 def bench(names: Sequence[str]) -> int:

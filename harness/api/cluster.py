@@ -82,7 +82,7 @@ class NodeClient:
         """Send an operation, and return its result.  Raises OperationFailed.
 
         `type` is needed once for each object, unless the subject has only one.  The default object is named like its
-        type.
+        type.  With `object=""`, the actions "members" and "leader" ask the node itself.
         """
         script = self._cluster._script
         named = by_reference(type, script.directories)
@@ -168,6 +168,11 @@ class Cluster:
     def now(self) -> float:
         """Seconds since the start, on the run's clock."""
         return self._backend.now() / 1e9
+
+    @property
+    def path(self) -> Path:
+        """The directory in which the run is stored."""
+        return self._directory.path
 
     def sleep(self, seconds: float) -> None:
         self._step(partial(self._script.sleep, seconds))

@@ -82,7 +82,8 @@ class Script:
     async def invoke(self, node: int, action: str, value: Any, object: str | None, type: str | None, level: str) -> Any:
         self._now()
         check_nodes([node], self._runner.plan.core, f"invoke {action}", "node")
-        name = self._object(object, type, f"invoke {action}")
+        is_question = object == "" and action in (MEMBERS, "leader") and action in self._where.subject.offers
+        name = "" if is_question else self._object(object, type, f"invoke {action}")
         fields = {"node": node, "object": name, "action": action, "value": value, "level": level, "at_ns": self._now()}
         operation = planned_operation(self._runner.plan, id=self._runner.clients.number(), client="script", **fields)
         self._operations.append(operation)

@@ -31,6 +31,7 @@ from harness.run.twin_writes import TwinWrites
 READ_ONLY = ("read", "digest", "status", "certificate", "members")
 """The actions that only read, unless the object says otherwise."""
 QUEUE_MAX = 100_000
+ANSWERED_FALSE = "answered False in place of a refusal"
 
 Number = Callable[[], int]
 """Gives a number that no operation of the run has."""
@@ -153,6 +154,8 @@ class Client:
         first, outcome = request[0], answer.outcome
         entry, crdt = self._objects.get(first.object), WORKLOADS.get(first.type)
         reads = first.action in (READ_ONLY if entry is None else entry.reads)
+        if outcome == "ok" and answer.value is False and not reads and entry and entry.workload in SERVICES:
+            outcome, answer = "fail", Answer("fail", error=ANSWERED_FALSE)
         if outcome == "info":
             self._processes += 1
             outcome = "fail" if reads else outcome

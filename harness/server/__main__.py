@@ -28,6 +28,7 @@ async def serve(channel: Channel) -> None:
     except WrongAdapter as error:
         channel.send(number, "wrong", str(error))
         return
+    clients.dials.watch()
     channel.send(number, "ok", as_json(dir(clients.kind), ""))
     await answer_calls(channel, clients.invoke, file.name)
 

@@ -17,6 +17,7 @@ from harness.errors import HostError
 from harness.named import describe, root_of
 
 ERROR_CHARACTERS_MAX = 300
+NO_CAS = "the adapter has no method cas"
 
 
 class Refused(Exception):
@@ -125,6 +126,8 @@ def bind(client: object, action: str, arguments: list[Any]) -> Callable[[], Any]
     """Return the call of the client's method for `action`.  Raises WrongAdapter."""
     name = action.replace("-", "_")
     method = getattr(client, name, None)
+    if method is None and action == "cas":
+        return _no_cas
     try:
         if not callable(method):
             raise TypeError("there is no such method")
@@ -134,6 +137,11 @@ def bind(client: object, action: str, arguments: list[Any]) -> Callable[[], Any]
         call = f"{owner}{name}({', '.join(f'{argument!r:.30}' for argument in arguments)})"
         raise WrongAdapter(f"{call} cannot be called: {error}") from None
     return partial(method, *arguments)
+
+
+def _no_cas() -> None:
+    """A register need not have a compare-and-set.  The verdict then names it as not tested."""
+    raise Refused(NO_CAS)
 
 
 def outcome_of(error: BaseException) -> tuple[str, str]:

@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from harness.server.adapter import WrongAdapter
+from harness.server.results import Flags
 
 RESULT_BYTES_MAX = 16 * 1024 * 1024
 
@@ -35,12 +36,13 @@ class Channel(NamedTuple):
 
 async def answer_calls(channel: Channel, invoke: Callable[..., Awaitable[tuple[str, Any]]], adapter: str) -> None:
     """End this process when the channel closes."""
+    flags = Flags()
 
     async def answer(number: int, name: str, action: str, arguments: list[Any], timeout_s: float, wanted: bool) -> None:
         try:
             outcome, result = await invoke(name, action, arguments, timeout_s)
             if outcome == "ok":
-                result = as_json(result if wanted or result is False else None, action)
+                result = as_json(result if wanted else flags.kept(action, result), action)
             channel.send(number, outcome, result)
         except WrongAdapter as error:
             channel.send(number, "wrong", f"{adapter}: {error}")

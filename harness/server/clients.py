@@ -15,6 +15,7 @@ from contextlib import suppress
 from typing import Any
 
 from harness.server.adapter import Host, Refused, WrongAdapter, bind, outcome_of
+from harness.server.dials import Dials
 
 THREADS_MAX = 2000
 """A call that never returns keeps its thread."""
@@ -54,6 +55,7 @@ class Clients:
         self.kind = kind
         self._host = host
         self._idle: dict[str, _Session] = {}
+        self.dials = Dials(host)
         self._closing: set[asyncio.Task[None]] = set()
 
     async def invoke(self, name: str, action: str, arguments: list[Any], timeout_s: float) -> tuple[str, Any]:
@@ -68,6 +70,7 @@ class Clients:
                     await session.open(self.kind, self._host)
                 call, sent = bind(session.client, action, arguments), True
                 result, usable = await session.call(call), True
+                self.dials.look()
                 return "ok", result
         except WrongAdapter:
             raise

@@ -11,6 +11,8 @@ from harness.plan.workloads.owned_keys import OWNED_KEYS
 from harness.server.adapter import Host, WrongAdapter
 
 SERVICE_WRITES = ("write", "cas", "acquire", "release")
+REFUSABLE = ("cas", "acquire")
+REFUSE = "if the system has refused, raise knhk.Refused"
 
 
 def has_result(type: str, action: str) -> bool:
@@ -18,11 +20,32 @@ def has_result(type: str, action: str) -> bool:
     return action == "read" if type in (*WORKLOADS, OWNED_KEYS) else not (type in SERVICES and action in SERVICE_WRITES)
 
 
+class Flags:
+    """Notices a write that tells its success by its result: 1 or 0 as in Redis, or True or None.
+
+    One such value alone may be a library's usual result.  So only a pair proves the mistake.
+    """
+
+    _PAIRS = (("1", "0"), ("True", "0"), ("True", "None"))
+
+    def __init__(self) -> None:
+        self._seen: set[tuple[str, str]] = set()
+
+    def kept(self, action: str, result: Any) -> bool | None:
+        """Return what `checked` needs of a result that does not matter.  Raises WrongAdapter."""
+        if action in REFUSABLE and (result is None or (isinstance(result, int) and result in (0, 1))):
+            self._seen.add((action, repr(result)))
+            for yes, no in self._PAIRS:
+                if {(action, yes), (action, no)} <= self._seen:
+                    raise WrongAdapter(f"{action} returned {yes} for one call and {no} for another; {REFUSE}")
+        return False if result is False else None
+
+
 def checked(type: str, action: str, result: Any, host: Host) -> Any:
     """Return the value for the history.  Raises WrongAdapter."""
     if not has_result(type, action):
         if result is False and type in (*SERVICES, OWNED_KEYS) and action != "delete":
-            raise WrongAdapter(f"{action} returned False; if the system has refused, raise knhk.Refused")
+            raise WrongAdapter(f"{action} returned False; {REFUSE}")
         return None
     if type == OWNED_KEYS:
         return _as(str | None, result, action, "a key has the string that was set, or None")

@@ -117,4 +117,6 @@ def test_the_adapter_of_a_server(tmp_path, monkeypatch, capsys):
     empties_the_data = "def prepare(nodes): open(mydb.__file__ + '.db', 'w').close()"
     Path("adapter.py").write_text(blocks("servers.md", "python")[0] + empties_the_data)
     Path("subject.toml").write_text(blocks("servers.md", "toml")[0])
-    assert main(["check-subject", "subject.toml"]) == 0, capsys.readouterr().out
+    # The stand-in for mydb has one file for all nodes.  The probes before that of the data's place must pass.
+    assert main(["check-subject", "subject.toml"]) == 64
+    assert re.search(r"ok  refusals\nNO  place of the data\n.*outside node\.data", capsys.readouterr().out)

@@ -1,13 +1,15 @@
-"""`check-subject` for an adapter: runs it without faults, and tells a wrong adapter from a wrong system.
+"""`check-subject` for an adapter or a class: tells a mistake in the user's own code from a wrong system.
 
-The adapter is wrong if a node does not start, or if an action never succeeds.  It is also the likely cause if a single
-client on a single node sees an anomaly, because replication and concurrency then play no part.
+A run without faults shows whether each action works.  Then the probes of `data` and `absence` look for the ordinary
+mistakes that would make the verdicts of campaigns worthless.  A failure that no probe explains is the system's, unless
+one client on one node sees it, too.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,8 +17,12 @@ from msgspec.structs import replace
 
 from checkers.evidence.operations import Operation
 from checkers.service.crashes import TASK_FAILED
-from harness.diagnose.check_subject.steps import tell
-from harness.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, RunBroken
+from harness.api.cluster import CheckFailed, Cluster
+from harness.backends.servers.hosts import CLIENT_LOG
+from harness.diagnose.check_subject import absence, data
+from harness.diagnose.check_subject.steps import Note, tell
+from harness.diagnose.check_subject.trial import Trial, read_of
+from harness.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, RunBroken, Unsupported
 from harness.explain.render import failing_anomalies
 from harness.explain.summary import summary_lines
 from harness.named import search_in
@@ -24,110 +30,219 @@ from harness.output import record, say
 from harness.plan.campaign import campaign_from
 from harness.plan.custom import workload_named
 from harness.plan.plan import PlannedOperation
+from harness.plan.workloads import BUNDLED
+from harness.run.clients import ANSWERED_FALSE
 from harness.run.execution import Result, execute
 from harness.run.fit import Where, lacking, plan_for
+from harness.run.store import NODES as NODES_FOLDER
 from harness.run.store import RunDirectory
+from harness.server.adapter import NO_CAS
+from harness.server.dials import read_dials
 
 NAME = "check-subject"
 NODES, LOAD_S, TIMEOUT_MS = 3, 3.0, 5000
 QUESTIONS = ("leader", "members")
 MISTAKES = ("NameError", "UnboundLocalError", "AttributeError", "TypeError", "ImportError", "ModuleNotFoundError")
 """Without faults, these exceptions come from the client's own code."""
-RESTART = {"fault": "kill", "nodes": [NODES - 1], "start_s": 1.0, "duration_s": 0.2}
-ADAPTER = "the adapter is wrong"
+RESTART = {"fault": "kill", "start_s": 1.0, "duration_s": 0.2}
 
 Conclusion = tuple[int, str]
+Probes = dict[str, Callable[[Trial], Iterator[str]]]
 
 
-def check_adapter(where: Where, store: Path) -> int:
-    """Print each step.  Return 0, or 64 for a wrong adapter, 1 for a wrong system, and 2 if this is not known."""
+def check_adapter(where: Where, store: Path, *, nodes: int = NODES, then: Callable[[], int] | None = None) -> int:
+    """Print each step.  Return 0, or 64 for a wrong adapter, 1 for a wrong system, and 2 if this is not known.
+
+    If all steps pass, `then` continues the check, and gives its result.
+    """
+    check = _Check(where, store, nodes)
     try:
-        code, conclusion = _conclude(where, store)
+        code, conclusion = check.conclude()
     except BadInput as error:
         tell("start and calls", [error.problem, *getattr(error, "__notes__", ())])
-        code, conclusion = EXIT_BAD_INPUT, f"{ADAPTER}, or its program is missing"
+        code, conclusion = EXIT_BAD_INPUT, f"{check.own} is wrong, or its program is missing"
     except RunBroken as error:
         code, conclusion = EXIT_UNKNOWN, f"unknown: {error}"
-    say(f"{where.subject.name}: {conclusion}")
+    if code == EXIT_VALID and then is not None:
+        return then()
+    logs = {"logs": str(check.logs)} if code != EXIT_VALID and check.logs else {}
+    say(f"{where.subject.name}: {conclusion}" + (f"; the logs are in {check.logs}" if logs else ""))
     validity = {EXIT_VALID: "valid", EXIT_INVALID: "invalid"}.get(code, "unknown")
-    record({"subject": where.subject.name, "validity": validity, "conclusion": conclusion})
+    record({"subject": where.subject.name, "validity": validity, "conclusion": conclusion, **logs})
     return code
 
 
-def _conclude(where: Where, store: Path) -> Conclusion:
-    calm = _run(where, store)
-    tell("start", [], f"{NODES} nodes on {where.backend}")
-    by_action = defaultdict(list)
-    for op in calm.evidence.operations:
-        by_action[op.action].append(op)
-    working = [
-        tell(action, list(_mistakes(ops, calm)), f"{sum(op.ok for op in ops)} of {len(ops)} calls ok")
-        for action, ops in sorted(by_action.items())
-    ]
-    traffic = [event.data["bytes"] for event in calm.evidence.told("traffic")]
-    alone = ["no node sent a packet to another: give each node its peers, and let it listen on node.ip"]
-    if not tell("one cluster", alone if traffic and not any(traffic) else []) or not all(working):
-        return EXIT_BAD_INPUT, f"{ADAPTER}; the logs are in {calm.path}"
-    if not _passes("no faults", calm):
-        return _find_cause(where, store, calm)
-    if not _passes("kill and restart", _run(where, store, faults=[RESTART])):
-        return EXIT_INVALID, "the system fails after a restart, unless the adapter starts it wrongly the second time"
-    return EXIT_VALID, "the adapter works"
+class _Check:
+    """`logs` is the directory of the run that shows the failure."""
+
+    def __init__(self, where: Where, store: Path, nodes: int) -> None:
+        self._where, self._subject, self._store, self._nodes = where, where.subject, store, nodes
+        self.own = "the adapter" if where.subject.adapter else "the class" if where.subject.python else "the program"
+        self.logs: Path | None = None
+
+    def conclude(self) -> Conclusion:
+        wrong = EXIT_BAD_INPUT, f"{self.own} is wrong"
+        calm = self._run()
+        tell("start", [], f"{self._nodes} node{'s' * (self._nodes > 1)} on {self._where.backend}")
+        if not self._actions_work(calm) or not self._probes_pass(calm):
+            return wrong
+        self.logs = calm.path
+        if not _passes("no faults", calm):
+            return self._find_cause(calm)
+        if not _passes("kill and restart", self._run(faults=[{**RESTART, "nodes": [self._nodes - 1]}])):
+            return (
+                EXIT_INVALID,
+                f"the system fails after a restart, unless {self.own} starts it wrongly the second time",
+            )
+        return EXIT_VALID, f"{self.own} works"
+
+    def _actions_work(self, calm: Result) -> bool:
+        by_action = defaultdict(list)
+        for op in calm.evidence.operations:
+            if self._subject.adapter or op.object or op.action in QUESTIONS:
+                by_action[op.action].append(op)
+        working = [
+            tell(action, self._mistakes(ops, calm), f"{sum(op.ok for op in ops)} of {len(ops)} calls ok")
+            for action, ops in sorted(by_action.items())
+        ]
+        if not self._subject.adapter and (crashes := [event.data for event in calm.evidence.told("crashed")]):
+            return tell("calls", [" ".join(map(str, crashes[0].values()))])
+        traffic = [event.data["bytes"] for event in calm.evidence.told("traffic")]
+        if self._subject.adapter and self._nodes > 1:  # a class may need no messages, as one that makes ids
+            remedy = "give each node its peers, and let it listen on node.ip; for a single server, use --nodes 1"
+            alone = [f"no node sent a packet to another: {remedy}"]
+            working.append(tell("packets", alone if traffic and not any(traffic) else []))
+        return all(working)
+
+    def _mistakes(self, ops: list[Operation], run: Result) -> Iterator[str]:
+        """Yield what is wrong with the calls of one action."""
+        errors = Counter(str(op.complete.error) for op in ops if not op.ok)
+        results, action = [op.result for op in ops if op.ok], ops[0].action
+        if ANSWERED_FALSE in errors:
+            yield f"{ANSWERED_FALSE}: answer with Refuse if the request was not carried out"
+        elif not results:
+            error, refused = errors.most_common(1)[0][0], all(op.outcome == "fail" for op in ops)
+            if action == "cas" and (error == NO_CAS or (refused and not self._subject.adapter)):
+                yield Note(f"{error}, so campaigns do not test cas")
+            else:
+                yield f"never succeeded: {error}" + "; a register without cas has no such method" * (
+                    action == "cas" and refused
+                )
+            return
+        yield from [error for error in errors if error.startswith(MISTAKES)][:1]
+        if not ops[0].object and action in QUESTIONS:
+            names = [node.agent for node in run.history.header.nodes]
+            told = {name for result in results for name in (result if isinstance(result, list) else [result])} - {None}
+            if not told or not told.issubset(names):
+                yield f"returned {sorted(told) or None!r:.99}, but the nodes are {', '.join(names)}, or their addresses"
+
+    def _probes(self, calm: Result) -> Probes:
+        """The probes before the first fault come first.  A failed run is only explained, without further faults."""
+        subject, probes = self._subject, Probes()
+        readable = any(type == "lock" or read_of(type) for type in subject.types)
+        if any(type in BUNDLED and type != "lock" for type in subject.types):
+            probes["read after write"] = data.read_back
+        if {"register", "lock"}.intersection(subject.types):
+            probes["refusals"] = data.refusals
+        if readable and self._nodes > 1 and not calm.as_expected:
+            probes["one cluster"] = data.replication
+        if "members" in subject.offers:
+            probes["live members"] = absence.members
+        if not calm.as_expected:
+            return probes
+        assert calm.path is not None
+        dials = [read_dials(calm.path / NODES_FOLDER / f"node{node}" / CLIENT_LOG) for node in range(self._nodes)]
+        if name := absence.only_target(dials):
+            probes["dialled nodes"] = partial(absence.one_target, dials=dials, name=name)
+        if "leader" in subject.offers:
+            probes["new leader"] = absence.leader
+        return probes | ({"place of the data": data.outside_data} if readable else {})
+
+    def _probes_pass(self, calm: Result) -> bool:
+        """The probes break the subject's claims on purpose.  So their runs lie where reports do not look."""
+        if (probes := self._probes(calm)) and not self._try(calm, probes)[0]:
+            return False
+        if not calm.as_expected or not data.unservable(self._subject, self._nodes):
+            return True
+        _, trial = self._try(calm, {}, data.load_unserved)
+        assert trial.cluster.result is not None
+        return tell("errors show", data.hidden_errors(trial, trial.cluster.result.evidence))
+
+    def _try(self, calm: Result, probes: Probes, last: Callable[[Trial], None] | None = None) -> tuple[bool, Trial]:
+        """Run the probes on one cluster, until one fails."""
+        where, store = self._where, self._store / NAME
+        timeout_ms = max(TIMEOUT_MS, 1000 * self._subject.timeout_s)
+        self.logs = store / "probes"
+        options: dict[str, Any] = {"subject": self._subject.file, "backend": where.backend, "store": store}
+        cluster = Cluster(self._nodes, name="probes", operation_timeout_ms=timeout_ms, **options)
+        self.logs = cluster.path
+        trial = Trial(cluster, _writer(calm), [node.agent for node in calm.history.header.nodes])
+        what, passed = "", True
+        with cluster:
+            try:
+                for what, probe in probes.items():
+                    if not (passed := tell(what, probe(trial))):
+                        break
+                if last is not None:
+                    what = "errors show"
+                    last(trial)
+            except (CheckFailed, Unsupported) as error:
+                tell(what, [Note(f"not tried to the end: {' '.join(str(error).split()):.300}")])
+            cluster.close()
+        return passed, trial
+
+    def _find_cause(self, calm: Result) -> Conclusion:
+        if failing_anomalies(calm.verdict) == [f"crashes/{TASK_FAILED}"]:
+            return EXIT_INVALID, "the actions work, but a task of the program fails even without faults"
+        if not self._subject.types:
+            return (
+                EXIT_INVALID,
+                f"the system fails even without faults, unless {self.own} joins or lists the nodes wrongly",
+            )
+        if not _passes("one client", self._run(only=_writer(calm))):
+            cause = "even one client on one node does not read what it has written"
+            return EXIT_BAD_INPUT, f"{self.own} is wrong, most likely: {cause}"
+        self.logs = calm.path
+        return EXIT_INVALID, f"{self.own} works for one client; with several, the system fails even without faults"
+
+    def _run(self, *, only: int | None = None, **tables: Any) -> Result:
+        """Raises BadInput, and RunBroken if this machine cannot run the subject."""
+        where, subject = self._where, self._subject
+        search_in(subject.python_path)
+        clients = {"clients": max(self._nodes, NODES)} if only is None else {"clients": 1, "nodes": [only]}
+        workloads = [
+            {"type": name, "rate": 30, "reads": 0.4, "removes": 0.2 * workload_named(name).removes, **clients}
+            for name in subject.types or ["gset"]
+        ]
+        tables |= {"name": NAME, "shows": "The adapter works.", "workloads": workloads, "core": clients.get("nodes")}
+        tables |= {
+            "cluster": {"nodes": self._nodes},
+            "load": {"duration_s": LOAD_S, "operation_timeout_ms": TIMEOUT_MS},
+        }
+        tables |= {"fit": {"enabled": True, "keep_types": subject.types}}
+        if "members" in subject.offers and subject.types and not subject.adapter:
+            tables["checks"] = [{"name": "membership"}]
+        plan = plan_for(campaign_from(tables, source=NAME), 0, where, source=NAME)
+        if "leader" in subject.offers:
+            first, at_ns = max(op.id for op in plan.operations) + 1, plan.load_ns - 1
+            asked = [PlannedOperation(first + n, at_ns, f"observer{n}-leader", n, "", "", "leader") for n in plan.core]
+            plan = replace(plan, operations=(*plan.operations, *asked))
+        if reasons := lacking(plan, where.backend, subject)[0]:
+            raise RunBroken("; ".join(reasons))
+        directory = RunDirectory.in_store(self._store, NAME, 0)
+        self.logs = directory.path
+        return execute(plan, backend=where.backend, subject=subject, directory=directory)
 
 
-def _find_cause(where: Where, store: Path, calm: Result) -> Conclusion:
-    """Run one client on the node that has answered most, which may be the only one that takes writes."""
-    node = Counter(op.node for op in calm.evidence.operations if op.ok).most_common(1)[0][0]
-    if failing_anomalies(calm.verdict) == [f"crashes/{TASK_FAILED}"]:
-        return EXIT_INVALID, "the actions work, but a task of the program fails even without faults"
-    if not where.subject.types:
-        return EXIT_INVALID, "the system fails even without faults, unless the adapter joins or lists the nodes wrongly"
-    if not _passes("one client", _run(where, store, only=node)):
-        return EXIT_BAD_INPUT, f"{ADAPTER}, most likely: even one client on one node does not read what it has written"
-    return EXIT_INVALID, "the adapter works for one client; with several, the system fails even without faults"
-
-
-def _mistakes(ops: list[Operation], run: Result) -> Iterator[str]:
-    """Yield what is wrong with the calls of one action."""
-    errors = Counter(str(op.complete.error) for op in ops if not op.ok)
-    results = [op.result for op in ops if op.ok]
-    if not results:
-        yield f"never succeeded: {errors.most_common(1)[0][0]}"
-        return
-    yield from [error for error in errors if error.startswith(MISTAKES)][:1]
-    if not ops[0].object and ops[0].action in QUESTIONS:
-        names = [node.agent for node in run.history.header.nodes]
-        told = {name for result in results for name in (result if isinstance(result, list) else [result])} - {None}
-        if not told or not told.issubset(names):
-            yield f"returned {sorted(told) or None!r:.100}, but the nodes are {', '.join(names)}, or their addresses"
-
-
-def _run(where: Where, store: Path, *, only: int | None = None, **tables: Any) -> Result:
-    """Raises BadInput, and RunBroken if this machine cannot run the subject."""
-    subject = where.subject
-    search_in(subject.python_path)
-    clients = {} if only is None else {"clients": 1, "nodes": [only]}
-    workloads = [
-        {"type": name, "rate": 30, "reads": 0.4, "removes": 0.2 * workload_named(name).removes, **clients}
-        for name in subject.types or ["gset"]
-    ]
-    tables |= {"name": NAME, "shows": "The adapter works.", "workloads": workloads, "core": clients.get("nodes")}
-    tables |= {"cluster": {"nodes": NODES}, "load": {"duration_s": LOAD_S, "operation_timeout_ms": TIMEOUT_MS}}
-    tables |= {"fit": {"enabled": True, "keep_types": subject.types}}
-    plan = plan_for(campaign_from(tables, source=NAME), 0, where, source=NAME)
-    if "leader" in subject.offers:
-        first, at_ns = max(op.id for op in plan.operations) + 1, plan.load_ns - 1
-        asked = [PlannedOperation(first + n, at_ns, f"observer{n}-leader", n, "", "", "leader") for n in plan.core]
-        plan = replace(plan, operations=(*plan.operations, *asked))
-    if reasons := lacking(plan, where.backend, subject)[0]:
-        raise RunBroken("; ".join(reasons))
-    return execute(plan, backend=where.backend, subject=subject, directory=RunDirectory.in_store(store, NAME, 0))
+def _writer(run: Result) -> int:
+    """The node that has acknowledged most writes.  It may be the only one that takes any."""
+    nodes = Counter(op.node for op in run.evidence.operations if op.ok and op.object and op.action != "read")
+    return max(nodes, key=nodes.__getitem__, default=0)
 
 
 def _passes(what: str, run: Result) -> bool:
     """Raises RunBroken for an unknown verdict."""
-    lines = [] if run.as_expected else [*summary_lines(run.history, run.verdict), f"run: {run.path}"]
-    tell(what, lines)
+    tell(what, [] if run.as_expected else summary_lines(run.history, run.verdict))
     if run.verdict.validity == "unknown":
         raise RunBroken(f'the run "{what}" could not be judged')
     return run.as_expected

@@ -7,6 +7,7 @@ import signal
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -18,16 +19,17 @@ from harness.backends.local.hosts import LocalHosts, missing_here
 from harness.backends.real.answers import ContractBroken, NoAnswer
 from harness.backends.real.control import Control
 from harness.diagnose.check_subject import hardships, offered, routes
-from harness.diagnose.check_subject.adapter import check_adapter
+from harness.diagnose.check_subject.adapter import NODES, check_adapter
 from harness.diagnose.check_subject.mesh import BOTH, Mesh, broken
 from harness.diagnose.check_subject.rules import Rule
 from harness.diagnose.check_subject.steps import tell
 from harness.ending import ending_signals
-from harness.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, HostError, NotReady, RunBroken
+from harness.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, HostError, NotReady, RunBroken, require
 from harness.output import record, say
 from harness.plan.campaign import Transport, parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
+from harness.plan.workloads import WORKLOADS
 from harness.project import find_project
 from harness.run.where import where_to
 from harness.subject import Subject, read_subject
@@ -80,18 +82,31 @@ type = "{type}"
 """
 
 
-def check_subject(path: Path | None, *, transport: Transport | None = None, backend: str | None = None) -> int:
-    """Check two nodes of a mesh against docs/node-contract.md, and print each violation.
+def check_subject(
+    path: Path | None, *, transport: Transport | None = None, backend: str | None = None, nodes: int | None = None
+) -> int:
+    """Check the subject that `path` describes, or the reference mesh for None.  Return the exit code.
 
-    `path` is the file that describes the mesh, or None for the reference mesh.  Return 0 if there is no violation, 1 if
-    there is one, and 2 if this machine or the harness could not finish the check.  Raises BadInput.
+    An adapter or a class gets the probes of `check_adapter`.  A program must keep the node contract, and so must a
+    class as a process.  Raises BadInput.
     """
-    subject = read_subject(path)
-    if subject.adapter:
-        project = find_project()
-        return check_adapter(where_to(backend or project.backend(path), path), project.store)
-    if backend not in (None, "local"):
-        raise BadInput("--backend", "", "is for an adapter; the node contract is checked on local")
+    subject, project = read_subject(path), find_project()
+    require(nodes is None or nodes >= 1, "--nodes", "", "is at least 1")
+    crdts = msgspec.structs.replace(subject, types=tuple(type for type in subject.types if type in WORKLOADS))
+    contract = partial(_check_contract, crdts, transport) if crdts.types and not subject.adapter else None
+    if contract is None or "harness.node_process" in subject.command:
+        default = project.backend(path) if subject.adapter or subject.python else "local"
+        return check_adapter(where_to(backend or default, path), project.store, nodes=nodes or NODES, then=contract)
+    require(backend in (None, "local"), "--backend", "", "is for an adapter; the node contract is checked on local")
+    require(nodes is None, "--nodes", "", "is for an adapter; the node contract is checked on two nodes")
+    return contract()
+
+
+def _check_contract(subject: Subject, transport: Transport | None) -> int:
+    """Check two nodes against docs/node-contract.md, and print each violation.
+
+    Return 0 if there is no violation, 1 if there is one, and 2 if this machine or the harness could not finish.
+    """
     # Most probes use only the first type, and a set shows more than a flag.
     subject = msgspec.structs.replace(subject, types=tuple(sorted(subject.types, key=lambda one: one != "gset")))
     chosen = transport or subject.transports[0]

@@ -137,12 +137,11 @@ def test_a_wait_for_a_lock_is_refused_with_its_place(tmp_path):
 @on_both
 def test_check_subject_takes_a_program_without_data(tmp_path, monkeypatch, capsys, backend):
     monkeypatch.chdir(tmp_path)
-    send = 'socket.socket(type=socket.SOCK_DGRAM | socket.SOCK_NONBLOCK).sendto(b"hi", (node.peers[0].ip, 7))'
-    source = starting_with(f"Actions.members = lambda _: [host.name for host in node.nodes]; {send}")
+    source = starting_with("Actions.members = lambda _: [node.name]")
     subject = a_program(tmp_path, source, toml='offers = ["members"]')
     subject.write_text(subject.read_text().replace('"gset"', ""))
-    assert main(["check-subject", str(subject), "--backend", backend]) == 0
-    assert f"3 nodes on {backend}" in capsys.readouterr().out
+    assert main(["check-subject", str(subject), "--backend", backend, "--nodes", "1"]) == 0
+    assert f"1 node on {backend}" in capsys.readouterr().out
     assert main(["check-subject", str(subject), "--backend", "docker"]) != 0
     assert "use --backend local" in "".join(capsys.readouterr())
 

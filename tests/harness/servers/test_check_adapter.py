@@ -29,7 +29,7 @@ class Client(Client):
     ("code", "exit_code", "said"),
     [
         pytest.param("", 0, "the adapter works\n", id="right"),
-        pytest.param(STRINGS, 64, "even one client on one node", id="strings"),
+        pytest.param(STRINGS, 64, "even for one client on one node", id="strings"),
         pytest.param(CLIENT + "leader(self): return boss", 64, "never succeeded: NameError", id="typo"),
         pytest.param(INVENTS, 1, "the system fails even without faults", id="system"),
     ],

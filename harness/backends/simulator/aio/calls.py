@@ -15,7 +15,7 @@ from harness.server.adapter import WrongAdapter, arguments_of, load_adapter
 from harness.server.channel import as_json
 from harness.server.exceptions import traceback_of
 from harness.server.program import Program
-from harness.server.results import checked, has_result
+from harness.server.results import Flags, checked, has_result
 from harness.subject import Subject
 from knhk_mesh.effects import Effect, Event, Instant
 
@@ -33,6 +33,7 @@ class Calls:
         self.traceback: list[str] = []
         self._subject, self._patient = subject, patient
         self._program = Program()
+        self._flags = Flags()
         self._started = asyncio.Event()
 
     @property
@@ -93,7 +94,8 @@ class Calls:
         answer, raw = Answer(outcome, error=result), b""
         if outcome == "ok":
             try:
-                raw = as_json(result if has_result(op.type, op.action) or result is False else None, op.action)
+                wanted = has_result(op.type, op.action)
+                raw = as_json(result if wanted else self._flags.kept(op.action, result), op.action)
                 answer = Answer("ok", checked(op.type, op.action, json.loads(raw), life.place))
             except WrongAdapter as error:
                 self._wrong(error)

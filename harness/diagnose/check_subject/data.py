@@ -1,0 +1,168 @@
+"""Probes of a subject's actions and data.  Each yields the mistakes that it has seen.
+
+A probe that gets no answer yields nothing: a system may refuse, and campaigns judge that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from checkers.evidence.evidence import Evidence
+from harness.diagnose.check_subject.trial import Item, Reply, Trial
+from harness.plan.workloads import BUNDLED, SERVICES
+from harness.plan.workloads.owned_keys import OWNED_KEYS
+from harness.server.results import REFUSE
+from harness.subject import Subject
+
+SETS = ("gset", "orset", "rwset", "twopset")
+SILENT, SILENT_S, SILENT_CLIENTS = "unserved", 1.0, 24
+"""The name of the objects, the time and the clients of the load that no node can serve."""
+SPREAD_S = 1.0
+"""The time for a write to reach the disks of other nodes, and for restarted nodes to load their data."""
+
+
+def read_back(trial: Trial) -> Iterator[str]:
+    """One client must read nothing at first, and then its write, under that key alone."""
+    for item in (item for item in trial.items if item.read and item.type in BUNDLED):
+        before = trial.read(trial.writer, item)
+        if before.ok and before.value != BUNDLED[item.type].empty:
+            causes = "is the result a constant, or does data of an earlier run lie outside the node's disk?"
+            yield f"read returned {before.value!r:.60} before any write, and not {BUNDLED[item.type].empty}: {causes}"
+        elif write := trial.write(item):
+            yield from _read_after(trial, item, *write)
+
+
+def _read_after(trial: Trial, item: Item, action: str, value: Any) -> Iterator[str]:
+    def shows(reply: Reply) -> bool:
+        if item.type in ("register", OWNED_KEYS, *SETS):
+            return reply == ("ok", [value] if item.type in SETS else value)
+        return reply.ok and reply.value != BUNDLED[item.type].empty
+
+    if trial.until(lambda: shows(trial.read(trial.writer, item))):
+        if "objects" in trial.subject.takes and shows(trial.read(trial.writer, item._replace(name=f"{item.name}-2"))):
+            yield f"read of another key returned what {action} wrote to {item.name!r}: the actions ignore the key"
+    elif (last := trial.read(trial.writer, item)).ok and not shows(last):
+        cause = "read must return the value as it was written, with its type"
+        if last.value == BUNDLED[item.type].empty:
+            cause = f"read returns a constant, or {action} hides an error or does not wait for its answer"
+        yield f"read returned {last.value!r:.60} after {action} of {value!r}, even for one client on one node: {cause}"
+
+
+def refusals(trial: Trial) -> Iterator[str]:
+    """A `cas` from a value that was never written must not succeed, nor an `acquire` of a held lock."""
+    remedy = f"a false result counts as success, so {REFUSE}" if trial.subject.adapter else "answer with Refuse"
+    for item in trial.items:
+        if item.type == "register" and trial.call(trial.writer, item, "cas", [-1, -2]).ok:
+            changed = trial.read(trial.writer, item) == ("ok", -2)
+            yield f"cas succeeded although the old value was another: {'it does not compare' if changed else remedy}"
+        if item.type == "lock" and (held := trial.write(item)):
+            if trial.call(trial.writer, item, "acquire", held[1] + 1000).ok:
+                yield f"acquire succeeded although another owner held the lock: {remedy}"
+            elif trial.call(trial.writer, item, "release", held[1] + 1000).ok:
+                yield f"release succeeded although another owner held the lock: {remedy}"
+            trial.call(trial.writer, item, "release", held[1])
+
+
+def replication(trial: Trial) -> Iterator[str]:
+    """A write on one node must come to show on each node that answers."""
+    for item in trial.items:
+        if apart := _apart(trial, item):
+            seen = f"after a write on {trial.names[trial.writer]}, {trial.named(apart)} did not show it"
+            yield f"{seen} within {trial.wait_s:g} s: the nodes do not form one cluster; check their peers and ports"
+            return
+
+
+def _apart(trial: Trial, item: Item) -> list[int]:
+    if item.type == "lock" and (held := trial.write(item)):
+        return [node for node in trial.nodes if trial.call(node, item, "acquire", held[1] + 1000 + node).ok]
+    if not item.read:
+        return []
+    before = {node: reply for node in trial.nodes if (reply := trial.read(node, item)).ok}
+
+    def behind() -> list[int]:
+        return [node for node in before if trial.read(node, item) == before[node]]
+
+    return behind() if trial.write(item) and not trial.until(lambda: not behind()) else []
+
+
+def unservable(subject: Subject, nodes: int) -> list[str]:
+    """The types for `load_unserved`."""
+    return [
+        type for type in subject.types if type in (BUNDLED if _is_server(subject) else SERVICES if nodes > 1 else ())
+    ]
+
+
+def load_unserved(trial: Trial) -> None:
+    """Send a load that no correct subject can acknowledge.  `hidden_errors` judges it in the history.
+
+    A server is paused, and then killed, so its clients get time-outs and broken connections.  Any other subject runs
+    its actions inside the node, so only a linearizable type without its peers is sure to fail.
+    """
+    cluster, is_server = trial.cluster, _is_server(trial.subject)
+    with cluster.pause(*trial.nodes) if is_server else cluster.partition(*([node] for node in trial.nodes)) as fault:
+        for type in unservable(trial.subject, len(cluster)):
+            fields = {"clients": SILENT_CLIENTS, "rate": 10 * SILENT_CLIENTS, "reads": 0.3, "objects": 1}
+            cluster.workload(type, duration_s=0.1, object=f"{SILENT}-{type}", **fields)
+        cluster.sleep(SILENT_S if is_server else 5 * SILENT_S)
+        if is_server:
+            with cluster.kill(*trial.nodes):
+                fault.stop()
+                cluster.sleep(SILENT_S / 4)
+
+
+def hidden_errors(trial: Trial, evidence: Evidence) -> Iterator[str]:
+    kind = "kill" if _is_server(trial.subject) else "partition"
+    load = [op for op in evidence.operations if SILENT in op.object and not op.invoke.final and op.invoke.by_client]
+    ends = (event.begun or event.t for _, event in evidence.faults if event.stage == "lifted" and kind in event.fault)
+    end = min((end for end in ends if load and end > load[0].start_ns), default=0)
+    done = [op for op in load if op.ok and op.end_ns < end]
+    for action in sorted({op.action for op in done}):
+        nodes = sorted({op.node for op in done if op.action == action})
+        if _is_server(trial.subject):
+            causes = "it hides an error, does not wait for the answer, or does not use the server"
+            yield f"{action} returned although no server could answer: {causes}; let the exception out"
+        elif action in ("write", "acquire") and len(nodes) > 1:
+            causes = "it hides an error, or does not wait for the other nodes"
+            yield f"{action} succeeded on each of {trial.named(nodes)} while all links were down: {causes}"
+
+
+def _is_server(subject: Subject) -> bool:
+    return bool(subject.adapter) and not subject.is_asyncio
+
+
+def outside_data(trial: Trial) -> Iterator[str]:
+    """No write may survive a wipe of all nodes.  Data in memory passes, as data on the node's disk does."""
+    written = [(item, left) for item in trial.items if (left := _leave_trace(trial, item))]
+    if not written:
+        return
+    trial.cluster.sleep(SPREAD_S)
+    trial.cluster.kill(*trial.nodes, disk="wipe").stop()
+    trial.cluster.sleep(SPREAD_S)
+    for item, left in written:
+        if _survives(trial, item, left):
+            place = "the node's records, as in a file or a class attribute; keep it by Persist"
+            if trial.subject.adapter:
+                place = "node.data, where no fault reaches it; give the program a path in node.data"
+            yield f"a write to {item.name!r} survived a kill and a wipe of all nodes: data lies outside {place}"
+            return
+
+
+def _leave_trace(trial: Trial, item: Item) -> Reply | None:
+    """Write, and return the reply that shows the write."""
+    if item.type == "lock":
+        return (held := trial.write(item)) and Reply("ok", held[1])
+    if not item.read or not trial.until(lambda: trial.read(trial.writer, item).ok):
+        return None
+    before = trial.read(trial.writer, item)
+    if trial.write(item) and trial.until(lambda: (now := trial.read(trial.writer, item)).ok and now != before):
+        return after if (after := trial.read(trial.writer, item)).ok and after != before else None
+    return None
+
+
+def _survives(trial: Trial, item: Item, left: Reply) -> bool:
+    if item.type == "lock":  # only the holder can release
+        fresh = item._replace(name=f"{item.name}-2")
+        return bool(trial.write(fresh)) and trial.call(trial.writer, item, "release", left.value).ok
+    trial.until(lambda: trial.read(trial.writer, item).ok)
+    return any(trial.read(node, item) == left for node in trial.nodes)

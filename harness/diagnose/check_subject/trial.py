@@ -1,0 +1,102 @@
+"""A scripted cluster for the probes of `check-subject`, with the calls and the waits that they share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from itertools import count, islice
+from random import Random
+from typing import Any, NamedTuple
+
+from harness.api.cluster import Cluster
+from harness.errors import OperationFailed
+from harness.plan.custom import workload_named
+from harness.plan.workloads import WORKLOADS
+from harness.plan.workloads.owned_keys import OWNED_KEYS, key_names
+from harness.plan.workloads.workload import Shares
+
+WAIT_S = 10.0
+"""The longest wait for a write to show, or for a failover, unless the subject's `deadline_s` is longer."""
+LOOK_EVERY_S = 0.1
+DRAFTS_MAX = 100
+
+
+class Reply(NamedTuple):
+    """`outcome` is "ok" with the result, or another outcome with the error."""
+
+    outcome: str
+    value: Any
+
+    @property
+    def ok(self) -> bool:
+        return self.outcome == "ok"
+
+
+class Item(NamedTuple):
+    """The object on which the probes try a type.  Its `read` is "" if it has none."""
+
+    type: str
+    name: str
+    read: str
+
+
+def read_of(type: str) -> str:
+    """The action that shows an object of this type and changes nothing; "" if there is none."""
+    workload = workload_named(type)
+    finals = ["read"] if type in WORKLOADS else workload.final_reads
+    return next((action for action in finals if action in workload.reads), "")
+
+
+class Trial:
+    """`writer` is a node that takes writes."""
+
+    def __init__(self, cluster: Cluster, writer: int, names: list[str]) -> None:
+        self.cluster, self.writer, self.names = cluster, writer, names
+        self.subject = cluster.where.subject
+        self.nodes = range(len(cluster))
+        self.wait_s = max(WAIT_S, self.subject.deadline_s)
+        self.items = [self._item(type) for type in self.subject.types]
+        self._values = count(1001)
+
+    def _item(self, type: str) -> Item:
+        workload = workload_named(type)
+        name = key_names("k0", 1, [self.writer])[0] if type == OWNED_KEYS else workload.type or type
+        return Item(type, name, read_of(type))
+
+    def call(self, node: int, item: Item | None, action: str, value: Any = None) -> Reply:
+        """Without an item, the action is a question to the node."""
+        name, type = (item.name, item.type) if item else ("", None)
+        try:
+            return Reply("ok", self.cluster[node].invoke(action, value, object=name, type=type))
+        except OperationFailed as error:
+            return Reply(error.outcome, str(error))
+
+    def read(self, node: int, item: Item) -> Reply:
+        return self.call(node, item, item.read)
+
+    def write(self, item: Item) -> tuple[str, Any] | None:
+        """Write a new value, as the type's workload would.  Return (action, value) if a node has acknowledged it."""
+        workload = workload_named(item.type)
+        drafts = islice(workload.operations(Shares(reads=0), Random(0), self._values), DRAFTS_MAX)
+        plain = (draft[:2] for draft in drafts if draft[0] not in workload.reads and draft[2:] in ((), (None,)))
+        if (write := next(plain, None)) is None:
+            return None
+        nodes = [self.writer] if item.type == OWNED_KEYS else sorted(self.nodes, key=lambda node: node != self.writer)
+
+        def acknowledged() -> bool:
+            taker = next((node for node in nodes if self.call(node, item, *write).ok), None)
+            self.writer = self.writer if taker is None else taker
+            return taker is not None
+
+        return write if self.until(acknowledged) else None
+
+    def until(self, condition: Callable[[], bool], seconds: float | None = None) -> bool:
+        """Return whether `condition` has come true in time."""
+        end = self.cluster.now + (self.wait_s if seconds is None else seconds)
+        while not condition():
+            if self.cluster.now > end:
+                return False
+            self.cluster.sleep(LOOK_EVERY_S)
+        return True
+
+    def named(self, nodes: Iterable[int]) -> str:
+        return ", ".join(self.names[node] for node in nodes)
