@@ -9,9 +9,8 @@ import gzip
 import os
 import time
 import zlib
-from codecs import BOM_UTF16_BE, BOM_UTF16_LE
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from inspect import signature
 from itertools import starmap
 from pathlib import Path
@@ -20,22 +19,24 @@ from typing import Any
 import psutil
 from msgspec.structs import replace
 
-from checkers.functions import Unknown
 from checkers.history import HistoryError, no_search_for_cycles
-from checkers.jepsen.formats import Row, row, rows
-from checkers.jepsen.invariants import INVARIANTS
+from checkers.jepsen.formats import Reading, Row, decode, row, rows
+from checkers.jepsen.invariants import INVARIANTS, each_key
 from checkers.jepsen.pairing import pair
+from checkers.jepsen.readings import Question, answer, require_values, with_other_readings
 from checkers.linear.decide import linearizable
-from checkers.linear.explain import show
 from checkers.linear.model import Call, Model
 from checkers.linear.models import MODELS
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.linear.values import strict
+from checkers.verdict import CheckResult, result
 from harness.errors import BadInput, require
 from harness.named import describe, is_reference, load, search_in
 
 TEXT_BYTES_MAX = 512 << 20
 SECONDS, MEMORY_MB = 60.0, 2000
 LOOK_EVERY_S = 0.1
+OTHER_READINGS_S = 2.0
+"""The searches with other options get this time together, and three times that of the first search."""
 
 Progress = Callable[[float, str], None]
 
@@ -46,6 +47,7 @@ def check(
     model: str | Model,
     *,
     independent: bool = False,
+    by_time: bool = False,
     seconds: float = SECONDS,
     memory_mb: float = MEMORY_MB,
     explain: bool = True,
@@ -55,18 +57,26 @@ def check(
     """Judge a history: a file, or events with process, type, f and value.  Raises BadInput.
 
     `options` are the model's.  The result is unknown if the search needs more than `seconds` of processor time, or more
-    than `memory_mb` beside the history.
+    than `memory_mb` beside the history.  With `explain`, the notes name options that would change the verdict.
     """
     source = os.fspath(history) if isinstance(history, str | os.PathLike) else "history"
-    chosen = model_named(model, options)
+    chosen, reading = model_named(model, options), Reading()
+    name = model if isinstance(model, str) and not is_reference(model) else ""
     try:
-        calls, faults = pair(_events(history, progress), independent=independent)
-        if not isinstance(chosen, Model):
-            return _each_key(chosen, calls, options)
-        found = _search(calls, chosen, _Limits(seconds, memory_mb, progress), explain, source)
-        return replace(
-            found, anomalies=[replace(item, data={**item.data, "faults": faults}) for item in found.anomalies]
+        calls, faults = pair(_events(history, reading, progress), independent=independent, reading=reading)
+        require_values(calls, name, reading)
+        question = Question(calls, name, options, reading, by_time=by_time)
+        judge = partial(_judge, own=None if name else chosen, source=source)
+        begun = time.process_time()
+        question, found = answer(
+            question, partial(judge, limits=_Limits(seconds, memory_mb, progress), explain=explain)
         )
+        spent = time.process_time() - begun
+        limits = _Limits(min(seconds, OTHER_READINGS_S + 3 * spent), memory_mb, progress)
+        found = with_other_readings(found, question, partial(judge, limits=limits, explain=False), hints=explain)
+        drawn = {"faults": [] if by_time and reading.times else faults}
+        anomalies = [replace(item, data={**item.data, **drawn}) for item in found.anomalies]
+        return replace(found, anomalies=anomalies if isinstance(chosen, Model) else found.anomalies)
     except (HistoryError, ValueError) as error:
         raise BadInput(source, "", str(error)) from None
     except MemoryError:
@@ -95,11 +105,14 @@ def model_named(model: str | Model, options: Mapping[str, Any]) -> Model | str:
         raise BadInput("model", "", str(error)) from None
 
 
-def _events(history: str | os.PathLike[str] | Iterable[Mapping[str, Any]], progress: Progress | None) -> Iterator[Row]:
+def _events(
+    history: str | os.PathLike[str] | Iterable[Mapping[str, Any]], reading: Reading, progress: Progress | None
+) -> Iterator[Row]:
     if not isinstance(history, str | os.PathLike):
         return starmap(row, enumerate(history, 1))
-    text = read_text(Path(history))
-    return rows(text) if progress is None else _shown(rows(text), text.count("\n") + 1, progress)
+    text = read_text(Path(history), reading.notes)
+    events = rows(text, reading)
+    return events if progress is None else _shown(events, text.count("\n") + 1, progress)
 
 
 def _shown(events: Iterator[Row], lines: int, progress: Progress) -> Iterator[Row]:
@@ -109,24 +122,29 @@ def _shown(events: Iterator[Row], lines: int, progress: Progress) -> Iterator[Ro
         yield event
 
 
-def read_text(path: Path) -> str:
-    """Return the text of a file, which may be gzipped.  Raises BadInput."""
+def read_text(path: Path, notes: list[str] | None = None) -> str:
+    """Return the text of a file, which may be gzipped.  With `notes`, the gzip may be cut off.  Raises BadInput."""
     data = bytearray()
     try:
         with path.open("rb") as file:
             stream = gzip.GzipFile(fileobj=file) if file.peek(2)[:2] == b"\x1f\x8b" else file
-            while chunk := stream.read(1 << 16):
+            while chunk := stream.read1(1 << 16):
                 data += chunk
                 require(len(data) <= TEXT_BYTES_MAX, str(path), "", f"has more than {TEXT_BYTES_MAX >> 20} MiB of text")
-        return data.decode("utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig")
     except (OSError, EOFError, zlib.error) as error:
-        raise BadInput(str(path), "", f"cannot be read: {getattr(error, 'strerror', None) or error}") from None
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        raise BadInput(str(path), f"line {line}", "is not UTF-8") from None
+        if notes is None or not isinstance(error, EOFError) or b"\n" not in data:
+            raise BadInput(str(path), "", f"cannot be read: {getattr(error, 'strerror', None) or error}") from None
+        del data[data.rindex(b"\n") + 1 :]
+        notes.append("the gzip file is cut off; the verdict is about the whole lines before the cut")
+    return decode(data)
 
 
-def _search(calls: list[Call], model: Model, limits: _Limits, explain: bool, source: str) -> CheckResult:
+def _judge(
+    calls: list[Call], name: str, options: Mapping[str, Any], *, own: Any, limits: _Limits, explain: bool, source: str
+) -> CheckResult:
+    if name in INVARIANTS:
+        return each_key(name, calls, options)
+    model = own or MODELS[name](**{option: strict(value) for option, value in options.items()})
     try:
         return linearizable(calls, model, steps_max=1 << 62, watch=limits.reached, explain=explain)
     except Exception as error:
@@ -134,22 +152,6 @@ def _search(calls: list[Call], model: Model, limits: _Limits, explain: bool, sou
             raise
         hint = "; a state must be hashable, such as a tuple" if "unhashable" in str(error) else ""
         raise BadInput(source, "the model failed", describe(error) + hint) from None
-
-
-def _each_key(name: str, calls: list[Call], options: Mapping[str, Any]) -> CheckResult:
-    keys: dict[Any, list[Call]] = defaultdict(list)
-    for call in calls:
-        keys[call.key].append(call)
-    anomalies: list[Anomaly] = []
-    unknown = [] if keys else ["no operation succeeded"]
-    for key, on_key in keys.items():
-        head = "" if key is None else f"key {show(key)}: "
-        try:
-            for anomaly in INVARIANTS[name](on_key, **options):
-                anomalies.append(replace(anomaly, message=head + anomaly.message))
-        except Unknown as error:
-            unknown.append(f"{head}{error}")
-    return result(name, anomalies, unknown=unknown, figures={"operations": len(calls), "keys": len(keys)})
 
 
 class _Limits:

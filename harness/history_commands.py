@@ -13,6 +13,7 @@ import msgspec
 from checkers.jepsen import edn
 from checkers.jepsen.invariants import INVARIANTS
 from checkers.linear.models import MODELS
+from checkers.linear.values import decimal
 from checkers.verdict import CheckResult, Verdict, worst
 from harness.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, require
 from harness.explain.render import verdict_lines
@@ -22,7 +23,7 @@ from harness.progress import state_of
 
 ANOMALIES_SHOWN = 5
 MODEL_OPTIONS = ("initial", "nil_read", "total", "negative_balances")
-OPTIONS = (*MODEL_OPTIONS, "independent", "seconds", "memory_mb")
+OPTIONS = (*MODEL_OPTIONS, "independent", "by_time", "seconds", "memory_mb")
 _TITLE = b"<title>Checked histories</title>"
 
 
@@ -34,9 +35,10 @@ def add_options(parser: ArgumentParser) -> None:
     )
     add("--initial", type=_initial, metavar="EDN", help="the first value of a register; of several: x:0,y:0")
     add("--nil-read", choices=("nil", "any"), help="any: a read of nil matches every state, as in Knossos")
-    add("--total", type=int, help="the total of a bank; default: that of the first read")
+    add("--total", type=_total, help="the total of a bank; default: that of the first read")
     add("--negative-balances", action="store_const", const=True, help="a bank may have them")
     add("--independent", action="store_const", const=True, help="each value is [key value]")
+    add("--by-time", action="store_const", const=True, help="order the events by `time`, and not by their lines")
     add("--seconds", type=_limit, help=f"processor time for the search in each file; default {SECONDS:g}")
     add("--memory-mb", type=_limit, help=f"memory for the search; default {MEMORY_MB}")
     add("--html", type=Path, metavar="FILE", help="write a page with a picture of each contradiction")
@@ -49,6 +51,13 @@ def _initial(text: str) -> Any:
         return edn.loads(text)
     except edn.EdnError as error:
         raise ArgumentTypeError(f"is not EDN: {error}") from None
+
+
+def _total(text: str) -> float:
+    try:
+        return int(text) if text.lstrip("+-").isdecimal() else decimal(text)
+    except ValueError:
+        raise ArgumentTypeError("is to be a number") from None
 
 
 def _limit(text: str) -> float:
@@ -80,8 +89,6 @@ def check_files(paths: list[Path], arguments: Namespace) -> int:
     if len(paths) > 1:
         counts = [f"{validities.count(name)} {name}" for name in sorted(set(validities))]
         say(", ".join([f"{len(paths)} histories", *counts, *[f"{unreadable} unreadable"] * bool(unreadable)]))
-    if "invalid" in validities and arguments.model == "multi-register" and "initial" not in options:
-        say("note: each key began as nil; --initial x:0,y:0 gives other values")
     if arguments.html is not None:
         _write_page(arguments.html, results)
     elif any("calls" in anomaly.data for found in results.values() for anomaly in found.anomalies):
@@ -91,9 +98,11 @@ def check_files(paths: list[Path], arguments: Namespace) -> int:
 
 
 def _lines(found: CheckResult) -> list[str]:
-    lines = [*(f"{anomaly.name}: {anomaly.message}" for anomaly in found.anomalies), *found.notes][:ANOMALIES_SHOWN]
-    more = sum(found.figures.get("anomalies", {}).values()) + len(found.notes) - len(lines)
-    return [*lines, f"and {more} more"] if more else lines
+    """Anomalies and notes about single keys may be many.  The other notes are about the file, and all are shown."""
+    of_keys = [note for note in found.notes if note.startswith("key ")]
+    lines = [*(f"{anomaly.name}: {anomaly.message}" for anomaly in found.anomalies), *of_keys][:ANOMALIES_SHOWN]
+    more = sum(found.figures.get("anomalies", {}).values()) + len(of_keys) - len(lines)
+    return [*lines, *[f"and {more} more"] * bool(more), *(note for note in found.notes if not note.startswith("key "))]
 
 
 def _write_page(path: Path, results: dict[str, CheckResult]) -> None:
@@ -120,5 +129,9 @@ def export(run: Path, object: str | None) -> int:
     evidence = Evidence(stored_history(find(run, HISTORY)))
     names = [entry.name for entry in evidence.header.objects]
     require(object in (None, *names), "--object", "", f'no object "{object}"; one of {", ".join(names)}')
+    if object is None and len(names) > 1:
+        shown = ", ".join(names[:ANOMALIES_SHOWN]) + (", ..." if len(names) > ANOMALIES_SHOWN else "")
+        needed = f"Jepsen's checkers take one object, so they need --object NAME ({shown})"
+        say(f"note: each value is [object value]. {needed}", file=sys.stderr)
     sys.stdout.buffer.writelines(f"{line}\n".encode() for line in edn_lines(evidence, object))
     return EXIT_VALID

@@ -1,20 +1,22 @@
 """Reads and writes EDN, as far as Clojure prints it in histories.
 
 All values are hashable: lists and vectors become tuples.  Keywords, symbols and characters become strings, as they do
-in Jepsen's JSON.  A tag is dropped, so a record is a map.
+in Jepsen's JSON.  A tag is dropped, so a record is a map.  A boolean is a Truth, except from `loads`.
 """
 
 from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from fractions import Fraction
 from functools import lru_cache
-from math import inf, nan
+from math import inf, isfinite, nan
 from typing import Any
 
 from checkers.linear.model import FrozenDict
+from checkers.linear.values import FALSE, TRUE, decimal, plain
 
 DEPTH_MAX = 100
 _BLOCK = 1 << 16
@@ -26,18 +28,18 @@ _FLAT = re.compile(rf"{_SPACE}(\{{)(?::[\w?-]++ ++(?:{_SIMPLE})[\s,]*+)*+\}}")
 """Most events are maps of this form.  Two expressions read such a map several times faster than its tokens."""
 _PAIR = re.compile(rf":([\w?-]++) ++({_SIMPLE})")
 _NUMBER = re.compile(r"[+-]?\d")
-_WORDS = {"nil": None, "true": True, "false": False, "##Inf": inf, "##-Inf": -inf, "##NaN": nan}
+_WORDS = {"nil": None, "true": TRUE, "false": FALSE, "##Inf": inf, "##-Inf": -inf, "##NaN": nan}
 _CHARACTERS = {"newline": "\n", "return": "\r", "space": " ", "tab": "\t", "formfeed": "\f", "backspace": "\b"}
 _CLOSERS = {"(": ")", "[": "]", "{": "}", "#{": "}"}
 _END: Any = object()
 
 
 class EdnError(Exception):
-    """`offset` is the place in the text."""
+    """`offset` is the place in the text.  With `at_end`, more text could have completed the value."""
 
-    def __init__(self, problem: str, offset: int) -> None:
+    def __init__(self, problem: str, offset: int, *, at_end: bool = False) -> None:
         super().__init__(problem)
-        self.offset = offset
+        self.offset, self.at_end = offset, at_end
 
 
 def loads(text: str) -> Any:
@@ -45,7 +47,7 @@ def loads(text: str) -> Any:
     value, _, end = _value(text, 0, "", 0)
     if value is _END or _value(text, end, "", 0)[0] is not _END:
         raise EdnError("one value is expected", end)
-    return value
+    return plain(value)
 
 
 def first(text: str) -> Any:
@@ -54,12 +56,15 @@ def first(text: str) -> Any:
     return None if value is _END else value
 
 
-def flat_lines(text: str, keys: tuple[str, ...]) -> Iterator[tuple[int, list[list[Any]]]]:
+def flat_lines(
+    text: str, keys: tuple[str, ...], *, absent: Mapping[str, Any] = FrozenDict()
+) -> Iterator[tuple[int, list[list[Any]]]]:
     """Yield (end offset, a column for each key) for blocks of lines, as long as each line is one flat map.
 
     This is the form of most long histories, and no Python code runs for a line whose values were seen before.
+    A map without a key gets the key's value in `absent`, or None.
     """
-    wanted = "|".join(f"{key} ({_SIMPLE})" for key in keys)
+    wanted = "|".join(f"{re.escape(key)} ({_SIMPLE})" for key in keys)
     line = re.compile(rf"^\{{(?::(?>{wanted}|[\w?-]++ (?:{_SIMPLE}))[ ,]*+)*\}}\r?\n", re.MULTILINE)
     begin = 0
     while end := text.rfind("\n", begin, begin + _BLOCK) + 1:
@@ -67,10 +72,19 @@ def flat_lines(text: str, keys: tuple[str, ...]) -> Iterator[tuple[int, list[lis
         if len(found) != text.count("\n", begin, end):
             return
         try:
-            yield end, [list(map(_simple, column)) for column in zip(*found, strict=True)]
+            yield end, list(map(_column, zip(*found, strict=True), map(absent.get, keys)))
         except EdnError:  # `items` finds its place
             return
         begin = end
+
+
+def _column(words: tuple[str, ...], absent: Any) -> list[Any]:
+    if len(words[-1]) > 6 and "".join(words).isdecimal():  # times do not repeat, and would only flush the cache
+        with suppress(ValueError):
+            return list(map(int, words))
+    if absent is not None and "" in words:
+        return [_simple(word) if word else absent for word in words]
+    return list(map(_simple, words))
 
 
 def items(text: str, offset: int = 0) -> Iterator[tuple[int, Any]]:
@@ -119,7 +133,8 @@ def _value(text: str, offset: int, closer: str | None, depth: int) -> tuple[Any,
     if token == closer:
         return _END, begin, end
     if token in ("", ")", "]", "}"):
-        raise EdnError(f"{closer or 'a value'} is missing before {token or 'the end'}", begin if token else offset)
+        problem = f"{closer or 'a value'} is missing before {token or 'the end'}"
+        raise EdnError(problem, begin if token else offset, at_end=not token)
     if token in _CLOSERS:
         inner: list[Any] = []
         while True:
@@ -129,10 +144,14 @@ def _value(text: str, offset: int, closer: str | None, depth: int) -> tuple[Any,
             if token == "{" and type(value) is FrozenDict and "type" in value and len(inner) % 2 == 0 and depth == 1:
                 raise EdnError("} is missing before the next event", begin)
             inner.append(value)
-    if token[0] == "#" and token not in _WORDS:
+    if token[0] == "#" and token not in _WORDS and not token.startswith("#'"):
         value, _, end = _value(text, end, None, depth + 1)
         return value, begin, end
-    return _atom(token, begin), begin, end
+    try:
+        return _atom(token, begin), begin, end
+    except EdnError as error:
+        error.at_end = token == '"' or not _token(text, end)[0]
+        raise
 
 
 def _collection(opener: str, inner: list[Any], offset: int) -> Any:
@@ -157,7 +176,9 @@ def _atom(token: str, offset: int) -> Any:
             return int(token, 16)
         if "/" in token:
             return Fraction(token)
-        return float(token.removesuffix("M")) if any(mark in token for mark in ".eEM") else int(token.removesuffix("N"))
+        if any(mark in token for mark in ".eEM"):
+            return decimal(token.removesuffix("M"))
+        return int(token.removesuffix("N"))
     except (ValueError, ArithmeticError):
         kind = {'"': "complete string", "\\": "character"}.get(token[0], "number")
         raise EdnError(f"{token[:40]} is no {kind}", offset) from None
@@ -176,4 +197,6 @@ def dumps(value: Any) -> str:
         return "{" + ", ".join(f"{dumps(key)} {dumps(inner)}" for key, inner in value.items()) + "}"
     if isinstance(value, list | tuple):
         return f"[{' '.join(map(dumps, value))}]"
+    if isinstance(value, float) and not isfinite(value):
+        return "##Inf" if value > 0 else "##-Inf" if value < 0 else "##NaN"
     return "nil" if value is None else json.dumps(value, ensure_ascii=False)

@@ -8,9 +8,13 @@ from typing import Any
 
 from checkers.evidence.evidence import Evidence
 from checkers.jepsen.edn import Keyword, dumps
+from checkers.linear.runs import MODEL_OF
 from checkers.types import TYPES
 
 _SIGNS = {"increment": 1, "decrement": -1}
+_UPDATES = ("write", "enqueue", "transfer")
+"""Jepsen's checkers take the argument of these from the completion, as they do for all updates of our own workloads."""
+_STEPS = ("r", "w", "read", "write", "append")
 
 
 def edn_lines(evidence: Evidence, object: str | None = None) -> Iterator[str]:
@@ -23,6 +27,8 @@ def edn_lines(evidence: Evidence, object: str | None = None) -> Iterator[str]:
 def _operations(evidence: Evidence, object: str | None) -> Iterator[tuple[int, dict[str, Any]]]:
     entries = {entry.name: entry for entry in evidence.header.objects}
     keyed = object is None and len(entries) > 1
+    transfers = (op for op in evidence.ops(object=object) if op.action == "transfer" and isinstance(op.value, dict))
+    banks = {op.object: op.value.get("from") for op in transfers}
     processes: dict[tuple[str, int], int] = {}
     free_at: dict[tuple[str, int], float] = {}
     for op in sorted(evidence.ops(object=object), key=lambda op: op.invoked_at):
@@ -34,13 +40,36 @@ def _operations(evidence: Evidence, object: str | None) -> Iterator[tuple[int, d
         crdt = entry is not None and entry.type in TYPES
         action, value = ("add", _SIGNS[op.action] * op.value) if crdt and op.action in _SIGNS else (op.action, op.value)
         reads = op.action in (entry.reads if entry else ("read",))
-        result = op.result if op.ok and (reads or (op.result is not None and not crdt)) else value
+        repeats = crdt or (entry is not None and entry.workload in MODEL_OF) or action in _UPDATES
+        answered = reads or (op.result is not None and (value is None or not repeats) and not crdt)
+        value, result = (_in_jepsens_form(action, part) for part in (value, op.result if op.ok and answered else value))
+        if op.object in banks and isinstance(result, dict) and reads:
+            result = {_account(name, banks[op.object]): balance for name, balance in result.items()}
         common = {"process": processes.setdefault((op.process, lane), len(processes)), "f": Keyword(action)}
         halves = [(op.invoked_at, op.start_ns, "invoke", value), (op.completed_at, op.end_ns, op.outcome, result)]
         for line, time, kind, shown in halves[: 1 + (op.completed_at > op.invoked_at)]:
             event = {"time": time, "type": Keyword(kind), **common, "value": [op.object, shown] if keyed else shown}
             error = {"error": op.complete.error} if kind in ("fail", "info") else {}
-            yield line, {**event, "node": op.node, **error}
+            yield line, {**event, "node": op.node, **error, **({"final?": True} if op.final else {})}
+
+
+def _in_jepsens_form(action: str, value: Any) -> Any:
+    """JSON has no keywords.  Jepsen expects them in the steps of a transaction, and as the fields of a transfer."""
+    if action == "transfer" and isinstance(value, dict):
+        return {Keyword(name): inner for name, inner in value.items()}
+    steps = isinstance(value, list | tuple) and all(map(_is_step, value))
+    if steps and (action == "txn" or all(step[0] in _STEPS for step in value)):
+        return [[Keyword(step[0]), *step[1:]] for step in value]
+    return value
+
+
+def _is_step(value: Any) -> bool:
+    return isinstance(value, list | tuple) and len(value) in (2, 3) and isinstance(value[0], str)
+
+
+def _account(name: Any, sample: Any) -> Any:
+    """JSON has made strings of the account numbers in a read."""
+    return int(name) if type(sample) is int and isinstance(name, str) and name.isdecimal() else name
 
 
 def _faults(evidence: Evidence) -> Iterator[tuple[int, dict[str, Any]]]:

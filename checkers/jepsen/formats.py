@@ -1,68 +1,150 @@
-"""Finds the events in the text of a history: EDN, Jepsen's log lines, JSON, or JSON Lines.  The content tells which."""
+"""Finds the events in the text of a history: EDN, Jepsen's log lines, JSON, or JSON Lines.  The content tells which.
+
+Text that looks like an operation is read, or refused, or named in a note.
+"""
 
 from __future__ import annotations
 
 import json
 import re
+from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 from functools import lru_cache
-from itertools import chain, count
+from itertools import chain, count, islice, repeat
 from typing import Any
 
 from checkers.history import HistoryError
 from checkers.jepsen import edn
-from checkers.linear.model import frozen
+from checkers.linear.values import decimal, strict
 
-Row = tuple[int, Any, Any, Any, Any, Any]
-"""An event: its line, process, type, f, value and key.  Values are hashable."""
+Row = tuple[int, Any, Any, Any, Any, Any, Any, Any]
+"""An event: its line, process, type, f, value, key, time and final?.  Values are hashable."""
+MISSING: Any = object()
+"""The value of an event without this field."""
 
+_FIELDS = ("process", "type", "f", "value", "key", "time", "final?")
+_TYPES = "invoke|ok|fail|info"
 _JSON = re.compile(r'\s*+(\[?)\s*+(?=\{\s*+")')
 _EDN = re.compile(r"[\s,]*+(?:[;{(#]|\[[\s,]*+[;{#\]]|\Z)")
 _COMMA = re.compile(r"\s*+,?\s*+")
-_LOG = re.compile(r"(?:^|\s)(\d{1,18}|:?nemesis)\s++:(\w++)\s++:?(\S++)\s*+(.*)")
-_LOG_TYPE = re.compile(r"(?:jepsen\.(?:util|print):?(?: -)?|^)\s*\d+\s+:")
+_EVENT = re.compile(rf"\btype\W++(?:{_TYPES})\b")
+_LAST_WORD = re.compile(r"[\w.+\\-]*+\s*+\Z")
+_COLOUR = re.compile(r"\x1b(?:\[[0-9;:?]*+[A-Za-z]|\(B)")
+_BYTE = "[\udc80-\udcff]"
+_STRAY_BYTES = re.compile(rf"^{_BYTE}++(?=\s*+\{{|$)|(?<=[}},]){_BYTE}++$", re.MULTILINE)
+
+_LOGGER = r"jepsen\.(?:util|print)\]?:?(?: +-)?"
+_LOG = re.compile(rf"(?:^|\s)(?!\S*:type\s)([^\s,]++)\s++:({_TYPES})\s++(:?[^\s,]++)(?!,)\s*+(.*)")
+_LOG_WITHOUT_COLONS = re.compile(rf"(?:^|\s)([^\s,]++)\s++({_TYPES})\s++(\S++)\s*+(.*)")
+_LIKE_AN_OPERATION = re.compile(
+    rf"(?:{_LOGGER}|^)\s*+\d++\s++(?::|(?:{_TYPES})\s)"
+    rf"|{_LOGGER}\s++(?:\S++\s++(?::|(?:{_TYPES})\s)|:(?:{_TYPES})\s|\S*\{{.*{_EVENT.pattern})"
+    rf"|\t:?(?:{_TYPES})\t|\S\t:\w++\t:"
+)
+_ANOTHER_OPERATION = re.compile(rf"(?:{_LOGGER}\s++\S++\s++|\t):(?:{_TYPES})\s++:")
 
 
-def rows(text: str) -> Iterator[Row]:
+@dataclass
+class Reading:
+    """What reading a history has found beside its calls."""
+
+    notes: list[str] = field(default_factory=list)
+    is_log: bool = False
+    times: list[Any] = field(default_factory=list)
+    """The `time` of each event, if they contradict the order of the events."""
+    without_value: set[float] = field(default_factory=set)
+    """The places of the events that have no such field."""
+    has_no_keys: bool = False
+    """Whether no call has got a key so far."""
+    may_have_keys: bool = False
+
+
+def decode(data: bytes | bytearray) -> str:
+    """Bytes that are not UTF-8 become surrogates, because only `rows` knows whether they matter."""
+    if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)):
+        return data[: len(data) & ~1].decode("utf-16", "surrogatepass")
+    return data.decode("utf-8-sig", "surrogateescape")
+
+
+def rows(text: str, reading: Reading | None = None) -> Iterator[Row]:
     """Yield the events in the order of the text.  Raises HistoryError, which begins with the line."""
+    reading = reading or Reading()
+    if "\r" in text:
+        text = re.sub("\r+\n?", "\n", text.replace("\r\n", "\n"))
+    if "\x1b" in text and (colour := _COLOUR.search(text)):
+        reading.notes.append(f"line {_line(text, colour.start())}: colour codes are ignored, from here on")
+        text = _COLOUR.sub("", text)
+    if text.endswith(("\0", "\0\n")):
+        text = text.rstrip("\0\n")
+        reading.notes.append(f"line {_line(text, len(text))}: the zero bytes at the end of the file are ignored")
+    if not text.isascii() and (byte := re.search(_BYTE, text)):
+        reading.notes.append(f"line {_line(text, byte.start())}: bytes that are not UTF-8 are ignored, from here on")
+        return map(_in_utf8, _rows(_STRAY_BYTES.sub("", text), reading))
+    return _rows(text, reading)
+
+
+def _line(text: str, offset: int) -> int:
+    return text.count("\n", 0, offset) + 1
+
+
+def _in_utf8(event: Row) -> Row:
+    if re.search(r"(?<!\\)\\udc[89a-f]", repr(event)):
+        raise HistoryError(f"line {event[0]}: the operation is not UTF-8")
+    return event
+
+
+def _rows(text: str, reading: Reading) -> Iterator[Row]:
     if found := _JSON.match(text):
-        return _numbered(text, _json(text, found.end(), "]" if found[1] else ""))
-    return chain.from_iterable(_edn(text)) if _EDN.match(text) else _log(text)
+        return _numbered(text, _json(text, found.end(), "]" if found[1] else ""), reading, 0)
+    return chain.from_iterable(_edn(text, reading)) if _EDN.match(text) else _log(text, reading)
 
 
-def _edn(text: str) -> Iterator[Iterable[Any]]:
+def _edn(text: str, reading: Reading) -> Iterator[Iterable[Any]]:
     line, offset = 1, 0
-    for end, columns in edn.flat_lines(text, ("process", "type", "f", "value", "key")):
-        yield zip(count(line), *columns)
+    names = tuple(name for name in _FIELDS if name in _FIELDS[:4] or f":{name} " in text)
+    for end, columns in edn.flat_lines(text, names, absent={"value": MISSING}):
+        named = dict(zip(names, columns, strict=True))
+        yield zip(count(line), *(named.get(name, repeat(None)) for name in _FIELDS))
         line, offset = line + len(columns[0]), end
-    yield _numbered(text, edn.items(text, offset))
+    yield _numbered(text, edn.items(text, offset), reading, offset)
 
 
 def row(line: int, event: Any) -> Row:
     if type(event) is not dict and not isinstance(event, Mapping):
         raise HistoryError(f"line {line}: an event is a map with process, type, f and value")
     get = event.get
-    return line, get("process"), get("type"), get("f"), frozen(get("value")), frozen(get("key"))
+    value, key = strict(event["value"]) if "value" in event else MISSING, get("key")
+    final = get("final?") or get("final")
+    return line, get("process"), get("type"), get("f"), value, key if key is None else strict(key), get("time"), final
 
 
-def _numbered(text: str, events: Iterable[tuple[int, Any]]) -> Iterator[Row]:
-    line, counted = 1, 0
+def _numbered(text: str, events: Iterable[tuple[int, Any]], reading: Reading, begin: int) -> Iterator[Row]:
+    line, counted, whole = _line(text, begin), begin, False
     try:
         for offset, event in events:
-            line, counted = line + text.count("\n", counted, offset), offset
+            line, counted, whole = line + text.count("\n", counted, offset), offset, True
             yield row(line, event)
+        return
     except edn.EdnError as error:
-        line += text.count("\n", counted, error.offset)
-        raise HistoryError(f"line {line}: {error}") from None
+        problem, at_end = f"line {_line(text, error.offset)}: {error}", error.at_end
     except json.JSONDecodeError as error:
-        cause = f"{error.msg.removesuffix(' at')} at column {error.colno}"
-        raise HistoryError(f"line {error.lineno}: is not JSON: {cause}") from None
+        problem = f"line {error.lineno}: is not JSON: {error.msg.removesuffix(' at')} at column {error.colno}"
+        at_end = error.msg.startswith("Unterminated") or bool(_LAST_WORD.match(text, error.pos))
     except (RecursionError, ValueError):
         raise HistoryError(f"line {line}: this or the next event is nested too deeply, or has a huge number") from None
+    # A missing bracket or quote also reaches the end of the text, but across further events.
+    if not (begin or whole) or not at_end or any(islice(_EVENT.finditer(text, counted), 1 + whole, None)):
+        raise HistoryError(problem)
+    reading.notes.append(_cut_off(_line(text, len(text.rstrip()))))
+
+
+def _cut_off(line: int) -> str:
+    return f"line {line}: the last line is cut off; the verdict is about the whole events before the cut"
 
 
 def _json(text: str, offset: int, closer: str) -> Iterator[tuple[int, Any]]:
-    decode = json.JSONDecoder().raw_decode
+    decode = json.JSONDecoder(parse_float=decimal).raw_decode
     while text[offset : offset + 1] != closer:
         event, end = decode(text, offset)
         yield offset, event
@@ -71,32 +153,47 @@ def _json(text: str, offset: int, closer: str) -> Iterator[tuple[int, Any]]:
         raise json.JSONDecodeError("more follows the array", text, offset)
 
 
-def _log(text: str) -> Iterator[Row]:
+def _log(text: str, reading: Reading) -> Iterator[Row]:
     """A log also has other lines, which are skipped."""
-    found = False
-    for line, words in enumerate(text.split("\n"), 1):
+    found, reading.is_log = False, True
+    lines = text.rstrip().split("\n")
+    for line, words in enumerate(lines, 1):
         try:
             event = _log_event(words)
+            if line == len(lines) and event is not None and not text.endswith("\n"):
+                if re.search(rf"\s(:({_TYPES})\s++\S++|ni?)\Z", words):
+                    raise edn.EdnError("the operation has no whole value", 0, at_end=True)
+                if text[-1].isalnum() and event[3] is not None:
+                    reading.notes.append(f"line {line}: the last line has no end, so its value may be cut off")
         except edn.EdnError as error:
-            raise HistoryError(f"line {line}: {error}") from None
+            if not found or line < len(lines) or not error.at_end:
+                raise HistoryError(f"line {line}: {error}") from None
+            reading.notes.append(_cut_off(line))
+            return
         if event is not None:
             found = True
-            yield (line, *event)
+            yield (line, *event, None, None, None)
     if not found:
         raise HistoryError("line 1: is neither EDN nor JSON, and no line is an operation of Jepsen's log")
 
 
 @lru_cache(maxsize=4096)
-def _log_event(words: str) -> tuple[Any, Any, Any, Any, None] | None:
-    found = _LOG.search(words)
-    if found is not None and found[2] in ("invoke", "ok", "fail", "info"):
-        process, kind, action, value = found.groups()
-        if not process.isdecimal():
-            return "nemesis", kind, action, None, None
-        if kind in ("fail", "info"):  # such a value may be the text of an error
-            return int(process), kind, action, None, None
+def _log_event(words: str) -> tuple[Any, Any, Any, Any] | None:
+    # Most lines are as Jepsen prints them, and the expression need not try each place of their long prefix.
+    before = words.rfind(" ", 0, max(0, words.find("\t:")))
+    found = _LOG.match(words, max(0, before)) or _LOG.search(words)
+    if found is None or not (found[3][0] == ":" or found[1].isdecimal()):
+        if not _LIKE_AN_OPERATION.search(words):
+            return None
+        found = found or _LOG_WITHOUT_COLONS.search(words)
+    if found is not None and (found[1].isdecimal() or not re.search(rf"{_LOGGER}$|^-$", found[1])):
+        name, kind, action, value = found.groups()
+        process = int(name) if name.isdecimal() and len(name) < 19 else name.removeprefix(":")
+        if ":" in value and _ANOTHER_OPERATION.search(value):
+            raise edn.EdnError("two operations are in one line", 0)
+        if process == "nemesis" or kind in ("fail", "info"):  # such a value may be the text of an error
+            return process, kind, action.removeprefix(":"), None
         if value:
-            return int(process), kind, action, edn.first(value), None
-    if _LOG_TYPE.search(words):
-        raise edn.EdnError("an operation is PROCESS :TYPE :F VALUE, with the type invoke, ok, fail or info", 0)
-    return None
+            return process, kind, action.removeprefix(":"), edn.first(value)
+    form = "an operation is PROCESS :TYPE :F VALUE, with the type invoke, ok, fail or info"
+    raise edn.EdnError(form, 0, at_end=not re.search(r":\w++\s++:\S++\s++\S", words))

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from itertools import islice
 from math import inf
+from operator import attrgetter, gt
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
 from checkers.history import HistoryError
-from checkers.jepsen.formats import Row
+from checkers.jepsen.formats import MISSING, Reading, Row
+from checkers.jepsen.keys import has_keys, may_have_keys, split_keys
 from checkers.linear.explain import show
 from checkers.linear.model import ANY, Call
 
@@ -22,60 +27,113 @@ class Paired(NamedTuple):
     faults: list[FaultSpan]
 
 
-def pair(events: Iterable[Row], *, independent: bool = False) -> Paired:
+def pair(events: Iterable[Row], *, independent: bool = False, reading: Reading | None = None) -> Paired:
     """With `independent`, each value is [key value], as from jepsen.independent.  Raises HistoryError."""
-    calls: list[Call] = []
-    flying: dict[Any, Call] = {}
-    nemesis: list[tuple[int, str]] = []
-    for time, (line, process, kind, action, value, key) in enumerate(events):
-        if type(process) is not int:
-            if process in ("nemesis", ":nemesis"):
-                nemesis.append((time, str(action)))
-                continue
-            if not isinstance(process, str | None):
-                raise HistoryError(f"line {line}: process is {show(process)}, and not a number or a name")
-        call = flying.pop(process, None)
-        if kind == "invoke":
-            if type(action) is not str:
-                raise HistoryError(f"line {line}: f is {show(action)}, and not the name of an action")
-            if call is not None:
-                raise HistoryError(f"line {line}: process {show(process)} has not completed line {call.line}")
-            call = flying[process] = Call(action, value, ANY, time, inf, key, process, line)
-            calls.append(call)
-        elif kind not in ("ok", "fail", "info"):
-            raise HistoryError(f"line {line}: type is {show(kind)}; one of invoke, ok, fail, info")
-        elif call is None:
-            if kind != "info":  # Jepsen also logs remarks as info
-                raise HistoryError(f"line {line}: process {show(process)} has invoked nothing")
-        elif action != call.action and action is not None:
-            raise HistoryError(f"line {line}: completes {show(action)}, but line {call.line} invoked {call.action}")
-        elif kind == "ok":
-            call.result, call.end, call.line = value, time, line
-        elif kind == "fail":
-            call.end = -1
+    reading = reading or Reading()
+    calls, nemesis = _calls(events, reading)
+    if reading.is_log:
+        _mark_last_reads(calls)
+    if not _goes_back(reading.times):
+        reading.times = []
+    keyed = independent or has_keys(calls)
     calls = [call for call in calls if call.end >= 0]
-    if independent or _looks_independent(calls):
-        _split_keys(calls)
+    if keyed:
+        calls = split_keys(calls)
+    else:
+        reading.may_have_keys = may_have_keys(calls)
+    keys = set(map(attrgetter("key"), calls))
+    reading.has_no_keys = not keyed and keys == {None}
+    if None in keys and len(keys) > 1:
+        line = next(call.line for call in calls if call.key is None)
+        reading.notes.append(f"line {line}: operations without a key are checked apart from those with one")
     return Paired(calls, _faults(nemesis))
 
 
-def _is_pair(value: Any) -> bool:
-    return type(value) is tuple and len(value) == 2
+def _calls(events: Iterable[Row], reading: Reading) -> tuple[list[Call], list[tuple[int, str]]]:
+    """A failed call ends at -1."""
+    calls: list[Call] = []
+    flying: dict[Any, Call] = {}
+    nemesis: list[tuple[int, str]] = []
+    remarks: list[int] = []
+    keep_time = reading.times.append
+    for place, (line, process, kind, action, value, key, time, final) in enumerate(events):
+        keep_time(time)
+        if type(process) is not int:
+            if process in ("nemesis", ":nemesis"):
+                nemesis.append((place, str(action)))
+                reading.times[-1] = None
+                continue
+            if not isinstance(process, str | None):
+                raise HistoryError(f"line {line}: process is {show(process)}, and not a number or a name")
+        if value is MISSING:
+            value = None
+            reading.without_value.add(place)
+        call = flying.pop(process, None)
+        if kind == "invoke":
+            if type(action) is not str:
+                raise _wrong(line, "f", action, f"f is {show(action)}, and not the name of an action")
+            if call is not None:
+                raise _wrong(line, "process", process, f"process {show(process)} has not completed line {call.line}")
+            call = flying[process] = Call(action, value, ANY, place, inf, key, process, line)
+            calls.append(call)
+        elif kind not in ("ok", "fail", "info"):
+            raise _wrong(line, "type", kind, f"type is {show(kind)}; one of invoke, ok, fail, info")
+        elif call is None:
+            if kind != "info":  # Jepsen also logs remarks as info
+                raise _wrong(line, "process", process, f"process {show(process)} has invoked nothing")
+            remarks.append(line)
+            continue
+        elif action != call.action and action is not None:
+            raise HistoryError(f"line {line}: completes {show(action)}, but line {call.line} invoked {call.action}")
+        elif kind == "ok":
+            if key != call.key and key is not None:
+                if call.key is not None:
+                    raise HistoryError(f"line {line}: has the key {show(key)}, but line {call.line} has another")
+                call.key = key
+            call.result, call.end, call.line = value, place, line
+        elif kind == "fail":
+            call.end = -1
+        if final:
+            call.final = True
+    if remarks:
+        reading.notes.append(f"line {remarks[0]}: an info without an invocation is ignored ({len(remarks)} in all)")
+    return calls, nemesis
 
 
-def _looks_independent(calls: list[Call]) -> bool:
-    """A read has no argument, so [key nil] can only name its key."""
-    if not all(_is_pair(call.value) and call.key is None and (_is_pair(call.result) or not call.ok) for call in calls):
+def _wrong(line: int, name: str, value: Any, problem: str) -> HistoryError:
+    missing = f"the event has no `{name}`; an event has process, type, f and value"
+    return HistoryError(f"line {line}: {missing if value is None else problem}")
+
+
+def _mark_last_reads(calls: list[Call]) -> None:
+    """A log omits `:final?`.  Maelstrom's final reads are the last calls of their processes, after all others."""
+    others = [call.end if 0 <= call.end < inf else call.start for call in calls if call.action != "read"]
+    quiet = max(others, default=-1)
+    for call in {call.process: call for call in calls}.values():
+        call.final = call.start > quiet
+
+
+def _goes_back(times: list[Any]) -> bool:
+    known = [time for time in times if time is not None]
+    try:
+        return any(map(gt, known, islice(known, 1, None)))
+    except TypeError:
         return False
-    return {call.value[1] for call in calls if call.action == "read"} == {None}
 
 
-def _split_keys(calls: list[Call]) -> None:
+def in_order_of_time(calls: list[Call], times: list[Any]) -> list[Call]:
+    """Return the calls with the ranks of their times.  Calls that meet at one time overlap.  Raises HistoryError."""
     for call in calls:
-        if not _is_pair(call.value) or (call.ok and not (_is_pair(call.result) and call.result[0] == call.value[0])):
-            raise HistoryError(f"line {call.line}: with independent keys, each value is [key value]")
-        call.key, call.value = call.value
-        call.result = call.result[1] if call.ok else ANY
+        start, end = times[int(call.start)], times[int(call.end if call.ok else call.start)]
+        if not isinstance(start, int | float | str) or not isinstance(end, int | float | str):
+            raise HistoryError(f"line {call.line}: the operation has no `time`")
+        if end < start:  # type: ignore[operator]
+            raise HistoryError(f"line {call.line}: by `time`, the operation ends before it begins")
+    ranks = {time: rank for rank, time in enumerate(sorted(set(times) - {None}))}
+    rank: dict[float, float] = {place: ranks.get(time, 0) for place, time in enumerate(times)} | {inf: inf}
+    return sorted(
+        (replace(call, start=rank[call.start], end=rank[call.end]) for call in calls), key=attrgetter("start")
+    )
 
 
 def _faults(events: list[tuple[int, str]]) -> list[FaultSpan]:

@@ -15,6 +15,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from checkers.linear.model import ANY, Call, Model
+from checkers.linear.values import plain
 from checkers.verdict import Anomaly
 
 CALLS_SHOWN = 8
@@ -112,7 +113,7 @@ def anomaly(key: Any, calls: list[Call] | None, model: Model) -> Anomaly:
 
 def _data(call: Call, model: Model) -> dict[str, Any]:
     names = ("action", "value", "start", "process", "line", *(("result", "end") if call.ok else ()))
-    return {"words": describe(call, model), **{name: getattr(call, name) for name in names}}
+    return {"words": describe(call, model), **{name: plain(getattr(call, name)) for name in names}}
 
 
 def describe(call: Call, model: Model) -> str:
@@ -125,6 +126,6 @@ def describe(call: Call, model: Model) -> str:
 
 def show(value: Any) -> str:
     """Return a value as short text.  A long one loses its middle, because appends differ at the end."""
-    text = json.dumps(value, ensure_ascii=False, default=repr, skipkeys=True)
+    text = json.dumps(plain(value), ensure_ascii=False, default=repr, skipkeys=True)
     half = CHARACTERS_SHOWN // 2
     return text if len(text) <= CHARACTERS_SHOWN else f"{text[:half]}...{text[-half:]}"

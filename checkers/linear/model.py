@@ -32,6 +32,7 @@ class Call(msgspec.Struct, gc=False):
     """An operation that has happened, or may have.  It precedes the calls that start after its end.
 
     With an unknown outcome, `end` is infinite and `result` is ANY.  `line` is the call's last line in its history.
+    `final` marks a read after the system had time to converge.
     """
 
     action: str
@@ -42,6 +43,7 @@ class Call(msgspec.Struct, gc=False):
     key: Any = None
     process: Any = None
     line: int = 0
+    final: bool = False
 
     @property
     def ok(self) -> bool:
