@@ -1,10 +1,11 @@
-"""Crashes: no node ends by itself, and all end without error at the end of the run.
+"""Crashes: no node ends by itself, no work grows without bound, and all nodes end without error after the run.
 
     `node-crashed`  a node died, and no fault of the harness killed it. The backend reports it as the event "crashed",
                     with the last output of the process.
     `bad-exit`      after the run, a node was asked to end, and did so with an error or too late
     `task-failed`   an exception ended a task of an asyncio program, and the program never awaited that task.  An
                     expected exception is only a note, and so is one in a callback or a connection handler.
+    `storm`         messages, timers or tasks multiplied until a simulated run had spent its budget of work, and ended
 
 Each anomaly has data["cause"], which tells different crashes apart (`causes`).
 
@@ -27,6 +28,7 @@ from checkers.verdict import Anomaly, CheckResult, result
 NAME = "crashes"
 ENDS = {"crashed": ("node-crashed", "crashed"), "bad-exit": ("bad-exit", "did not end well when it was asked to")}
 TASK_FAILED = "task-failed"
+STORM = "storm"
 
 
 class Unhandled(msgspec.Struct):
@@ -61,6 +63,7 @@ def unhandled(events: Sequence[tuple[int, NodeEvent]]) -> list[Unhandled]:
 def check(evidence: Evidence, options: Options) -> CheckResult:
     """Invalid with any crash.  Unknown if no node was seen to start."""
     anomalies = [_anomaly(one) for one in evidence.told(*ENDS) if one.node in evidence.correct]
+    anomalies += map(_storm, evidence.told(STORM))
     raised = unhandled([(told.number, told.event) for told in evidence.told("exception", "awaited")])
     anomalies += [_failed_task(found) for found in raised if found.is_anomaly]
     notes = [f"exception in {found.where}: {found.error}" for found in raised if not found.is_anomaly]
@@ -75,9 +78,23 @@ def _anomaly(end: Told) -> Anomaly:
     return Anomaly(name, f"node {end.node} {how}: {error}", [end.number], {"node": end.node, "cause": cause(error)})
 
 
+def _storm(told: Told) -> Anomaly:
+    data = told.data
+    if "links" in data:
+        links = ", ".join(f"{source}->{target}" for source, target in data["links"])
+        where = f"on the link{'s' * (len(data['links']) > 1)} {links}"
+        sample = f'"{data["sample"]}", {data["bytes"]:,} bytes'
+    else:
+        where = f"on node{'s' * (len(data['nodes']) > 1)} {', '.join(map(str, data['nodes'])) or told.node}"
+        sample = data["sample"] or "none"
+    spent = f"{data['events']:,} events in {data['span_ns'] / 1e9:.3f} s spent the budget of work, and ended the run"
+    message = f"a storm of {data['of']} {where}; a sample: {sample}; {spent}"
+    return Anomaly(STORM, message, [told.number], {**data, "node": told.node, "cause": str(data["of"])})
+
+
 def _failed_task(found: Unhandled) -> Anomaly:
     data = {"node": found.nodes[0], "cause": found.cause, "traceback": found.traceback}
     return Anomaly(TASK_FAILED, f"node {found.nodes[0]}: {found.where} ended by {found.error}", [found.event], data)
 
 
-CHECKER = Checker(name=NAME, check=check, anomalies=("node-crashed", "bad-exit", TASK_FAILED))
+CHECKER = Checker(name=NAME, check=check, anomalies=("node-crashed", "bad-exit", TASK_FAILED, STORM))

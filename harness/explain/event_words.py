@@ -183,6 +183,8 @@ class EventWords:
     def _told(self, name: str, data: dict[str, Any]) -> str:
         if name == "started":
             return f"starts with {data['held']} commits on its disk" if "held" in data else "starts"
+        if name == "storm":
+            return f"is in a storm of {data['of']}, which ends the run"
         if name == "log":
             return f"logs: {clip(str(data['text']), 160)}"
         if name == "state":

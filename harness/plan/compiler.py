@@ -38,6 +38,7 @@ from harness.plan.members import CHECK, asks_members, plan_members
 from harness.plan.plan import MACHINES, Plan, PlannedCluster, PlannedOperation, link_limit, nodes_under, seats_of
 from harness.plan.requests import in_requests, plan_large_request, with_a_write
 from harness.plan.size import check_size
+from harness.plan.work import work_budget
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.elements import GROWING
 from harness.plan.workloads.owned_keys import OWNED_KEYS, key_names
@@ -114,6 +115,7 @@ def compile_campaign(
         takes=("long-strings",) if long_strings else (),
         adapter=adapter,
         machines=MACHINES,
+        work=work_budget(cluster.nodes),
         python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
     )
     plan = with_link_limit(plan, [fault for fault in faults if fault.required])

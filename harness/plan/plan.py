@@ -26,6 +26,7 @@ from faults.planned import PlannedFault
 from harness.plan import limits
 from harness.plan.campaign import Expect, Network, NodeLimits, Observed, Strategy, Transport, Wiring
 from harness.plan.limits import in_ns
+from harness.plan.work import WorkBudget
 
 PLAN_FORMAT = 1
 
@@ -125,6 +126,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """What the subject must take."""
     adapter: str = "mesh"
     machines: Machines = Machines()
+    work: WorkBudget | None = None
+    """What a simulated run may cause before it ends as a storm.  None is no limit."""
     python_path: tuple[str, ...] = ()
     """The directories with the modules that the plan names.  It is empty if the plan names none."""
 

@@ -26,6 +26,7 @@ from faults.kinds.leave import Leave
 from faults.kinds.pause import Pause, PauseSpec
 from faults.planned import At, PlannedFault
 from harness.backends.registry import has_virtual_time
+from harness.backends.simulator.aio.proxy import processor_time
 from harness.errors import BadInput
 from harness.explain.render import causes, failing_anomalies
 from harness.explain.schedule import SHRINK_BADLY, size
@@ -84,7 +85,7 @@ class Shrinker:
         self._where = where
         self.shown: Result | None = None
         """On real nodes, the run in which `plan` has shown the anomaly.  Another run may not."""
-        self._clock = time.monotonic if where.subject.adapter else time.process_time  # other processes do the work
+        self._clock = processor_time if has_virtual_time(where.backend) else time.monotonic
         self._until = self._clock() + budget_s
 
     def steps(self) -> Iterator[int]:

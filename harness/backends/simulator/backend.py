@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from heapq import heappush
 from typing import Any
@@ -22,6 +22,7 @@ from harness.backends.simulator.messages import MessageRecorder, Messages, refer
 from harness.backends.simulator.network import SimulatedNetwork
 from harness.backends.simulator.python_mesh import PythonMesh, stranger_name
 from harness.backends.simulator.reference_mesh import NETWORK, ReferenceMesh
+from harness.backends.simulator.storm import KIB_BITS, Meter, Storm, Work, storm_event
 from harness.backends.simulator.strangers import Strangers
 from harness.backends.simulator.twins import SimulatedTwins
 from harness.plan.bounds import Allowance
@@ -37,14 +38,22 @@ NOTE = struct.Struct(">QHHI")
 class SimulatorBackend:
     """One simulated cluster for one run of `plan`.  `harness.backends.backend.Backend` documents the methods.
 
-    Its nodes are those of `mesh`, by default of the reference mesh.
+    Its nodes are those of `mesh`, by default of the reference mesh.  `ended` says that a hang or a storm has ended
+    the run.
     """
 
     name = "sim"
     network_name = NETWORK
     allowance = Allowance()
 
-    def __init__(self, plan: Plan, mesh: Mesh | None = None, *, loop: Loop | None = None) -> None:
+    def __init__(
+        self,
+        plan: Plan,
+        mesh: Mesh | None = None,
+        *,
+        loop: Loop | None = None,
+        label: Callable[[bytes], str] = text_label,
+    ) -> None:
         self.loop = loop or Loop()
         self.network = SimulatedNetwork(plan.cluster, seed=plan.seed, frame_limit=link_limit(plan.faults))
         self.hosts: list[Host] = []
@@ -52,9 +61,11 @@ class SimulatorBackend:
         self._traffic = [0] * plan.cluster.nodes
         self._plan, self._nodes = plan, plan.cluster.nodes
         self._short_ways = {} if self.network.frame_limit else self.network.links  # unless each frame is looked at
-        self._hung = False
+        self.ended = False
+        self._meter = plan.work and Meter(self.loop, plan.work)
         self._messages: MessageRecorder | None = None
         self._mesh = mesh or ReferenceMesh(plan)
+        self._label = reference_label if isinstance(self._mesh, ReferenceMesh) else label
         self._ids = self._mesh.agents
         self._number_of = {agent: number for number, agent in enumerate(self._ids)}
         self._strangers = Strangers(plan, self._mesh, self.hosts, self.network, self.loop, self._number_of)
@@ -75,9 +86,9 @@ class SimulatorBackend:
     def agents(self) -> list[str]:
         return [agent.hex() for agent in self._ids]
 
-    def record_messages(self, label: Callable[[bytes], str] = text_label) -> Messages:
+    def record_messages(self) -> Messages:
         """Return a record that gets the messages between the members from now on.  The run stays the same."""
-        self._messages = MessageRecorder(reference_label if isinstance(self._mesh, ReferenceMesh) else label)
+        self._messages = MessageRecorder(self._label)
         self._short_ways = {}
         return self._messages.record
 
@@ -107,21 +118,36 @@ class SimulatorBackend:
                 host.boot()
 
     def _guard(self, work: Callable[[], None]) -> None:
-        """Do `work`.  If a call of a user's class does not return, that node has crashed, and the run ends."""
-        if not isinstance(self._mesh, PythonMesh):
-            work()
-            return
+        """Do `work`.  If a call of a user's class does not return, that node has crashed, and the run ends.
+
+        A storm ends the run, too.
+        """
         try:
-            guarded(work)
+            guarded(work) if isinstance(self._mesh, PythonMesh) else work()
+        except Storm as storm:
+            self.ended = True
+            node, data = storm_event(storm, self._work_in(storm), self._label)
+            self.hosts[node].tell("storm", data)
+            self.loop.heap.clear()
         except Hung as error:
-            self._hung = True
+            self.ended = True
             names = [*self.agents(), *map(stranger_name, self.agents())]
             self.hosts[names.index(error.node) % len(self.hosts)].tell("crashed", {"error": str(error)})
+
+    def _work_in(self, storm: Storm) -> Iterator[Work]:
+        for _, _, call, arguments in storm.entries:
+            if call == self._deliver:
+                yield Work(arguments[0], "", *arguments[1:])
+            elif work_of := getattr(getattr(call, "__self__", None), "work_of", None):
+                yield from work_of(call, arguments)
+        for host in self.hosts:
+            yield from host.backlog()
 
     def now(self) -> int:
         return self.loop.now
 
     def call_at(self, at: int, call: Callable[[], None]) -> None:
+        self.loop.events -= 1  # this is the harness's work, and it plans all operations at once
         self.loop.at(at, call)
 
     def when(self, trigger: Trigger, call: Callable[[], None]) -> None:
@@ -130,9 +156,9 @@ class SimulatorBackend:
             self.hosts[trigger.node].watch = partial(self._reach, trigger.node)
         self._triggers.setdefault((trigger.node, trigger.after), []).append((trigger.count, call))
 
-    def run(self) -> None:
-        self.loop.stopped = self._hung  # a script stops the run after each step
-        self._guard(self.loop.run)
+    def run(self, until: int | None = None) -> None:
+        self.loop.stopped = self.ended  # a script stops the run after each step
+        self._guard(partial(self.loop.run, until))
 
     def stop(self) -> None:
         self.loop.stopped = True
@@ -143,6 +169,8 @@ class SimulatorBackend:
 
     def invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         self._strangers.learn(ask)
+        if self._meter:
+            self._meter.add_operations(1 + len(ask.also))
         self.loop.at(self.loop.now + CLIENT_LATENCY_NS, self._arrive, node, ask, done)
 
     def _arrive(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
@@ -158,8 +186,9 @@ class SimulatorBackend:
         target = self._number_of.get(peer)
         if target is None:  # an agent without an address
             return
-        loop = self.loop
-        self._traffic[source] += len(frame)
+        loop, size = self.loop, len(frame)
+        self._traffic[source] += size
+        loop.events += 1 + (size >> KIB_BITS)
         link = self._short_ways.get(source * self._nodes + target)
         if link is not None and link.plain:
             heappush(loop.heap, (link.arrival(loop.now), loop.count(), self._deliver, (source, target, frame)))

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import traceback
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
 from random import Random
@@ -19,6 +19,7 @@ from faults.streams import stream
 from harness.backends.backend import Answer, NodeObserver, Op
 from harness.backends.simulator.disk import Disk
 from harness.backends.simulator.loop import Loop
+from harness.backends.simulator.storm import Work
 from harness.node_class import NodeFailed
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Record, Reply, Send, SetTimer
 from knhk_mesh.node import Node
@@ -164,6 +165,14 @@ class Host:
         """Record an event of this node in the history."""
         now = self.instant()
         self._observer(self.number, name, now.monotonic, now.wall, data)
+
+    def work_of(self, call: Callable[..., None], arguments: tuple[Any, ...]) -> Iterable[Work]:
+        """Name an event that this host has planned."""
+        yield Work(self.number, f"the timer {arguments[1]!r}" if call == self._fire else "a disk write")
+
+    def backlog(self) -> Iterable[Work]:
+        """Name the work that waits in the node itself."""
+        return ()
 
     def kill(self, fate: str) -> int:
         """End the node's process at once.  Its disk loses what `fate` says.  Return how many records were lost.

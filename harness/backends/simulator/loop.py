@@ -14,18 +14,26 @@ from itertools import count
 from typing import Any
 
 _NOTES_A_BATCH = 512
+Entry = tuple[int, int, Callable[..., object], tuple[Any, ...]]
+"""An event: its time, its number, a function and the arguments."""
 
 
 class Loop:
-    """Makes planned calls in the order of their times, on a virtual clock in integer nanoseconds from 0."""
+    """Makes planned calls in the order of their times, on a virtual clock in integer nanoseconds from 0.
 
-    __slots__ = ("_hash", "_notes", "count", "events", "heap", "now", "stopped")
+    `events` counts the calls so far.  Work that costs more than one call adds to it.  `review` is called before the
+    next event if `events` and the waiting events together exceed `review_at`.
+    """
+
+    __slots__ = ("_hash", "_notes", "count", "events", "heap", "now", "review", "review_at", "stopped")
 
     def __init__(self) -> None:
         self.now = 0
         self.events = 0
         self.stopped = False
-        self.heap: list[tuple[int, int, Callable[..., object], tuple[Any, ...]]] = []
+        self.heap: list[Entry] = []
+        self.review: Callable[[], None] = lambda: None
+        self.review_at = 1 << 62
         self.count = count().__next__
         self._hash = blake2b(digest_size=16)
         self._notes: list[bytes] = []
@@ -66,6 +74,8 @@ class Loop:
             if until is not None and heap[0][0] > until:
                 self.now = until
                 return
+            if self.events + len(heap) > self.review_at:
+                self.review()
             self.now, _, call, arguments = heappop(heap)
             self.events += 1
             if len(arguments) == 3:  # as for every frame: Python inlines a call only without *

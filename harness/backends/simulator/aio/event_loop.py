@@ -26,6 +26,8 @@ JOB_NS = (50_000, 1_000_000)
 """The range of the time after which an executor begins a job."""
 AWAITED_NS = 10**9
 """A task is in the background if no code has asked for its exception so long after its end."""
+TASK_EVENTS = 2
+"""What a new task counts in the budget of work."""
 
 
 class NodeLoop(BaseSelectorEventLoop):
@@ -70,6 +72,7 @@ class NodeLoop(BaseSelectorEventLoop):
             del options["eager_start"]
         task = super().create_task(coro, **options) if self.get_task_factory() else Task(coro, loop=self, **options)
         self._tasks[id(task)] = task
+        self._node.spend(TASK_EVENTS)
         task.add_done_callback(self._ended)
         return task
 
@@ -154,6 +157,20 @@ class NodeLoop(BaseSelectorEventLoop):
 
     create_unix_connection = create_unix_server = connect_read_pipe = connect_write_pipe = _outside
     _make_self_pipe = _write_to_self = add_signal_handler = remove_signal_handler = _nothing  # type: ignore[assignment]
+
+
+def name_of(handle: Any) -> str:
+    """Name the task that a callback continues, or else the callback."""
+    callback = handle._callback
+    if callback is None:
+        return "a cancelled timer"
+    future = next(iter(handle._args), None)
+    if isinstance(future, asyncio.Future) and future._callbacks:  # as in sleep(): the timer ends a future
+        callback = future._callbacks[0][0]
+    task = getattr(callback, "__self__", None)
+    if isinstance(task, asyncio.Task):
+        return f"the task {getattr(task.get_coro(), '__qualname__', '?')}()"
+    return f"the callback {getattr(getattr(callback, 'func', callback), '__qualname__', '?')}()"
 
 
 def _number(fd: Any) -> int:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from copy import deepcopy
 from dataclasses import replace
 from functools import partial
@@ -15,11 +15,13 @@ from faults.streams import stream
 from harness.backends.backend import Answer, Op
 from harness.backends.simulator.aio import running
 from harness.backends.simulator.aio.calls import Calls
+from harness.backends.simulator.aio.event_loop import name_of
 from harness.backends.simulator.aio.files import Files
 from harness.backends.simulator.aio.node import AsyncioNode
 from harness.backends.simulator.aio.stack import UDP
 from harness.backends.simulator.aio.tcp import reset_for
 from harness.backends.simulator.host import WAITING_MAX, WALL_START_NS, Host, MakeNode, Mesh
+from harness.backends.simulator.storm import Work
 from harness.node_class import NodeFailed
 from harness.plan.plan import Plan, link_limit
 from harness.server.adapter import cluster_of
@@ -60,6 +62,10 @@ class AsyncioHost(Host):
                 self.transmit(self.number, sender, reset)
         elif not self.paused or len(self._waiting) < WAITING_MAX:
             life.step(life.stack.receive, (self._addresses[sender], frame))
+
+    def backlog(self) -> Iterable[Work]:
+        ready = self.life.loop.ready if self.life is not None and self.life.alive else ()
+        return (Work(self.number, name_of(handle)) for handle in ready)
 
     def reply(self, request: int, answer: Answer) -> None:
         if done := self._requests.pop(request, None):

@@ -5,16 +5,17 @@ from __future__ import annotations
 import gc
 import os
 from asyncio import _set_running_loop
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from contextvars import Context
 from random import Random
 from typing import TYPE_CHECKING, Any
 
 from harness.backends.simulator.aio import files, running
-from harness.backends.simulator.aio.event_loop import NodeLoop
+from harness.backends.simulator.aio.event_loop import NodeLoop, name_of
 from harness.backends.simulator.aio.modules import Modules
 from harness.backends.simulator.aio.stack import Stack
 from harness.backends.simulator.host import WALL_START_NS
+from harness.backends.simulator.storm import Work
 from harness.named import describe
 from harness.server.adapter import Host
 
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
 CALLBACKS_A_STEP = 1000
 BUSY_NS = (1_000_000, 50_000_000)
 """A full step takes the first time, and each further one twice as long, so a loop around sleep(0) lets time pass."""
+BACKLOG_AN_EVENT = 4
+"""So many callbacks that wait for a later step count as an event.  A loop around sleep(0) leaves only one waiting."""
 COLLECT_STEPS, FULL_COLLECT_STEPS = 2048, 64 * 2048
 """The garbage collector runs between steps, because its own schedule would differ between runs."""
 _lives: list[AsyncioNode] = []
@@ -63,6 +66,20 @@ class AsyncioNode:
         """Make a step at this time, which begins with the call."""
         self._simulator.at(when, self.step, call, arguments)
 
+    def spend(self, events: int) -> None:
+        """Count work against the run's budget."""
+        self._simulator.events += events
+
+    def work_of(self, _step: object, planned: tuple[Any, ...]) -> Iterable[Work]:
+        """Name a step that `at` has planned."""
+        call, arguments = planned
+        if call == self.stack.receive:
+            yield Work(self._number, "", self._number, arguments[1])
+        elif call == self._ready.append:
+            yield Work(self._number, name_of(arguments[0]))
+        elif call == self.loop.call_soon:
+            yield Work(self._number, "a job of an executor")
+
     def send(self, agent: bytes, frame: bytes) -> None:
         if self.now > self._simulator.now:
             self._simulator.at(self.now, lambda: self.alive and self._transmit(self._number, agent, frame))
@@ -97,6 +114,7 @@ class AsyncioNode:
         running.node = None
         steps = running.steps = running.steps + 1
         if ready:
+            self._simulator.events += len(ready) // BACKLOG_AN_EVENT
             self._continue_later()
         if not steps % COLLECT_STEPS:
             gc.collect(1 if steps % FULL_COLLECT_STEPS else 2)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from itertools import count
 from multiprocessing.connection import Connection
@@ -17,6 +18,13 @@ from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan
 from harness.server.adapter import name_of
 from harness.subject import Subject
+
+_remote_s = 0.0
+
+
+def processor_time() -> float:
+    """Return the processor time of this process, and of the processes that have simulated runs for it."""
+    return time.process_time() + _remote_s
 
 
 class AsyncioBackend:
@@ -76,11 +84,14 @@ class AsyncioBackend:
 
     def hear(self, done: Callable[[], None]) -> None:
         def heard(record: Messages, trace: Trace) -> None:
-            self._messages.messages, self._messages.full_at = record.messages, record.full_at
+            self._keep(record)
             self.trace, self._finished = trace, True
             done()
 
         self._ask("hear", then=heard)
+
+    def _keep(self, record: Messages) -> None:
+        self._messages.messages, self._messages.full_at = record.messages, record.full_at
 
     def start(self, observer: NodeObserver) -> None:
         self._observer = observer
@@ -137,6 +148,10 @@ class AsyncioBackend:
             raise NotReady(*content)
         if kind == "broken":
             raise RuntimeError(f"the simulator's process has failed:\n{content}")
-        self._hash, self.processor_s = content
-        self._finished |= kind == "hung"
+        global _remote_s
+        _remote_s += content[1] - self.processor_s
+        self._hash, self.processor_s = content[:2]
+        if kind == "storm":
+            self._keep(content[2])
+        self._finished |= kind != "stopped"
         return False

@@ -40,7 +40,7 @@ class Remote:
     def __init__(self, proxy: Connection, plan: Plan, subject: Subject, directory: Path) -> None:
         self._proxy, self._subject = proxy, subject
         self._loop = TracedLoop()
-        self._backend = SimulatorBackend(plan, AsyncioMesh(plan, subject, directory), loop=self._loop)
+        self._backend = SimulatorBackend(plan, AsyncioMesh(plan, subject, directory), loop=self._loop, label=label)
         self._backend.network.few_links = plan.cluster.nodes <= 50
         self._commands: deque[tuple[Any, ...]] = deque()
         self._events: list[tuple[Any, ...]] = []
@@ -90,6 +90,12 @@ class Remote:
         self._backend.hosts[running.node.place.number].tell("crashed", {"error": error})
         self._end("hung", (self._loop.trace_hash(), _processor_time()))
 
+    def _run(self, until: int | None = None) -> None:
+        self._backend.run(until)
+        if self._backend.ended:
+            self._close_logs()
+            self._end("storm", (self._loop.trace_hash(), _processor_time(), self._messages_of_the_run()))
+
     def start(self) -> None:
         """Start the nodes, and run until all are ready.  The run's clock begins then."""
         self._backend.start(lambda *event: self._events.append((self._loop.now, *event)))
@@ -114,16 +120,16 @@ class Remote:
                 log = [data.get("text") or data["error"] for data in told if data.get("text") or "error" in data]
                 self._end("refused", (f"node {number} {what}: {node.problem}", (node.traceback or log)[-8:]))
             loop.at(loop.now + READY_EVERY_NS, bool)
-            loop.run(loop.now + READY_EVERY_NS)
+            self._run(loop.now + READY_EVERY_NS)
 
     def record_messages(self) -> None:
-        self._messages = self._backend.record_messages(label)
+        self._messages = self._backend.record_messages()
 
     def when(self, trigger: Trigger, number: int) -> None:
         self._triggers.append((trigger, number))
 
     def call_at(self, at: int, number: int) -> None:
-        self._loop.at(at + (self._origin or 0), self._call_back, number)
+        self._backend.call_at(at + (self._origin or 0), partial(self._call_back, number))
 
     def invoke(self, node: int, op: Op, number: int) -> None:
         self._backend.invoke(node, op, partial(self._call_back, number))
@@ -135,21 +141,26 @@ class Remote:
         self._backend.lift(planned, partial(self._loop.at, 0, self._call_back, number))
 
     def hear(self, number: int) -> None:
-        origin, record = self._origin or 0, self._messages
+        self._close_logs()
+        self._loop.trace_hash()
+        trace = Trace(self._loop.entries, self._origin or 0)
+        self._backend.hear(partial(self._call_back, number, self._messages_of_the_run(), trace))
+
+    def _close_logs(self) -> None:
         for host in self._backend.hosts:
             cast(AsyncioHost, host).close_log()
+
+    def _messages_of_the_run(self) -> Messages:
+        origin, record = self._origin or 0, self._messages
         messages = [
             replace(message, sent=message.sent - origin, arrived=message.arrived and message.arrived - origin)
             for message in record.messages
             if message.sent >= origin
         ]
-        self._loop.trace_hash()
-        shifted = Messages(messages, record.full_at and max(0, record.full_at - origin))
-        self._backend.hear(partial(self._call_back, number, shifted, Trace(self._loop.entries, origin)))
+        return Messages(messages, record.full_at and max(0, record.full_at - origin))
 
     def run(self) -> None:
-        self._loop.stopped = False
-        self._loop.run()
+        self._run()
 
     def stop(self) -> None:
         self._loop.stopped = True

@@ -20,6 +20,7 @@ from harness.backends.simulator.aio.tcp import (
     reset_for,
 )
 from harness.backends.simulator.messages import text_label
+from harness.backends.simulator.storm import KIB_BITS
 
 if TYPE_CHECKING:
     from harness.backends.simulator.aio.node import AsyncioNode
@@ -80,6 +81,7 @@ class Stack:
         if ip in self.agents:
             node.send(self.agents[ip], frame)
         elif self.is_own(ip):
+            node.spend(1 + (len(frame) >> KIB_BITS))
             node.at(node.now + LOOPBACK_NS, self.receive, ip, frame)
         elif _is_for_all(ip) and frame[0] == DATAGRAM:
             for member in (*self.agents, self.ip):

@@ -12,6 +12,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from harness.backends.simulator.storm import KIB_BITS
+
 if TYPE_CHECKING:
     from harness.backends.simulator.aio.stack import Address, Stack
 
@@ -145,6 +147,7 @@ class Connection:
             self._resend_at = now + min(waited, RESEND_NS[1])
             for segment in list(self._unacknowledged):
                 self._transmit(*segment)
+                self._node.spend(-2 - (len(segment[2]) >> KIB_BITS))  # the program has sent it only once
         elif self._owes_ack:
             self._transmit(0, ACK, b"")
         if self._unacknowledged:
