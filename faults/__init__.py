@@ -2,3 +2,10 @@
 
 See `kinds`, `grudges`, `schedule`, `planned`, `link` and `toxics`.
 """
+
+from contextlib import suppress
+
+with suppress(ModuleNotFoundError):  # the package also works without its old paths, as in the image of a node
+    from knhk_moved import keep_old_paths
+
+    keep_old_paths(__name__)

@@ -5,8 +5,9 @@
 The modules `compiler`, `runner` and `checkers.compose` do these three steps.  Start reading at `plan/campaign.py`.
 """
 
-import sys
+from contextlib import suppress
 
-from harness.moved import Finder
+with suppress(ModuleNotFoundError):  # the package also works without its old paths, as in the image of a node
+    from knhk_moved import keep_old_paths
 
-sys.meta_path.insert(0, Finder)
+    keep_old_paths(__name__)

@@ -16,7 +16,7 @@ class _OwnPackages:
 
     @staticmethod
     def find_spec(name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        if name not in ("checkers", "faults", "harness", "knhk_mesh"):
+        if name not in ("checkers", "faults", "harness", "knhk_mesh", "knhk_moved"):
             return None
         from pathlib import Path
 

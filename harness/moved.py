@@ -1,13 +1,4 @@
-"""Keeps the import paths of the releases working.  An old path gives the same module object as the new one."""
-
-from __future__ import annotations
-
-import sys
-from collections.abc import Sequence
-from functools import partial
-from importlib import import_module
-from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
-from types import ModuleType
+"""The import paths of earlier releases.  `knhk_moved` explains these tables, and puts them in force."""
 
 MODULES = {
     "harness.acknowledged": "harness.adapters.mesh.acknowledged",
@@ -69,31 +60,111 @@ MODULES = {
     "harness.versions": "harness.run.versions",
     "harness.workloads": "harness.plan.workloads",
 }
-"""The new path of each module or package."""
 EMPTIED = ("harness.tools",)
 NAMES = {
     "harness.adapters.mesh.rounds": dict.fromkeys(
         ("MODES", "ROUNDS_MAX", "rounds_sample"), "harness.adapters.mesh.rounds_sampler"
     ),
+    "harness.backends": {"BackendKind": "harness.backends.kind", "BACKENDS": "harness.backends.registry"},
     "harness.backends.backend": {"Ask": "harness.backends.backend:Op", "Evidence": "faults.fault:Proof"},
     "harness.backends.docker.watcher": {"Vigil": "harness.backends.docker.watcher:ContainerWatcher"},
+    "harness.backends.real.backend": dict.fromkeys(
+        ("FETCHES_MAX", "FEW", "OURS_TO_TELL", "ToldEvents"), "harness.backends.real.event_poller"
+    ),
     "harness.backends.real.event_poller": {"Hearing": "harness.backends.real.event_poller:EventPoller"},
+    "harness.backends.real.faults": {
+        "CLOCK_ERROR_NS": "harness.backends.real.clocks",
+        **dict.fromkeys(("ASK_SECONDS", "ENDED_SECONDS", "PAUSED_ASK_SECONDS"), "harness.backends.real.node_states"),
+    },
     "harness.backends.real.node_states": {"CLOCK_ERROR_NS": "harness.backends.real.clocks"},
+    "harness.backends.real.proof": {"SILENT_NS_MIN": "faults.kinds.cut", "SHARE_SEEN": "faults.kinds.link"},
+    "harness.backends.simulator.backend": dict.fromkeys(
+        ["AUTHORITY", "OPENED_MAX", "make_roster", "memoised_opener", "node_config", "node_signer"],
+        "harness.backends.simulator.reference_mesh",
+    ),
+    "harness.bench": dict.fromkeys(
+        [
+            "BENCHES",
+            "IN_FLIGHT",
+            "REPEATS",
+            "Traffic",
+            "bare_heap",
+            "bench_campaign",
+            "bench_set_full",
+            "bench_simulator",
+            "machine",
+            "mesh_campaign",
+            "run_benches",
+            "run_mesh",
+            "simpy_callbacks",
+        ],
+        "harness.bench.run",
+    ),
+    "harness.cli": {"CAMPAIGNS": "harness.plan.bundled"},
     "harness.commands": {
         **dict.fromkeys(
             ("sweep", "timed_sweep", "campaigns", "nightly", "list_campaigns", "mutants", "mutant_sizes"),
             "harness.search_commands",
         ),
         **dict.fromkeys(("init", "clean", "doctor", "completion", "check_subject", "bench"), "harness.setup_commands"),
+        "where_to": "harness.run.where",
     },
     "harness.diagnose.mutants": dict.fromkeys(
         ("ENDING_S", "PROCESSES", "TIMEOUT_S", "marks"), "harness.diagnose.launcher"
     ),
-    "harness.node_class": {"NOT_THEIRS": "harness.watchdog.detect"},
+    "harness.nightly.night": {"ENDING_S": "harness.nightly.night_laws", "LAWS_SAID": "harness.nightly.night_laws"},
+    "harness.plan": dict.fromkeys(
+        [
+            "PLAN_FORMAT",
+            "Plan",
+            "PlannedCluster",
+            "PlannedOperation",
+            "byzantine_seats",
+            "encode_plan",
+            "fault_nodes",
+            "seats_of",
+        ],
+        "harness.plan.plan",
+    ),
     "harness.plan.bounds": {"RETURNS": "harness.adapters.mesh.header", "quorum_entry": "harness.adapters.mesh.header"},
+    "harness.plan.campaign": {
+        **dict.fromkeys(
+            [
+                "CAMPAIGN_NAME_BYTES_MAX",
+                "DISK_SYNC_MS",
+                "GOSSIP_INTERVAL_MS",
+                "LOAD_S",
+                "NAME_BYTES_MAX",
+                "OPERATIONS_MAX",
+                "OPERATION_TIMEOUT_MS",
+                "PROBE_INTERVAL_MS",
+                "PROBE_MISSES",
+            ],
+            "harness.plan.limits",
+        ),
+        "split_place": "harness.plan.reading",
+    },
     "harness.plan.check": {"SAMPLED": "harness.adapters.mesh.deadline"},
     "harness.plan.load": {"plan_digests": "harness.adapters.mesh.digests"},
-    "harness.run.clients": {"Request": "harness.run.clients:Batch", "Survey": "harness.run.observer"},
+    "harness.plan.stored_plan": {
+        "SAMPLED": "harness.adapters.mesh.deadline",
+        **dict.fromkeys(("MILLISECOND", "SECOND"), "harness.plan.limits"),
+        **dict.fromkeys(("AMOUNT_MAX", "ELEMENT_BYTES_MAX"), "harness.plan.workloads.workload"),
+    },
+    "harness.plan.workloads": {
+        "plan_digests": "harness.adapters.mesh.digests",
+        "plan_workload": "harness.plan.load",
+        "AGAIN": "harness.plan.workloads.orset",
+        "Draft": "harness.plan.workloads.workload",
+    },
+    "harness.pytest_plugin": dict.fromkeys(
+        ("CAMPAIGN_DIRECTORY", "pytest_addoption", "pytest_collect_file"), "knhk_pytest"
+    ),
+    "harness.run.clients": {
+        "Request": "harness.run.clients:Batch",
+        "Survey": "harness.run.observer",
+        "Element": "checkers.history",
+    },
     "harness.run.execution": {"Outcome": "harness.run.execution:Result", "lacking": "harness.run.fit"},
     "harness.run.header": {
         "REGISTRY": "harness.adapters.mesh.header",
@@ -110,7 +181,6 @@ NAMES = {
         "needs": "harness.run.fit",
         "possible": "harness.run.fit",
     },
-    "harness.nightly.night": {"ENDING_S": "harness.nightly.night_laws", "LAWS_SAID": "harness.nightly.night_laws"},
     "harness.search.shrink": {
         "SHRINK_BADLY": "harness.explain.schedule",
         "size": "harness.explain.schedule",
@@ -127,7 +197,6 @@ NAMES = {
         "run_seed": "harness.search.seed",
     },
 }
-"""For each module, the names that it has lost: their new module, and after a colon their new name."""
 CONSTANTS: dict[str, dict[str, object]] = {
     "harness.backends.local.processes": {"SESSION_FIELD": 3, "RESIDENT_FIELD": 21},
     "harness.nightly.night": {
@@ -135,42 +204,5 @@ CONSTANTS: dict[str, dict[str, object]] = {
         "INTERRUPTS_MAX": 6,
         "RUN_PYTEST": "import pytest, signal as s, sys; s.signal(2, s.default_int_handler); sys.exit(pytest.main())",
     },
+    "harness.plan.workloads": {"AMOUNT_MAX": 5},
 }
-"""Released constants that no code uses."""
-
-
-class Finder:
-    """An entry of `sys.meta_path`."""
-
-    @staticmethod
-    def find_spec(name: str, path: Sequence[str] | None = None, target: object = None) -> ModuleSpec | None:
-        if not name.startswith("harness."):
-            return None
-        if name in EMPTIED:
-            return ModuleSpec(name, None, is_package=True)
-        for old, new in MODULES.items():
-            if f"{name}.".startswith(f"{old}."):
-                return ModuleSpec(name, _Alias(name, new + name.removeprefix(old)))
-        spec = PathFinder.find_spec(name, path) if name in NAMES or name in CONSTANTS else None
-        if spec is None or spec.origin is None:
-            return None
-        spec.loader = _WithOldNames(name, spec.origin)
-        return spec
-
-
-class _Alias(SourceFileLoader):
-    def exec_module(self, module: ModuleType) -> None:
-        sys.modules[self.name] = import_module(self.path)
-
-
-class _WithOldNames(SourceFileLoader):
-    def exec_module(self, module: ModuleType) -> None:
-        super().exec_module(module)
-        vars(module).update(CONSTANTS.get(self.name, {}), __getattr__=partial(_old_name, self.name))
-
-
-def _old_name(module: str, name: str) -> object:
-    if name not in NAMES.get(module, {}):
-        raise AttributeError(f"module '{module}' has no attribute '{name}'")
-    home, _, new_name = NAMES[module][name].partition(":")
-    return getattr(import_module(home), new_name or name)

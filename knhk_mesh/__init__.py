@@ -3,3 +3,10 @@
 The core does no I/O: time, random source and ticks are arguments, and a node returns its actions as effects.  Start
 reading at `node`.
 """
+
+from contextlib import suppress
+
+with suppress(ModuleNotFoundError):  # the package also works without its old paths, as in the image of a node
+    from knhk_moved import keep_old_paths
+
+    keep_old_paths(__name__)

@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     from checkers.linear.model import Model
     from checkers.verdict import Anomaly, Verdict
     from faults.fault import Fault, Nemesis
-    from harness import node
     from harness.api.campaigns import campaign, replay, run, shrink
     from harness.api.cluster import CheckFailed, Cluster
     from harness.errors import BadInput, OperationFailed, Unsupported
@@ -24,6 +23,7 @@ if TYPE_CHECKING:
     from harness.plan.workloads.workload import Workload
     from harness.run.execution import Result
     from harness.server.adapter import Host, Refused
+    from knhk import node
 
 __all__ = [
     "Anomaly",

@@ -12,7 +12,6 @@ import pytest
 
 from harness.backends.local.ports import free_ports
 from harness.cli import main
-from harness.moved import MODULES
 from harness.plan.bundled import bundled, campaign_file
 from harness.report.stored import first_anomaly, read_run
 from harness.report.write import write_report
@@ -53,14 +52,31 @@ def test_commands_flags_keys_arguments_and_defaults_stay(release):
     assert [(place, name) for place, names in offered.items() for name in names - today.get(place, set())] == []
 
 
-@each_release
-def test_every_public_name_can_still_be_imported(release):
-    lost = []
+def lost_imports(release):
+    """Yield a module with each name that it has lost, or with None if the module is gone."""
     for place, names in pinned(release).items():
         if place.startswith("import "):
-            module = import_module(place.removeprefix("import "))
-            lost += [f"{module.__name__}.{name}" for name in sorted(names) if not hasattr(module, name)]
-    assert not lost, " ".join(lost)
+            path = place.removeprefix("import ")
+            try:
+                module = import_module(path)
+            except ModuleNotFoundError:
+                yield path, None
+            else:
+                yield from ((path, name) for name in sorted(names) if not hasattr(module, name))
+
+
+@pytest.mark.parametrize("release", [SECOND, THIRD])
+def test_every_public_name_can_still_be_imported(release):
+    assert list(lost_imports(release)) == []
+
+
+def test_the_changelog_names_exactly_the_lost_imports_of_the_first_release():
+    notes = (ROOT / "CHANGELOG.md").read_text().partition("So these classes are gone:")[2]
+    classes = re.findall(r"`(\w+)`", notes.partition("|")[0])
+    named = {("checkers" + re.sub("([A-Z])", r"_\1", name).lower().replace("_", ".", 1), name) for name in classes}
+    for path, names in re.findall(r"^\| `([\w.]+)` \| (.*) \|$", notes, re.MULTILINE):
+        named |= {(path, name) for name in re.findall(r"`(\w+)`", names) or [None]}
+    assert set(lost_imports(FIRST)) == named
 
 
 def test_a_path_without_the_topic_names_the_bundled_campaign(tmp_path):
@@ -189,7 +205,3 @@ def test_the_report_counts_runs_that_were_not_kept(files):
 def test_the_subjects_of_servers_are_accepted(files):
     names = [read_subject(files / f"programs/server/{name}.toml").name for name in ("subject", "async", "image")]
     assert names == ["relay-db", "relay-db-async", "relay-db-image"]
-
-
-def test_an_old_path_gives_the_same_module():
-    assert all(import_module(old) is import_module(new) for old, new in MODULES.items())

@@ -14,13 +14,13 @@ from typing import Any
 import pytest
 from docker.errors import APIError, NotFound
 
-from harness import commands
+from harness import setup_commands
 from harness.backends.docker import watcher as vigil_module
 from harness.backends.docker.addresses import Subnet
 from harness.backends.docker.engine import NODE_IMAGE, connect
 from harness.backends.docker.hosts import DockerHosts
 from harness.backends.docker.leftovers import OWNER, remove_leftovers, remove_owned
-from harness.backends.docker.watcher import Life, Vigil, life_of
+from harness.backends.docker.watcher import ContainerWatcher, Life, life_of
 from harness.backends.docker.workshop import PART, Workshop
 from harness.backends.kind import Cleaned
 from harness.backends.local.leftovers import is_leftover
@@ -174,7 +174,7 @@ def test_clean_tells_apart_nothing_left_something_left_and_not_looked(
     monkeypatch.setattr("harness.backends.local.leftovers.remove_leftovers", lambda everything: Cleaned([], [], [], []))
     monkeypatch.setattr("harness.backends.docker.leftovers.remove_leftovers", lambda everything: found)
     monkeypatch.setattr("harness.backends.docker.engine.is_expected", lambda: expected)
-    assert commands.clean() == code
+    assert setup_commands.clean() == code
     told = capsys.readouterr()
     assert told.out.endswith(says) and bool(told.out) == bool(says)
     assert told.err == "".join(f"could not look for containers: {one}\n" for one in found.unseen)
@@ -239,8 +239,8 @@ def told(action: str, part: str | None, identity: str = "id") -> dict[str, Any]:
     return {"Action": action, "Actor": {"ID": identity, "Attributes": attributes}}
 
 
-def listening(*events: dict[str, Any]) -> Vigil:
-    vigil = Vigil(None, "run")
+def listening(*events: dict[str, Any]) -> ContainerWatcher:
+    vigil = ContainerWatcher(None, "run")
     vigil.over(Container())
     done = threading.Event()
 
@@ -290,7 +290,7 @@ def test_a_stream_of_events_that_is_no_more_is_told_unless_the_run_is_over(how: 
         if how == "breaks":
             raise ConnectionResetError("reset by peer")
 
-    deaf, over = Vigil(None, "run"), Vigil(None, "run")
+    deaf, over = ContainerWatcher(None, "run"), ContainerWatcher(None, "run")
     deaf.hear(stream())
     assert "Docker tells of no more events: " in (deaf.broken() or "") and "\n" not in str(deaf.broken())
     over.end()
@@ -300,7 +300,7 @@ def test_a_stream_of_events_that_is_no_more_is_told_unless_the_run_is_over(how: 
 
 @pytest.mark.parametrize(("status", "broken"), [("running", None), ("exited", "the relay ended: dog ate it")])
 def test_the_relay_is_looked_at_a_last_time_though_nothing_was_heard(status: str, broken: str | None) -> None:
-    vigil = Vigil(None, "run")
+    vigil = ContainerWatcher(None, "run")
     vigil.over(Container(status))
     vigil.end()
     assert vigil.broken() == broken
@@ -310,7 +310,7 @@ def test_the_relay_is_looked_at_a_last_time_though_nothing_was_heard(status: str
 
 def hosts_with(container: Container, life: Life) -> DockerHosts:
     hosts = DockerHosts(compile_campaign(parse_campaign(CAMPAIGN, source="x"), 0, source="x"), REFERENCE)
-    hosts._containers, hosts._lives, hosts._vigil = {0: container}, {0: life}, Vigil(None, "run")
+    hosts._containers, hosts._lives, hosts._vigil = {0: container}, {0: life}, ContainerWatcher(None, "run")
     return hosts
 
 

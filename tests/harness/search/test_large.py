@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness import commands
+from harness import search_commands
 from harness.plan import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.reading import read_lines
@@ -35,7 +35,7 @@ def test_a_large_campaign_can_run_in_the_simulator(name):
 @pytest.mark.parametrize(("seeds", "expected"), [(9, []), (20, [9, 19])])
 def test_every_tenth_seed_is_also_run_large(short, tmp_path, seeds, expected):
     options = {"where": SIMULATOR, "jobs": 1, "until_caught": False, "as_json": False, "with_large": True}
-    assert commands.sweep([short], seeds=range(seeds), store=tmp_path, **options) == 0
+    assert search_commands.sweep([short], seeds=range(seeds), store=tmp_path, **options) == 0
     assert large_seeds(tmp_path) == expected
 
 
