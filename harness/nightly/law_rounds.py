@@ -17,7 +17,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from harness.nightly.night_laws import RESULTS, Status, Turn
+from harness.nightly.night_laws import RESULTS, Status, Turn, error_line
 from harness.output import say
 from harness.plan.reading import read_lines
 
@@ -59,20 +59,23 @@ class Round:
         for item in items:
             self._record(item.nodeid, "collected")
 
-    def pytest_collectreport(self, report: pytest.CollectReport | pytest.TestReport) -> None:
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.failed:
-            say("", f"FAILED {report.nodeid}", *report.longreprtext.splitlines())
-            self._record(report.nodeid, "failed")
+            self._record_failure(report, "uncollected")
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.failed:
-            self.pytest_collectreport(report)
+            self._record_failure(report, "failed")
         elif report.skipped or report.when == "call":
             self._record(report.nodeid, "skipped" if report.skipped else "passed")
 
-    def _record(self, test: str, outcome: Status) -> None:
+    def _record_failure(self, report: pytest.CollectReport | pytest.TestReport, outcome: Status) -> None:
+        say("", f"FAILED {report.nodeid}", *report.longreprtext.splitlines())
+        self._record(report.nodeid, outcome, error_line(report.longreprtext))
+
+    def _record(self, test: str, outcome: Status, error: str = "") -> None:
         with (self.scratch / RESULTS).open("ab") as file:
-            file.write(msgspec.json.encode(Turn(test, outcome, self.examples)) + b"\n")
+            file.write(msgspec.json.encode(Turn(test, outcome, self.examples, error)) + b"\n")
 
 
 def main(scratch: Path, limit_s: int, *rounds: int) -> int:

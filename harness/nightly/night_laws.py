@@ -6,6 +6,7 @@ They run in rounds with growing numbers of examples (`law_rounds`), so that a sh
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -31,16 +32,24 @@ ENDING_S = 20.0
 ORPHAN_S = 3600
 """So long after the night's time, the tests end themselves.  That matters if the night was killed."""
 NAMED_MAX = 5
+ERROR_CHARACTERS_MAX = 200
+NO_TESTS = 5
+"""pytest's exit code if it collects nothing."""
+_ERROR = re.compile(r"(E +)?[\w.]*(Error|Exception|ERROR):")
 
-Status = Literal["collected", "passed", "failed", "skipped"]
+Status = Literal["collected", "passed", "failed", "skipped", "uncollected"]
 
 
 class Turn(msgspec.Struct, frozen=True):
-    """What happened to the property `test` in the round with so many `examples`."""
+    """What happened to the property `test` in the round with so many `examples`.
+
+    If the outcome is "uncollected", `test` is a file that pytest could not import, and `error` says why.
+    """
 
     test: str
     outcome: Status
     examples: int
+    error: str = ""
 
 
 @dataclass(frozen=True)
@@ -50,6 +59,7 @@ class Laws:
     process: subprocess.Popen[bytes]
     scratch: TemporaryDirectory[str]
     until: float
+    output: Path
 
     def results(self) -> list[Turn]:
         *whole_lines, _ = Path(self.scratch.name, RESULTS).read_bytes().split(b"\n")
@@ -74,7 +84,7 @@ def begin_laws(store: Path, seconds: float) -> Laws | None:
             stderr=subprocess.STDOUT,
             process_group=0,
         )
-    return Laws(process, scratch, time.monotonic() + seconds)
+    return Laws(process, scratch, time.monotonic() + seconds, store / LAWS_SAID)
 
 
 def end_laws(handle: Laws | None) -> tuple[bool | None, str, str]:
@@ -92,7 +102,31 @@ def end_laws(handle: Laws | None) -> tuple[bool | None, str, str]:
             with suppress(ProcessLookupError, PermissionError):
                 os.killpg(handle.process.pid, signal.SIGKILL)
             handle.process.wait()
-        return *_summary(handle.results(), code), LAWS_SAID
+        results = handle.results()
+        if reason := _why_none_ran(results, code, handle.output):
+            return False, f"no property was tried: {reason}", LAWS_SAID
+        return *_summary(results, code), LAWS_SAID
+
+
+def _why_none_ran(results: list[Turn], code: int | None, output: Path) -> str:
+    """Return why pytest ended before the first property.  Return nothing if it did not."""
+    if any(result.outcome not in ("collected", "uncollected") for result in results):
+        return ""
+    if files := [result for result in results if result.outcome == "uncollected"]:
+        more = f" (and {len(files) - 1} more)" if len(files) > 1 else ""
+        return f"pytest cannot collect {files[0].test}{more}: {files[0].error}"
+    if results or code is None:
+        return ""
+    if code == NO_TESTS:
+        return "pytest found no Hypothesis test in tests/"
+    return f"pytest ended with exit code {code}: {error_line(output.read_text(errors='replace'))}"
+
+
+def error_line(report: str) -> str:
+    """Return the line of pytest's report that names the error."""
+    lines = [line.strip() for line in report.splitlines() if line.strip()]
+    errors = [line.removeprefix("E ").strip() for line in lines if _ERROR.match(line)]
+    return (errors or lines or ["no output"])[-1][:ERROR_CHARACTERS_MAX]
 
 
 def _await_first_round(laws: Laws) -> None:
@@ -111,7 +145,7 @@ def _without_turn(results: list[Turn]) -> set[str]:
 def _summary(results: list[Turn], code: int | None) -> tuple[bool | None, str]:
     """`code` is the exit code of the tests, or None if they still ran."""
     tests = {result.test for result in results}
-    failed = sorted({result.test for result in results if result.outcome == "failed"})
+    failed = sorted({result.test for result in results if result.outcome in ("failed", "uncollected")})
     held = {r.test: r.examples for r in results if r.outcome == "passed" and r.test not in failed}
     waiting = _without_turn(results)
     words = f"{len(held)} of {len(tests)} properties held" if tests else "no property was tried"

@@ -36,9 +36,11 @@ def night(tmp_path, monkeypatch):
     monkeypatch.setattr(night_laws, "ROUNDS", (3, 20))
     monkeypatch.setattr(night_laws, "ENDING_S", 120)
 
-    def run(*lines, seconds=600):
+    def run(*lines, seconds=600, files=None):
         (tmp_path / "tests").mkdir()
         (tmp_path / "tests" / "test_x.py").write_text(TWO_PROPERTIES + "".join(f"    {line}\n" for line in lines))
+        for name, text in (files or {}).items():
+            (tmp_path / "tests" / name).write_text(text)
         laws = begin_laws(tmp_path, seconds)
         while time.monotonic() < laws.until and laws.process.poll() is None and not (tmp_path / "hangs").exists():
             time.sleep(0.02)
@@ -65,7 +67,24 @@ def test_a_failure_counts_although_the_night_ends_while_it_is_shrunk(night, tmp_
     assert (tmp_path / "hangs").exists() and "number=0" in (tmp_path / LAWS_SAID).read_text()
 
 
-@pytest.mark.parametrize(("line", "reason"), [("(", "FAILED: tests/test_x.py"), ("os._exit(9)", "exit code 9")])
+@pytest.mark.parametrize(
+    ("name", "text", "reason"),
+    [
+        (
+            "test_y.py",
+            "from os import Vigil",
+            "cannot collect tests/test_y.py: ImportError: cannot import name 'Vigil'",
+        ),
+        ("test_x.py", "def test(): pass", "found no Hypothesis test in tests/"),
+        ("conftest.py", "import absent", "ended with exit code 4: ModuleNotFoundError: No module named 'absent'"),
+    ],
+)
+def test_a_night_without_properties_says_why_in_one_line(night, name, text, reason):
+    ok, words = night(files={name: text})
+    assert ok is False and words.startswith(f"no property was tried: pytest {reason}") and "\n" not in words
+
+
+@pytest.mark.parametrize(("line", "reason"), [("(", "tests/test_x.py: SyntaxError"), ("os._exit(9)", "exit code 9")])
 def test_tests_that_cannot_run_fail_the_night(night, line, reason):
     ok, words = night(line)
     assert ok is False and reason in words
