@@ -106,9 +106,12 @@ def test_each_line_of_the_tables_leads_to_todays_object():
         path = ROOT / old.replace(".", "/")
         assert not path.with_suffix(".py").exists() and not (path / "__init__.py").exists(), old
     assert all(import_module(old) is import_module(new) for old, new in MODULES.items())
-    for path, names in (*NAMES.items(), *CONSTANTS.items()):
-        module = import_module(path)
-        assert [name for name in names if name in vars(module) or not hasattr(module, name)] == [], path
+    for path, names in NAMES.items():
+        for name, target in names.items():
+            home, _, new_name = target.partition(":")
+            assert getattr(import_module(path), name) is getattr(import_module(home), new_name or name), (path, name)
+    for path, constants in CONSTANTS.items():
+        assert {name: getattr(import_module(path), name) for name in constants} == constants
 
 
 def test_each_module_that_knhk_offers_can_be_imported_from():
