@@ -25,6 +25,7 @@ MODULES = {
     "checkers.votes": "checkers.quorum.votes",
     "checkers.vouching": "checkers.byzantine.vouching",
 }
+EMPTIED = ("checkers.timeline",)
 NAMES = {
     "checkers.byzantine.accountability": dict.fromkeys(
         ("FORGIVEN_LATE_NS", "SCORE_A_SECOND", "SCORE_ENOUGH", "SCORE_MAX"), "checkers.byzantine.suspicions"
