@@ -6,6 +6,8 @@ This checker is never invalid.  It is unknown if one of these is true:
     - A required fault had no effect on one of its nodes or links. Its evidence says that it affected `bit` of `of`
       nodes or links. If the evidence only has a count of effects, one effect is enough.  The switch is a server's only
       way out, so its fault also counts if all its links were `idle`.
+    - A required fault of links had no effect, and each link has a node that sent no packet in the whole run.
+    - A required power loss hit only disks to which the subject never wrote after its set-up (`disk-unused`).
     - A node ran without a fault that was in force, required or not. The evidence `fault_lost` says how.
     - A Byzantine node could reach no correct node while its required fault lasted (`evidence.reach`).
     - Under required twins, an instance got no write.
@@ -19,6 +21,7 @@ Complexity: O(1) an event.  Cannot see: whether a fault hit something important.
 from __future__ import annotations
 
 from collections import Counter
+from itertools import chain
 from typing import Any
 
 from checkers.checker import Checker, Count, Options
@@ -34,6 +37,9 @@ BYPASSED = (
     "the mesh seems to bypass the relay, for example because its members gossip their own addresses, "
     "or send data on connections that their peers opened"
 )
+NO_DISK = "keep the data in the node's data directory (node.data), or say durable = false in the subject's file"
+NO_PEERS = "give each node its peers, and let the nodes share no file"
+POWER_LOSSES = ("lose-unsynced", "torn")
 
 
 class ExposureOptions(Options, frozen=True, kw_only=True):
@@ -58,7 +64,9 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
             unknown.append(f"the program is not deterministic: the trace of a second run differs {difference}")
         else:
             notes.append("a second run had the same trace")
-    faults = [_Fault(entry, evidence) for entry in evidence.header.faults]
+    silent = {event.node for event in evidence.told("traffic") if event.data.get("bytes") == 0}
+    unused = {event.node for event in evidence.told("disk-unused")}
+    faults = [_Fault(entry, evidence, silent=silent, unused=unused) for entry in evidence.header.faults]
     unheard = evidence.reach.unheard()
     for fault in faults:
         problem = fault.problem() or fault.unheard(unheard)
@@ -68,13 +76,15 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
             (unknown if entry.required else notes).append(said)
         elif fault.idle:
             notes.append(f"fault {fault.entry.id} ({fault.entry.what}): in force, but no node used its links")
+        elif fault.unused:
+            notes.append(f"fault {fault.entry.id} ({fault.entry.what}): {_nodes(fault.unused)} never wrote to the disk")
     answered = _answered(evidence)
     for what, least in (("writes", options.writes_min), ("reads", options.reads_min)):
         if answered[what] < least and _is_expected(what, evidence):
             unknown.append(f"{answered[what]} {what} were answered under load, at least {least} are needed")
     figures: dict[str, Any] = {
         "faults": len(faults),
-        "bites": {fault.entry.id: fault.bites for fault in faults},
+        "bites": {fault.entry.id: 0 if fault.missed else fault.bites for fault in faults},
         "writes": answered["writes"],
         "reads": answered["reads"],
         "situations": reached(evidence),
@@ -122,15 +132,30 @@ def _answered(evidence: Evidence) -> Counter[str]:
 
 
 class _Fault:
-    """One fault and its events."""
+    """One fault and its events.  The `silent` nodes never sent a packet, and the `unused` disks were never written."""
 
-    def __init__(self, entry: FaultEntry, evidence: Evidence) -> None:
+    def __init__(self, entry: FaultEntry, evidence: Evidence, *, silent: set[int], unused: set[int]) -> None:
         self.entry = entry
         self._events = [event for _, event in evidence.faults if event.fault == entry.id]
         self._stages = {event.stage: event for event in self._events}
         self.bites = sum(int(event.evidence.get("bites", 0)) for event in self._events)
         self.idle = any(event.evidence.get("idle") == len(entry.links) > 0 for event in self._events)
         self.short = next(filter(None, map(self._short, reversed(self._events))), None)
+        lost_power = any(event.evidence.get("disk") in POWER_LOSSES for event in self._events)
+        self.unused = unused.intersection(entry.nodes if lost_power else ())
+        self.missed = self._missed(silent, len(evidence.header.nodes))
+
+    def _missed(self, silent: set[int], nodes: int) -> str | None:
+        """A message if the fault hit only disks or links that the subject does not use."""
+        entry = self.entry
+        if self.unused and self.unused.issuperset(entry.nodes):
+            some = f"{_nodes(self.unused)} never wrote to the disk"
+            return f"{'no node wrote to its disk' if len(self.unused) == nodes else some} after the set-up; {NO_DISK}"
+        if self.bites <= 0 and entry.links and all(silent.intersection(link) for link in entry.links):
+            named = silent.intersection(chain(*entry.links))
+            what = "no node sent a packet" if len(silent) == nodes else f"{_nodes(named)} sent no packet"
+            return f"{what} in the whole run; {NO_PEERS}"
+        return None
 
     def _short(self, event: FaultEvent) -> str | None:
         """A message if the fault had an effect on fewer nodes or links than it should."""
@@ -152,7 +177,7 @@ class _Fault:
             return f"skipped: {why}"
         if self._stages["lifted"].evidence.get("writes_each") == 0:
             return "an instance got no write; let the fault last longer, or raise the rate"
-        return self.short or ("had no visible effect" if self.bites <= 0 and not self.idle else None)
+        return self.short or self.missed or ("had no visible effect" if self.bites <= 0 and not self.idle else None)
 
     def unheard(self, unheard: dict[int, list[Span]]) -> str | None:
         """A message if one of the fault's Byzantine nodes could reach no correct node while the fault lasted."""
@@ -174,6 +199,10 @@ class _Fault:
                 windows.append(Span(since, event.t))
                 since = None
         return windows
+
+
+def _nodes(nodes: set[int]) -> str:
+    return f"node{'s' * (len(nodes) > 1)} {', '.join(map(str, sorted(nodes)))}"
 
 
 def _crossing(crossed: list[Shown]) -> str:

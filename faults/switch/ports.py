@@ -22,7 +22,8 @@ SIOCETHTOOL, ETHTOOL_STXCSUM, ETH_P_IP = 0x8946, 0x17, 0x0800
 SOL_PACKET, PACKET_STATISTICS, PACKET_QDISC_BYPASS, SO_RCVBUFFORCE = 263, 6, 20, 33
 BUFFER_BYTES = 8 << 20
 MAC = "02:00:00:00:00:01"
-"""All nodes have this address, so they need no ARP."""
+"""That of node 0.  The nodes use no ARP, so the switch puts the receiver's address into each frame."""
+CLOSED_STATES = ("fin-wait-1", "fin-wait-2", "closing", "last-ack")
 SETTINGS = {
     "ipv4/ip_unprivileged_port_start": 0,
     "ipv4/tcp_rto_max_ms": 1000,  # since Linux 6.15; without it, TCP stays silent long after a partition
@@ -33,6 +34,10 @@ _libc = ctypes.CDLL(None, use_errno=True)  # os.unshare and os.setns need Python
 
 def find_tool(name: str) -> str | None:
     return shutil.which(name) or shutil.which(name, path="/usr/sbin:/sbin")
+
+
+def mac_of(node: int) -> bytes:
+    return (int(MAC.replace(":", ""), 16) + node).to_bytes(6, "big")
 
 
 def isolate() -> bool:
@@ -92,12 +97,12 @@ class Port:
     `existing` is the path of a namespace to use instead of a new one.  Call `isolate` first.
     """
 
-    def __init__(self, name: str, address: str, *, mtu: int, existing: str = "") -> None:
+    def __init__(self, name: str, address: str, *, mtu: int, existing: str = "", mac: bytes = b"") -> None:
         with inside(os.open(existing, os.O_RDONLY) if existing else None):
             self.namespace = _current()
             if len(Path("/proc/thread-self/net/route").read_text().splitlines()) > 1:
                 raise OSError(f"{existing} has routes already, so it is no namespace of this run")
-        peer = f"name eth0 address {MAC} mtu {mtu} netns /proc/self/fd/{self.namespace}"
+        peer = f"name eth0 address {mac.hex(':') or MAC} mtu {mtu} netns /proc/self/fd/{self.namespace}"
         ip(f"link add {name} mtu {mtu} up type veth peer {peer}", namespace=self.namespace)
         with inside(self.namespace):
             self._configure(address)
@@ -127,6 +132,18 @@ class Port:
         """Run commands of nft(8) in the port's namespace.  A listing is JSON."""
         with inside(self.namespace):
             return _run("nft", ["--json", script] if script.startswith("list") else ["-f", "-"], script, self.namespace)
+
+    def forget_closed(self) -> None:
+        """Remove the namespace's TCP connections that their programs have closed, if `ss` and the kernel can."""
+        states = [word for state in CLOSED_STATES for word in ("state", state)]
+        with inside(self.namespace), suppress(OSError):
+            _run("ss", ["--kill", "--tcp", "--numeric", *states], "", self.namespace)
+
+    def discard(self) -> None:
+        """Drop the packets that the switch has not read yet."""
+        with suppress(OSError):
+            for _ in range(BUFFER_BYTES):
+                self.socket.recv(1)
 
     def overflows(self) -> int:
         """Return how many packets have found the socket's buffer full since the last call."""

@@ -19,7 +19,7 @@ from faults.kinds.link import Link
 from faults.link import LinkPolicy
 from faults.switch import address
 from faults.switch.datagrams import PAYLOAD, fragment_of, is_datagram, with_payload
-from faults.switch.ports import Port
+from faults.switch.ports import Port, mac_of
 
 MTU = 1500
 HEADER_BYTES = 28
@@ -37,15 +37,23 @@ class _Route:
     """From one port to the address of one node.  `descriptor` is that of the port which gets the packets, or -1."""
 
     policy: LinkPolicy
+    mac: bytes
     descriptor: int = -1
     packets: int = 0
     bytes: int = 0
 
 
 class Switch:
-    """`ordinary` has the links that are slow or lossy without a fault.  Datagrams above the limit are dropped."""
+    """`ordinary` has the links that are slow or lossy without a fault.  Datagrams above the limit are dropped.
 
-    def __init__(self, nodes: int, seed: int, ordinary: list[Link], datagram_bytes_max: int | None) -> None:
+    Without `own_macs`, all nodes have the MAC address of node 0.
+    """
+
+    def __init__(
+        self, nodes: int, seed: int, ordinary: list[Link], datagram_bytes_max: int | None, own_macs: bool = True
+    ) -> None:
+        self._macs = [mac_of(node if own_macs else 0) for node in range(nodes)]
+        self._silent: set[int] = set()
         base = {edge: link for link in ordinary for edge in link.links}
         self._nodes = nodes
         self._limit = datagram_bytes_max
@@ -66,8 +74,10 @@ class Switch:
         """Make a port, which reaches no other until `route`.  Return the path of its namespace."""
         node = port % self._nodes
         mtu = MTU if self._limit is None else min(self._limit + HEADER_BYTES, 0xFFFF)
-        self.ports[port] = Port(f"port{port}", address(node), mtu=mtu, existing=existing)
-        self._routes[port] = {_packed(b): _Route(policy) for (a, b), policy in self._policies.items() if a == node}
+        self.ports[port] = Port(f"port{port}", address(node), mtu=mtu, existing=existing, mac=self._macs[node])
+        self._routes[port] = {
+            _packed(b): _Route(policy, self._macs[b]) for (a, b), policy in self._policies.items() if a == node
+        }
         return f"/proc/{os.getpid()}/fd/{self.ports[port].namespace}"
 
     def route(self, table: list[tuple[int, int, int | None]]) -> None:
@@ -78,6 +88,19 @@ class Switch:
     def nft(self, port: int, script: str) -> str:
         """Without root, only this process has the right to set and read a node's rules."""
         return self.ports[port].nft(script)
+
+    def silence(self, port: int, silent: bool) -> None:
+        """Drop all that the port sends, as if its machine had no power; or end that.
+
+        The kernel closes the connections of a dead process, and would send their ends later.  A machine that starts
+        again knows nothing of them, so they are removed.
+        """
+        if silent:
+            self._silent.add(port)
+            return
+        self.ports[port].forget_closed()
+        self.ports[port].discard()
+        self._silent.discard(port)
 
     def apply(self, name: str, fault: Cut | Link) -> None:
         self._packets_before[name] = self._packets()
@@ -126,6 +149,8 @@ class Switch:
                 frame = os.read(descriptor, FRAME_BYTES_MAX)
             except OSError:
                 return
+            if port in self._silent:
+                continue
             destination = frame[_DESTINATION]
             if self._limit is not None and (place := fragment_of(frame)):
                 self._fragments += place == 0x2000  # the first fragment of a datagram
@@ -161,7 +186,7 @@ class Switch:
 
     def _send(self, port: int, route: _Route, frame: bytes) -> None:
         try:
-            os.write(route.descriptor, frame)
+            os.write(route.descriptor, route.mac + frame[6:])  # without ARP, a node sends to its own MAC address
         except OSError:
             self._lost[port] += route.descriptor >= 0
 

@@ -7,6 +7,7 @@ import shutil
 import signal
 import sys
 import time
+from collections import defaultdict
 from collections.abc import Callable, Coroutine
 from pathlib import Path
 from typing import IO, Any
@@ -14,6 +15,7 @@ from typing import IO, Any
 import aiohttp
 
 from faults.toxiproxy import ToxiproxyError, ToxiproxyServer, find_server, install_command
+from harness.backends.disk_watch import DiskWatch
 from harness.backends.local import disks, mounts
 from harness.backends.local.disk_image import DiskImage
 from harness.backends.local.leftovers import make_run_directory, remove_leftovers, remove_run_directory
@@ -22,6 +24,7 @@ from harness.backends.local.processes import Process, missing_for_all, resident_
 from harness.backends.real.configuration import CONFIG, DATA, write_clock
 from harness.backends.real.hosts import LIAR, is_class, keep_file, node_directory
 from harness.backends.real.instances import Instances
+from harness.backends.real.links import LinkFaults, streams_from
 from harness.backends.real.readiness import READY_EVERY_S, READY_SECONDS, answers
 from harness.backends.real.shortage import Shortage, too_few_files
 from harness.errors import HostError, NotReady, RunBroken
@@ -59,6 +62,12 @@ class LocalHosts(Instances):
         self._unending: str | None = None
         self._with_images = disks.nodes_with_images(plan)
         self._disk_images: dict[int, DiskImage] = {}
+        self._machines = plan.machines
+        self._disk_watches: dict[int, DiskWatch] = {}
+        self._disk_locks: dict[int, asyncio.Lock] = defaultdict(asyncio.Lock)  # a flush must end before an unmount
+        self._lost_power: set[int] = set()
+        self._unused_disks: list[int] = []
+        self._silent: set[int] = set()
 
     def control(self, node: int) -> tuple[str, str]:
         return f"{LOCALHOST}:{self._ports[node][1]}", self._token(node)
@@ -89,6 +98,7 @@ class LocalHosts(Instances):
                 self._directory = make_run_directory()
                 await self._make_disks(self._directory)
                 await self._start()
+                await self._all(self._end_setup)
                 return
             except _AddressTaken as error:
                 await self.stop(None)
@@ -108,6 +118,17 @@ class LocalHosts(Instances):
         for node in self._with_images:
             self._disk_images[node] = DiskImage(directory / f"disk{node}", self._home(node) / DATA)
             await asyncio.to_thread(self._disk_images[node].format)
+            if self._machines.flush_setup:
+                self._disk_watches[node] = DiskWatch(self._home(node) / DATA, self._disk_images[node].sync)
+
+    def _is_in_setup(self, node: int) -> bool:
+        return node in self._disk_watches and self._disk_watches[node].awaits_ready
+
+    async def _end_setup(self, node: int) -> None:
+        """Call this when the node is ready."""
+        async with self._disk_locks[node]:
+            if self._is_in_setup(node) and node not in self._killed:
+                await asyncio.to_thread(self._disk_watches[node].ready)
 
     async def _start(self) -> None:
         assert self._directory is not None
@@ -222,6 +243,9 @@ class LocalHosts(Instances):
         self._killed.add(node)
         if node in self._processes:
             await asyncio.to_thread(self._processes[node].kill)
+        if watch := self._disk_watches.get(node):
+            async with self._disk_locks[node]:
+                await asyncio.to_thread(watch.stopped, wiped=wipe)
         data = self._home(node) / DATA
         if image := self._disk_images.get(node):
             await asyncio.to_thread(image.format if wipe else image.free)
@@ -231,7 +255,28 @@ class LocalHosts(Instances):
     async def lose_power(self, node: int) -> bool:
         if node not in self._disk_images:
             raise HostError(f"node {node} has no disk image, because the plan has no power loss for it")
+        self._lost_power.add(node)
+        if watch := self._disk_watches.get(node):
+            await asyncio.to_thread(watch.before_power_loss)
         return await asyncio.to_thread(self._disk_images[node].lose_power)
+
+    def unused_disks(self) -> list[int]:
+        return self._unused_disks
+
+    async def silence(self, node: int) -> None:
+        if self._machines.silent_power_loss and node not in self._silent:
+            self._silent.add(node)
+            await asyncio.to_thread(self._set_silent, node, silent=True)
+
+    async def _end_silence(self, instance: int) -> None:
+        if (seat := self._seat(instance)) in self._silent:
+            self._silent.remove(seat)
+            await asyncio.to_thread(self._set_silent, seat, silent=False)
+
+    def _set_silent(self, node: int, *, silent: bool) -> None:
+        if self._cluster.transport == "tcp":  # the UDP relay tells no peer of a death
+            links = LinkFaults(self.relay())
+            (links.hold_closes if silent else links.release_closes)(streams_from(node, self._cluster.nodes))
 
     async def terminate(self, node: int) -> str | None:
         self._killed.add(node)
@@ -258,8 +303,10 @@ class LocalHosts(Instances):
         await asyncio.to_thread(lambda: disks.limit_files(self._processes[node].members(), failing=failing))
 
     async def restart(self, node: int) -> None:
+        await self._end_silence(node)
         self._spawn(node)
         await self._ready(node)
+        await self._end_setup(node)
 
     async def preset_clock(self, node: int, offset_ns: int) -> None:
         write_clock(self._home(node), offset_ns)
@@ -316,6 +363,9 @@ class LocalHosts(Instances):
 
         Return how a node ended, for each node that did not exit with 0.
         """
+        if self._directory is not None and self._machines.must_write:  # a node may write when it gets SIGTERM
+            watches = self._disk_watches
+            self._unused_disks = [node for node in sorted(self._lost_power & {*watches}) if not watches[node].written()]
         running = {node: one for node, one in self._processes.items() if one.exit_code() is None}
         self._processes.clear()
         codes = await self._end(*running.values())

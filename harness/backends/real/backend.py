@@ -17,6 +17,7 @@ from faults.kinds.join import Join
 from faults.planned import At, PlannedFault, Trigger
 from faults.toxiproxy import ToxiproxyError
 from harness.backends.backend import Answer, Drift, FaultDone, NodeObserver, Op
+from harness.backends.disk_watch import UNUSED
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.control import Control, NodeControl
 from harness.backends.real.disk_faults import is_served, is_write
@@ -337,6 +338,8 @@ class RealBackend:
                     self._tell(node, "traffic", {"bytes": count})
                 for node, count in sorted(self._hosts.packets_lost().items()):
                     self._tell(node, "switch-lost", {"packets": count})
+                for node in self._hosts.unused_disks():
+                    self._tell(node, UNUSED, {})
             finally:
                 if self._receiver is not None:
                     await self._receiver.stop()

@@ -179,7 +179,8 @@ class OnKills(Handler):
     """Kills processes.
 
     Each node must stop answering and come back as a new process, after a wipe with an empty disk.  After a power
-    loss, which only some hosts have, an unsynced test write must be gone.
+    loss, which only some hosts have, an unsynced test write must be gone.  The hosts watch whether the subject uses
+    the disk.
     """
 
     def __init__(self, means: Means) -> None:
@@ -194,6 +195,8 @@ class OnKills(Handler):
         lost_power = self._lost_power[name] = []
 
         async def kill(node: int) -> None:
+            if fault.disk == "lose-unsynced":
+                await self.means.hosts.silence(node)
             await self.states.kill(name, node, wipe=fault.disk == "wipe")
             if fault.disk == "lose-unsynced" and self.states.dead(node) and await self.means.hosts.lose_power(node):
                 lost_power.append(node)

@@ -97,6 +97,9 @@ class Hosts(Protocol):
         """Replace the disk of a dead node by `copy`, and confirm this."""
         raise HostError(NO_INSTANCES)
 
+    async def silence(self, node: int) -> None:
+        """Before a power loss: let the node's peers see no end of a connection, until the node starts again."""
+
     async def lose_power(self, node: int) -> bool:
         """Drop all that the dead node has not synced.  Return whether an unsynced test write was lost."""
         raise HostError("these nodes have no disks of their own")
@@ -196,6 +199,10 @@ class Hosts(Protocol):
 
     def take_events(self) -> list[tuple[int, str, int, dict[str, Any]]]:
         """Return the events that nodes have sent unasked since the last call: node, name, monotonic time and data."""
+        return []
+
+    def unused_disks(self) -> list[int]:
+        """Return the nodes that have lost power, and have never written to their disks.  Call this after `stop`."""
         return []
 
     def packets_lost(self) -> dict[int, int]:

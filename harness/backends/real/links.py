@@ -7,7 +7,9 @@ and another proxy, so one direction can be cut alone.  `faults.toxics` turns a f
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 
 from faults.kinds.cut import Cut
 from faults.kinds.link import Link
@@ -18,6 +20,7 @@ from harness.plan.network import ordinary_link
 from harness.plan.plan import PlannedCluster
 
 NETWORK = "network"
+SILENT, SILENT_MS = "silent", 86_400_000
 RECEIVED = "toxiproxy_proxy_received_bytes_total"
 ORDINARY_MS = 2.0
 """A link without loss needs no toxics for its ordinary state if latency and jitter add up to at most this."""
@@ -67,9 +70,24 @@ class LinkFaults:
         self._relay.add_toxics(toxics)
         return len(toxics)
 
+    def hold_closes(self, links: Iterable[tuple[str, str]]) -> None:
+        """For each (proxy, stream), keep the end of a TCP connection from the receiver, until `release_closes`."""
+        hold = partial(Toxic, type="slow_close", attributes={"delay": SILENT_MS})
+        self._relay.add_toxics([(proxy, hold(name=f"{SILENT}-{way}", stream=way)) for proxy, way in links])
+
+    def release_closes(self, links: Iterable[tuple[str, str]]) -> None:
+        self._relay.remove_toxics([(proxy, f"{SILENT}-{way}") for proxy, way in links])
+
     def lift(self, name: str, fault: Cut | Link) -> None:
         """Remove a fault from its links, and wait until the relay has confirmed this."""
         self._relay.remove_toxics([(proxy, toxic.name) for proxy, toxic in placed(name, fault)])
+
+
+def streams_from(node: int, nodes: int) -> list[tuple[str, str]]:
+    """Return (proxy, stream) for each way on which the node's bytes reach a peer."""
+    peers = [peer for peer in range(nodes) if peer != node]
+    dialled = [(proxy_name(peer, node), "downstream") for peer in peers]
+    return [*((proxy_name(node, peer), "upstream") for peer in peers), *dialled]
 
 
 def placed(name: str, fault: Cut | Link) -> list[tuple[str, Toxic]]:

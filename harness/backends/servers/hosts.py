@@ -61,6 +61,7 @@ class ServerHosts(LocalHosts):
         self.proxies: dict[int, Proxies] = {}
         self._skewed = range(plan.cluster.nodes) if plan.is_open else nodes_under(Skew, plan.faults)
         self._clocks: dict[int, FakeClock] = {}
+        self._setups: dict[int, asyncio.Task[None]] = {}
 
     @property
     def network(self) -> Network:
@@ -92,7 +93,7 @@ class ServerHosts(LocalHosts):
         self._relay_process = self.network.process
         for node in range(self._cluster.nodes):
             await asyncio.to_thread(self._create, node)
-        await asyncio.to_thread(self.network.open, self._cluster, self._seed, self._link_limit)
+        await asyncio.to_thread(self.network.open, self._cluster, self._seed, self._link_limit, self._machines)
         await self._start_proxies()
         await self._all(self._boot)
         first = self._present()[0]
@@ -177,12 +178,34 @@ class ServerHosts(LocalHosts):
             await self._clients.pop(node).close()
         await super().install(node, subject)
 
+    def _set_silent(self, node: int, *, silent: bool) -> None:
+        self.network.call("silence", node, silent)
+
+    async def kill(self, node: int, *, wipe: bool) -> None:
+        await super().kill(node, wipe=wipe)
+        if setup := self._setups.pop(node, None):
+            setup.cancel()
+
+    async def _await_setup(self, node: int) -> None:
+        """A restart does not wait until the node is ready, so this task looks for the end of the set-up."""
+        with suppress(WrongAdapter):  # the next operation reports it
+            while self.runs(node) and self._is_in_setup(node) and node in self._clients:
+                if await self._why_not_ready(node):
+                    await asyncio.sleep(ATTEMPT_EVERY_S)
+                else:
+                    await self._end_setup(node)
+
     async def restart(self, node: int) -> None:
+        await self._end_silence(node)
         await self._boot(node)
         with suppress(TimeoutError):
             async with asyncio.timeout(RESTART_SECONDS):
                 while self.runs(node) and await self._must_wait_for(node):
                     await asyncio.sleep(ATTEMPT_EVERY_S)
+                if self._scripted:
+                    await self._end_setup(node)
+        if self._is_in_setup(node):
+            self._setups[node] = asyncio.ensure_future(self._await_setup(node))
 
     async def _must_wait_for(self, instance: int) -> bool:
         """A wait lengthens the fault and delays the next one, so wait only for what the next step needs.
@@ -249,6 +272,8 @@ class ServerHosts(LocalHosts):
         answer = await self._clients[instance].call(name, op.action, arguments, self._timeout_s, result=wanted)
         if answer.outcome != "ok":
             return answer
+        if op.action != "read" and op.object and self._is_in_setup(instance):  # the node serves, whatever `ready` says
+            await self._end_setup(instance)
         try:
             return Answer("ok", checked(op.type, op.action, answer.value, self.host(instance)))
         except WrongAdapter as error:

@@ -18,7 +18,7 @@ from contextlib import suppress
 from typing import Any
 
 NEWNS, NEWUTS, NEWIPC, NEWUSER, NEWPID = 0x20000, 0x4000000, 0x8000000, 0x10000000, 0x20000000
-MS_BIND, MS_REC, MS_SLAVE, PR_SET_PDEATHSIG = 0x1000, 0x4000, 0x80000, 1
+MS_RDONLY, MS_BIND, MS_REC, MS_SLAVE, PR_SET_PDEATHSIG = 1, 0x1000, 0x4000, 0x80000, 1
 SIGNALS = {signal.SIGTERM, signal.SIGUSR1, signal.SIGCHLD, signal.SIGIO}
 LOOK_EVERY_S = 0.5
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -38,12 +38,21 @@ def _exit_code(status: int) -> int:
     return code if code >= 0 else 128 - code
 
 
+def _show_own_interfaces() -> None:
+    """Let /sys/class/net have the node's MAC address, and not the machine's.  Runtimes read their limits in cgroups."""
+    cgroups = os.open("/sys/fs/cgroup", os.O_PATH)
+    _mount("sysfs", "/sys", "sysfs", MS_RDONLY)
+    _mount(f"/proc/self/fd/{cgroups}", "/sys/fs/cgroup", flags=MS_BIND | MS_REC)
+
+
 def _furnish(node: dict[str, Any]) -> None:
     _mount("none", "/", flags=MS_REC | MS_SLAVE)  # no mount below reaches the machine
     for target, source in node["binds"].items():
         _mount(source, target, flags=MS_BIND | MS_REC)
     with suppress(OSError):  # a container that hides parts of /proc refuses this
         _mount("proc", "/proc", "proc")
+    with suppress(OSError):
+        _show_own_interfaces()
     if not any(source.startswith("/dev/shm/") for source in node["binds"].values()):
         _mount("tmpfs", "/dev/shm", "tmpfs")
     socket.sethostname(node["name"])

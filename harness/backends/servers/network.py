@@ -17,7 +17,7 @@ from harness.backends.real.links import is_shaped
 from harness.backends.real.wiring import Sides, reached
 from harness.errors import HostError
 from harness.plan.network import ordinary_link
-from harness.plan.plan import PlannedCluster
+from harness.plan.plan import Machines, PlannedCluster
 
 ANSWER_SECONDS = 30.0
 
@@ -40,12 +40,12 @@ class Network:
         self.namespaces: dict[int, list[str]] = {}
         """The paths of the namespaces that each instance's processes enter, in this order."""
 
-    def open(self, cluster: PlannedCluster, seed: int, datagram_bytes_max: int | None) -> None:
+    def open(self, cluster: PlannedCluster, seed: int, datagram_bytes_max: int | None, machines: Machines) -> None:
         """Connect all nodes of the cluster."""
         self._nodes = cluster.nodes
         edges = permutations(range(cluster.nodes), 2)
         ordinary = [ordinary_link(cluster, *edge) for edge in edges if is_shaped(cluster, *edge)]
-        self._user = self.call(cluster.nodes, seed, ordinary, datagram_bytes_max)
+        self._user = self.call(cluster.nodes, seed, ordinary, datagram_bytes_max, machines.own_macs)
         self.add(range(cluster.nodes))
         self.route({})
 

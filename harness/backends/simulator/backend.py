@@ -14,6 +14,7 @@ from faults.kinds.join import Join
 from faults.kinds.leave import Leave
 from faults.planned import PlannedFault, Trigger
 from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
+from harness.backends.disk_watch import UNUSED
 from harness.backends.simulator.faults import SimulatedFaults
 from harness.backends.simulator.heap import sample_times, tell_heaps
 from harness.backends.simulator.host import Host, Mesh
@@ -230,6 +231,8 @@ class SimulatorBackend:
         for host in self.hosts:
             host.tell_work()
             host.tell("traffic", {"bytes": self._traffic[host.number]})
+            if self._plan.machines.must_write and host.number in self.faults.lost_power and not host.disk.written():
+                host.tell(UNUSED, {})
         done()
 
     def inject(self, planned: PlannedFault, done: FaultDone) -> None:

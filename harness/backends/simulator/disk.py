@@ -39,6 +39,7 @@ class Disk:
         self._blocks: list[bytes] = []
         self._synced = 0
         self._last_sync = 0
+        self._written = False
         self.torn_found = 0
         self.errors: dict[str, str] = {}  # disk fault in force -> "full" or "io"
         self.failures: Counter[str] = Counter()  # by fault
@@ -57,6 +58,10 @@ class Disk:
         """Return why this disk can neither lose unsynced writes nor fail; empty if it can."""
         return ""
 
+    def written(self) -> bool:
+        """Return whether the node has ever written to this disk."""
+        return self._written
+
     def copy(self) -> list[bytes]:
         return list(self._blocks)
 
@@ -72,6 +77,7 @@ class Disk:
     def write(self, now: int, records: tuple[Record, ...]) -> tuple[int, int]:
         """Append records.  Return (when a sync that begins now will be complete, the mark to give to `synced`)."""
         for record in records:
+            self._written = True
             data = _encode(record)
             self._blocks.append(len(data).to_bytes(4, "big") + crc32(data).to_bytes(4, "big") + data)
         span = SYNC_NS_MIN + int(self._random.random() * self._sync_ns_range)

@@ -17,7 +17,7 @@ from faults.kinds.cut import Cut
 from faults.kinds.disconnect import Disconnect
 from faults.kinds.disk import Disk
 from faults.kinds.join import Join
-from faults.kinds.kill import Kill
+from faults.kinds.kill import POWER_LOSSES, Kill
 from faults.kinds.kind import BaseFault
 from faults.kinds.leave import Leave
 from faults.kinds.link import Link
@@ -74,6 +74,7 @@ class SimulatedFaults(Lifecycle):
         self._flips: dict[str, int] = {}
         self._unskewed: dict[str, tuple[Skew, set[int]]] = {}  # fault -> its nodes that have not yet run under it
         self._injected_at = -1
+        self.lost_power: set[int] = set()
 
     def inject(self, planned: PlannedFault) -> None:
         """Start a fault.  Its start is part of the trace hash."""
@@ -131,7 +132,8 @@ class SimulatedFaults(Lifecycle):
 
     def kill(self, fault: str, kill: Kill) -> None:
         alive = [node for node in kill.nodes if self._hosts[node].node is not None]
-        if kill.disk in ("lose-unsynced", "torn"):
+        if kill.disk in POWER_LOSSES:
+            self.lost_power.update(kill.nodes)
             self._skips[fault] = self._skipped("a kill instead of a power loss", kill.nodes)
         lost = {node: self._hosts[node].kill(kill.disk) for node in kill.nodes}
         self._counted[fault] = {node: lost[node] for node in alive}

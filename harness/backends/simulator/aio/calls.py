@@ -63,6 +63,7 @@ class Calls:
             life.crash(self.problem)
         else:
             self.problem = None
+            life.host.has_started(life)
             self._started.set()
 
     def attempt(self, method: str) -> None:

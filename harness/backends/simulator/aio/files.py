@@ -14,6 +14,8 @@ from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
+from faults.kinds.kill import POWER_LOSSES
+from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.handles import Handles
 from harness.backends.simulator.aio.unsynced import Unsynced
@@ -32,9 +34,9 @@ class Entry(NamedTuple):
 
 
 class Files(Disk):
-    """`root` has the data directory `path`, and the node's temporary directory."""
+    """`root` has the data directory `path`, and the node's temporary directory.  `Machines` explains `flush_setup`."""
 
-    def __init__(self, random: Random, path: Path, now: Callable[[], int]) -> None:
+    def __init__(self, random: Random, path: Path, now: Callable[[], int], *, flush_setup: bool = False) -> None:
         super().__init__(random)
         self.path, self.root, self.cwd, self.now = path, path.parent, str(path), now
         self.handles = Handles()
@@ -42,7 +44,15 @@ class Files(Disk):
         self.native = ""
         """What writes to this disk without Python's file calls."""
         self._powered_until = 0
+        self.watch = DiskWatch(self.root, self._flush) if flush_setup else None
         path.mkdir(parents=True)
+
+    def _flush(self) -> None:
+        for unsynced in self.inodes.values():
+            unsynced.sync(0)
+
+    def written(self) -> bool:
+        return self.watch is None or self.watch.written()
 
     def keep_power_until(self, time: int) -> None:
         self._powered_until = max(self._powered_until, time)
@@ -71,6 +81,10 @@ class Files(Disk):
 
     def crash(self, fate: str) -> int:
         self.cwd = str(self.path)
+        if self.watch is not None:
+            self.watch.stopped(wiped=fate == "wipe")
+            if fate in POWER_LOSSES:
+                self.watch.before_power_loss()
         if fate == "wipe" or self.uncontrolled():
             # In new files, no lock or descriptor of native code has an effect.
             entries = [] if fate == "wipe" else self.copy()

@@ -39,11 +39,12 @@ class AsyncioHost(Host):
     def __init__(self, mesh: AsyncioMesh, number: int, make_node: Any, **machine: Any) -> None:
         super().__init__(number, lambda random, _: make_node(random, self), **machine)
         self.simulator, self.transmit = self._loop, self._transmit
-        self.disk = Files(stream(self._seed, "disk", number), mesh.new_directory(), lambda: self.simulator.now)
+        random, directory = stream(self._seed, "disk", number), mesh.new_directory()
+        self.disk = Files(random, directory, lambda: self.simulator.now, flush_setup=mesh.flush_setup)
         self.log = Log(self._tell_at)
         self.exceptions = Exceptions(self.log.tell, mesh.expected_exceptions)
         self._another = partial(AsyncioHost, mesh, number, make_node)
-        self._addresses = mesh.addresses
+        self._mesh, self._addresses = mesh, mesh.addresses
         self._has_power = True
 
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
@@ -66,6 +67,11 @@ class AsyncioHost(Host):
     def backlog(self) -> Iterable[Work]:
         ready = self.life.loop.ready if self.life is not None and self.life.alive else ()
         return (Work(self.number, name_of(handle)) for handle in ready)
+
+    def has_started(self, life: AsyncioNode) -> None:
+        """A node that starts during the run is ready when `start` has returned.  The first ones wait for `ready`."""
+        if (watch := self.disk.watch) is not None and watch.awaits_ready and not self._mesh.in_setup:
+            self.simulator.at(life.now, lambda: life.alive and watch.ready())
 
     def reply(self, request: int, answer: Answer) -> None:
         if done := self._requests.pop(request, None):
@@ -108,6 +114,8 @@ class AsyncioMesh(Mesh):
     def __init__(self, plan: Plan, subject: Subject, directory: Path) -> None:
         self.versions = [plan.cluster.start_as] * plan.cluster.nodes
         self._subjects = {"current": subject, "previous": previous_of(subject) if subject.previous else subject}
+        self.flush_setup = plan.machines.flush_setup
+        self.in_setup = True
         self.expected_exceptions = subject.expected_exceptions
         self._directory, self._disks = directory, count()
         limit = link_limit(plan.faults)
@@ -117,6 +125,12 @@ class AsyncioMesh(Mesh):
         self._agents = {host.ip: host.name.encode() for host in self._cluster({})}
         self.agents = list(self._agents.values())
         self.addresses = {agent: ip for ip, agent in self._agents.items()}
+
+    def end_setup(self, hosts: Iterable[AsyncioHost]) -> None:
+        self.in_setup = False
+        for host in hosts:
+            if host.disk.watch is not None:
+                host.disk.watch.ready()
 
     def new_directory(self) -> Path:
         """The members come first, so each gets the directory that its peers expect."""

@@ -40,7 +40,8 @@ class Remote:
     def __init__(self, proxy: Connection, plan: Plan, subject: Subject, directory: Path) -> None:
         self._proxy, self._subject = proxy, subject
         self._loop = TracedLoop()
-        self._backend = SimulatorBackend(plan, AsyncioMesh(plan, subject, directory), loop=self._loop, label=label)
+        self._mesh = AsyncioMesh(plan, subject, directory)
+        self._backend = SimulatorBackend(plan, self._mesh, loop=self._loop, label=label)
         self._backend.network.few_links = plan.cluster.nodes <= 50
         self._commands: deque[tuple[Any, ...]] = deque()
         self._events: list[tuple[Any, ...]] = []
@@ -105,6 +106,7 @@ class Remote:
             for node in asked:
                 node.attempt(method)
             self._until_ready(asked)
+        self._mesh.end_setup(node.life.host for node in nodes)
         self._origin = self._loop.now
         for trigger, number in self._triggers:
             self._backend.when(trigger, partial(self._call_back, number))
