@@ -99,6 +99,7 @@ class Hosts(Protocol):
 
     async def silence(self, node: int) -> None:
         """Before a power loss: let the node's peers see no end of a connection, until the node starts again."""
+        return
 
     async def lose_power(self, node: int) -> bool:
         """Drop all that the dead node has not synced.  Return whether an unsynced test write was lost."""

@@ -69,8 +69,11 @@ def cluster(tmp_path):
 
 def probe(cluster, node, line):
     """Evaluate a line in the node's client."""
-    (cluster.where.subject.directory / "line").write_text(line)
-    return next(iter(cluster[node].invoke("read", object="probe")))
+    file = cluster.where.subject.directory / "line"
+    file.write_text(line)
+    (result,) = cluster[node].invoke("read", object="probe")
+    file.write_text("0")  # the final reads must agree
+    return result
 
 
 def test_each_node_has_its_own_mac_address(cluster):

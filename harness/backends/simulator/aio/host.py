@@ -44,7 +44,8 @@ class AsyncioHost(Host):
         self.log = Log(self._tell_at)
         self.exceptions = Exceptions(self.log.tell, mesh.expected_exceptions)
         self._another = partial(AsyncioHost, mesh, number, make_node)
-        self._mesh, self._addresses = mesh, mesh.addresses
+        self._mesh: AsyncioMesh = mesh
+        self._addresses = mesh.addresses
         self._has_power = True
 
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
@@ -71,7 +72,7 @@ class AsyncioHost(Host):
     def has_started(self, life: AsyncioNode) -> None:
         """A node that starts during the run is ready when `start` has returned.  The first ones wait for `ready`."""
         if (watch := self.disk.watch) is not None and watch.awaits_ready and not self._mesh.in_setup:
-            self.simulator.at(life.now, lambda: life.alive and watch.ready())
+            self.simulator.at(life.now, lambda: watch.ready() if life.alive else None)
 
     def reply(self, request: int, answer: Answer) -> None:
         if done := self._requests.pop(request, None):
@@ -114,8 +115,8 @@ class AsyncioMesh(Mesh):
     def __init__(self, plan: Plan, subject: Subject, directory: Path) -> None:
         self.versions = [plan.cluster.start_as] * plan.cluster.nodes
         self._subjects = {"current": subject, "previous": previous_of(subject) if subject.previous else subject}
-        self.flush_setup = plan.machines.flush_setup
-        self.in_setup = True
+        self.flush_setup: bool = plan.machines.flush_setup
+        self.in_setup: bool = True
         self.expected_exceptions = subject.expected_exceptions
         self._directory, self._disks = directory, count()
         limit = link_limit(plan.faults)
