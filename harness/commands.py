@@ -96,7 +96,7 @@ def _execute(plan: Plan, *, where: Where, store: Path, verbose: bool) -> int:
 def _print_verdict(history: History, verdict: Verdict, *, verbose: bool, all_figures: bool = False) -> None:
     if verbose or all_figures:
         head, *counters = verdict_lines(verdict, all_figures=all_figures)
-        say(head, *tested_lines(history), *counters, *exception_lines(history))
+        say(head, *tested_lines(history, verdict), *counters, *exception_lines(history))
     else:
         say(*summary_lines(history, verdict))
     print_ticks(verdict)

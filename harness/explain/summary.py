@@ -7,6 +7,7 @@ from typing import Any
 
 import msgspec
 
+from checkers.exposure import exposure
 from checkers.history import FaultEvent, History, Invoke
 from checkers.verdict import CheckResult, Verdict
 from checkers.words import clip, counted
@@ -33,8 +34,16 @@ class FaultSummary(msgspec.Struct):
     seconds: float | None = None
 
 
-def faults_of(history: History) -> list[FaultSummary]:
-    """Return the planned faults, and those that a script or a user's fault has injected."""
+def hits_on_subject(verdict: Verdict) -> dict[str, int]:
+    """Return the effects of each fault, as `exposure` has counted them.  A fault of an unused disk or link has none."""
+    return next((found.figures.get("bites", {}) for found in verdict.results if found.checker == exposure.NAME), {})
+
+
+def faults_of(history: History, verdict: Verdict | None = None) -> list[FaultSummary]:
+    """Return the planned faults, and those that a script or a user's fault has injected.
+
+    Without a `verdict`, the effects are only those that the nemesis has seen.
+    """
     events = [event for event in history.events if isinstance(event, FaultEvent)]
     entries = [*history.header.faults, *(event.entry for event in events if event.entry)]
     faults = {entry.id: FaultSummary(entry.id, entry.fault, entry.what) for entry in entries}
@@ -49,6 +58,9 @@ def faults_of(history: History) -> list[FaultSummary]:
             begun[fault.id] = event.t
         elif event.stage == "lifted" and fault.id in begun:
             fault.seconds = (event.t - begun[fault.id]) / 1e9
+    for id, effects in hits_on_subject(verdict).items() if verdict else ():
+        if id in faults:
+            faults[id].effects = effects
     return list(faults.values())
 
 
@@ -69,7 +81,7 @@ def run_record(history: History, verdict: Verdict) -> dict[str, Any]:
         "subject": header.subject and header.subject.name,
         "nodes": len(header.nodes),
         "operations": _operations(history),
-        "faults": faults_of(history),
+        "faults": faults_of(history, verdict),
         "anomalies": failing_anomalies(verdict),
         **({"exceptions": raised} if (raised := exceptions_of(history)) else {}),
         **msgspec.structs.asdict(verdict),
@@ -78,7 +90,7 @@ def run_record(history: History, verdict: Verdict) -> dict[str, Any]:
 
 def summary_lines(history: History, verdict: Verdict) -> list[str]:
     """Return the summary.  Unless the verdict is valid, the valid checkers have only their names."""
-    lines = [f"verdict: {verdict.validity}", *tested_lines(history)]
+    lines = [f"verdict: {verdict.validity}", *tested_lines(history, verdict)]
     if expected := history.header.plan.get("expect", {}).get("anomalies"):
         lines.append(f"  the campaign expects: {', '.join(expected)}")
     raised = [f"  {line}" for line in exception_lines(history)]
@@ -96,7 +108,7 @@ def summary_lines(history: History, verdict: Verdict) -> list[str]:
     return [*lines, *_unknown(verdict), *_invalid(verdict), *raised]
 
 
-def tested_lines(history: History) -> list[str]:
+def tested_lines(history: History, verdict: Verdict | None = None) -> list[str]:
     """Return a line about the subject and the load, and one about the faults."""
     header, events = history.header, history.events
     subject = f" of {header.subject.name}" if header.subject else ""
@@ -104,7 +116,7 @@ def tested_lines(history: History) -> list[str]:
     load = f"{counted(_operations(history), 'operation')} in {duration(seconds)}"
     return [
         f"  tested: {counted(len(header.nodes), 'node')}{subject} on {header.backend}, {load}",
-        f"  faults: {_faults(faults_of(history))}",
+        f"  faults: {_faults(faults_of(history, verdict))}",
     ]
 
 

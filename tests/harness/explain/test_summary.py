@@ -8,14 +8,15 @@ from shlex import split
 
 import pytest
 
-from checkers.history import FaultEntry, FaultEvent, History, read_history
+from checkers.compose import check
+from checkers.history import FaultEntry, FaultEvent, History, NodeEvent, read_history
 from checkers.verdict import Anomaly, Verdict, result
 from harness import commands
 from harness.cli import main
 from harness.explain.event_words import EventWords
 from harness.explain.schedule import folded
 from harness.explain.steps import STEPS_SHOWN, Step, step_lines
-from harness.explain.summary import summary_lines
+from harness.explain.summary import run_record, summary_lines
 from harness.output import json_output, record, say
 from tests.checkers.histories import header
 
@@ -190,3 +191,25 @@ def test_a_step_of_the_clock_is_not_said_to_end(knhk):
 
 def test_a_fingerprint_is_folded_for_people():
     assert folded("a/b: add, add, add, kill, add, add, add-all") == "a/b: 3 x add, kill, add, add, add-all"
+
+
+@pytest.mark.parametrize(("unused", "line"), [([0], "0 of 1 took effect; no effect: kill"), ([], "1 of 1 took effect")])
+def test_a_power_loss_takes_effect_only_on_a_disk_that_was_written(unused, line):
+    events = [
+        FaultEvent(fault="f", stage="injected", t=0, evidence={"bites": 1, "disk": "lose-unsynced"}),
+        FaultEvent(fault="f", stage="lifted", t=SECOND),
+        *(NodeEvent(node=node, name="disk-unused", monotonic=0, wall=0, t=SECOND) for node in unused),
+    ]
+    history = History(header(checks=["exposure"], faults=[FaultEntry("f", "kill", True, nodes=[0])]), events)
+    verdict = check(history)
+    assert summary_lines(history, verdict)[2].startswith(f"  faults: {line}")
+    assert run_record(history, verdict)["faults"][0].effects == 1 - len(unused)
+
+
+def test_list_prints_the_claim_as_fitted_to_the_subject(knhk):
+    def claims(*subject):
+        return dict(line.split(maxsplit=1) for line in knhk("list", *subject).splitlines())
+
+    reference, own = claims(), claims("--subject", str(EXAMPLE / "subject.toml"))
+    assert own["ticks"] == "All links become slower for a while: nothing is lost, and all nodes converge."
+    assert own["ticks"] != reference["ticks"] and own["halves"] == reference["halves"]
