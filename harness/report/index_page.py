@@ -21,7 +21,9 @@ from harness.report.overview import (
     repeated,
     seen,
     subjects_line,
+    untested_rows,
 )
+from harness.report.stored import STOPPED_EARLY
 
 
 def index_page(overview: Overview) -> str:
@@ -35,6 +37,7 @@ def index_page(overview: Overview) -> str:
         *(_failure(one, subjects[one.subject.identity], night) for one in overview.failures),
         *(tag("p", validity("unknown"), f": {one}", class_="finding") for one in overview.unreadable),
         *(_parts(night) if night is not None else ()),
+        *_untested(overview),
         *_repeated_tries(overview),
         *(_trends(night) if night is not None else ()),
         tag("h2", "Campaigns"),
@@ -85,6 +88,12 @@ def _trends(night: Compared) -> Iterator[Markup]:
     yield table(["figure", "tonight", "median before"], rows, numbers=2)
 
 
+def _untested(overview: Overview) -> Iterator[Markup]:
+    if rows := untested_rows(overview):
+        yield tag("h2", "Not tested")
+        yield table(["subject", "what", "campaigns"], rows)
+
+
 def _repeated_tries(overview: Overview) -> Iterator[Markup]:
     tries = [run for run in overview.runs if run.retried is not None]
     if tries:
@@ -109,6 +118,7 @@ def _failure(one: Failure, subject: str, night: Compared | None) -> Markup:
         ),
         tag("p", one.message),
         lines(one.schedule) if one.schedule else None,
+        tag("p", STOPPED_EARLY, class_="soft") if one.shrinking_stopped else None,
         command(one.repeat),
         tag("p", f"Subject: {subject}. Seen {times}; last stored on {newest.backend}{when}", class_="soft"),
     )

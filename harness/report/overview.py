@@ -11,14 +11,17 @@ import msgspec
 
 from checkers.history import SubjectEntry
 from checkers.verdict import Validity
+from harness.explain.untested import untested
 from harness.output import plain
 from harness.plan.reading import read_lines
 from harness.report.nights import Compared, by_urgency, compared, sign
-from harness.report.stored import NOT_RECORDED, StoredRun, first_anomaly, unknown_notes
+from harness.report.stored import NOT_RECORDED, STOPPED_EARLY, StoredRun, first_anomaly, unknown_notes
 from harness.run.store import COUNTED, RETRY_WORDS, Counted, Retried
 
 SUMMARY_BYTES_MAX = 1_000_000
 """GitHub takes a job summary of at most 1 MiB."""
+CAMPAIGNS_NAMED = 6
+UNTESTED_NOT_RECORDED = "not recorded: an earlier version counted these runs"
 
 
 class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
@@ -34,13 +37,14 @@ class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
     page: str
     subject: SubjectEntry = NOT_RECORDED
     retried: Retried | None = None
+    untested: list[str] = []
 
 
 class Failure(msgspec.Struct, kw_only=True):
     """Failed runs of one subject with the same cause, as far as their smallest schedules tell.
 
-    The newest run explains the failure.  `alike` counts further runs that are not stored.  `is_shrunk` says that the
-    schedule has few steps.
+    The newest run explains the failure.  `alike` counts further runs that are not stored.  `is_shrunk` says that
+    shrinking has finished, with few steps.  `shrinking_stopped` says that it has not finished.
     """
 
     fingerprint: str
@@ -53,13 +57,14 @@ class Failure(msgspec.Struct, kw_only=True):
     alike: int = 0
     is_shrunk: bool = False
     subject: SubjectEntry = NOT_RECORDED
+    shrinking_stopped: bool = False
 
 
 class Tally(msgspec.Struct, kw_only=True):
     """The runs of one subject in one campaign on one backend.
 
     A run has passed if its verdict was expected, and is not unknown.  A try that was followed by another counts in
-    `runs` and in `retried`.
+    `runs` and in `retried`.  `untested` has the number of runs for each checker and action that a run did not test.
     """
 
     campaign: str
@@ -71,6 +76,7 @@ class Tally(msgspec.Struct, kw_only=True):
     virtual_s: float = 0.0
     retried: int = 0
     subject: SubjectEntry = NOT_RECORDED
+    untested: dict[str, int] = {}
 
 
 class Overview(msgspec.Struct):
@@ -119,6 +125,7 @@ class Collector:
             page=page,
             subject=run.subject,
             retried=run.retried,
+            untested=untested(run.verdict),
         )
         self._runs.append(entry)
         if run.retried is not None or (run.as_expected and entry.validity != "unknown"):
@@ -169,6 +176,7 @@ def _failure(run: StoredRun, runs: list[RunEntry]) -> Failure:
         repeat=run.repeat,
         runs=runs,
         is_shrunk=run.is_shrunk,
+        shrinking_stopped=run.shrinking_stopped,
         subject=run.subject,
     )
 
@@ -187,10 +195,29 @@ def _tallies(runs: Iterable[RunEntry], counted: Iterable[tuple[SubjectEntry, Cou
         if isinstance(one, RunEntry) and one.retried is not None:
             tally.retried += 1
             continue
+        for what in [UNTESTED_NOT_RECORDED] if one.untested is None else one.untested:
+            tally.untested[what] = tally.untested.get(what, 0) + 1
         unknown = isinstance(one, RunEntry) and one.validity == "unknown"
         tally.unknown += unknown
         tally.passed += not unknown and (one.as_expected if isinstance(one, RunEntry) else not one.fingerprint)
     return sorted(tallies.values(), key=lambda one: (one.passed == one.runs, one.campaign, one.backend))
+
+
+def untested_rows(overview: Overview) -> list[list[str]]:
+    """For each checker or action that some run did not test: the subject, the note, and the campaigns of those runs."""
+    subjects = overview.subjects
+    places: dict[tuple[str, str], list[str]] = {}
+    for tally in overview.campaigns:
+        judged = tally.runs - tally.retried
+        for what, runs in tally.untested.items():
+            share = f" ({runs} of {judged} runs)" if runs < judged else ""
+            place = f"{tally.campaign} on {tally.backend}{share}"
+            places.setdefault((subjects[tally.subject.identity], what), []).append(place)
+    rows = []
+    for key, names in sorted(places.items()):
+        more = f", and {len(names) - CAMPAIGNS_NAMED} more" if len(names) > CAMPAIGNS_NAMED else ""
+        rows.append([*key, ", ".join(names[:CAMPAIGNS_NAMED]) + more])
+    return rows
 
 
 def markdown(overview: Overview) -> str:
@@ -202,6 +229,7 @@ def markdown(overview: Overview) -> str:
         title = f"### {_literal(one.name)} in {_literal(one.runs[-1].campaign)}{seen(one, night)}"
         lines += [title, "", f"{subjects[one.subject.identity]}: {_literal(one.message)}", ""]
         lines += [*_fenced([*one.schedule, one.repeat]), ""]
+        lines += [STOPPED_EARLY, ""] if one.shrinking_stopped else []
     if night is not None:
         parts, skipped = by_urgency(night.parts)
         lines += ["### What ran", ""]
@@ -216,6 +244,10 @@ def markdown(overview: Overview) -> str:
         lines += [f"- not seen tonight: {_literal(name)}: {when}" for name, when in night.gone.items()]
         lines += ["", "| trend | tonight | median before |", "|---|--:|--:|"]
         lines += [f"| {one.name} | {number(one.values[-1])} | {number(one.before)} |" for one in night.trends]
+    if rows := untested_rows(overview):
+        lines += ["", "### Not tested", "", "| subject | what | campaigns |", "|---|---|---|"]
+        lines += [f"| {' | '.join(map(_literal, row))} |" for row in rows]
+    lines += ["", "### Campaigns"]
     lines += ["", "| subject | campaign | backend | passed | runs | unknown | virtual time | repeated tries |"]
     lines += ["|---|---|---|--:|--:|--:|--:|--:|"]
     lines += [

@@ -10,17 +10,26 @@ from urllib.parse import quote
 from checkers.cost import ticks
 from checkers.evidence.evidence import Evidence
 from checkers.history import History
-from checkers.verdict import Anomaly, CheckResult
+from checkers.verdict import Anomaly, CheckResult, Verdict
 from harness.errors import BadInput
 from harness.explain.figures import outcome_words
 from harness.explain.program_log import exceptions_of, relevant_lines, traceback_lines
+from harness.explain.summary import hits_on_subject
 from harness.explain.ticks_table import ticks_cells
+from harness.explain.untested import untested
 from harness.report.charts import chart_data
 from harness.report.diagram import diagram
 from harness.report.html import Markup, asset, command, data, lines, page, table, tag, validity
 from harness.report.intervals import fault_spans, intervals
 from harness.report.overview import count, repeated
-from harness.report.stored import StoredRun, explaining_first, first_anomaly, read_messages, unknown_notes
+from harness.report.stored import (
+    STOPPED_EARLY,
+    StoredRun,
+    explaining_first,
+    first_anomaly,
+    read_messages,
+    unknown_notes,
+)
 from harness.run.log import log_lines
 from harness.run.store import HISTORY, LOG, NODES, PLAN, VERDICT
 from harness.search.smallest import knhk
@@ -46,11 +55,12 @@ def run_page(run: StoredRun) -> str:
         *_circumstances(run),
         *_schedule(run),
         *_unknown(run),
+        *_untested(run),
         *_anomalies(run),
         *_program(run),
         *(_charts(run.evidence, anomaly) if run.evidence is not None else ()),
         *_checkers(run.verdict.results),
-        *(_faults_and_versions(run.evidence) if run.evidence is not None else ()),
+        *(_faults_and_versions(run.evidence, run.verdict) if run.evidence is not None else ()),
         *_files(run.path),
         scripts=("uPlot.iife.min.js", "charts.js") if run.evidence is not None else (),
         styles=("uPlot.min.css",),
@@ -91,6 +101,8 @@ def _schedule(run: StoredRun) -> Iterator[Markup]:
     yield command(run.repeat)
     if run.schedule:
         yield tag("details", tag("summary", "The schedule in words"), lines(run.schedule))
+    if run.shrinking_stopped:
+        yield tag("p", STOPPED_EARLY)
     if not run.is_shrunk:
         yield tag("p", "Search for a smaller schedule:")
         yield command(knhk("shrink", run.path))
@@ -107,7 +119,8 @@ def _program(run: StoredRun) -> Iterator[Markup]:
         for found in raised:
             yield tag("p", traceback_lines(found)[0])
             yield lines(found.traceback)
-    for title, shown in (("the smallest schedule", run.smallest), ("the whole run", run)):
+    schedule = "the partly shrunk schedule" if run.shrinking_stopped else "the smallest schedule"
+    for title, shown in ((schedule, run.smallest), ("the whole run", run)):
         if shown is not None and shown.evidence is not None and (log := log_lines(_history(shown.evidence))):
             yield tag("details", tag("summary", f"The program's log of {title}"), lines(log))
 
@@ -116,6 +129,12 @@ def _unknown(run: StoredRun) -> Iterator[Markup]:
     if run.verdict.validity == "unknown":
         yield tag("h2", "Why the verdict is unknown")
         yield tag("ul", *(tag("li", one) for one in unknown_notes(run.verdict)))
+
+
+def _untested(run: StoredRun) -> Iterator[Markup]:
+    if notes := untested(run.verdict):
+        yield tag("h2", "Not tested")
+        yield tag("ul", *(tag("li", note) for note in notes))
 
 
 def _anomalies(run: StoredRun) -> Iterator[Markup]:
@@ -212,20 +231,22 @@ def _figures(result: CheckResult) -> str:
     return ", ".join(f"{k} {said(v)}" for k, v in result.figures.items() if isinstance(v, int | float | str))
 
 
-def _faults_and_versions(evidence: Evidence) -> Iterator[Markup]:
+def _faults_and_versions(evidence: Evidence, verdict: Verdict) -> Iterator[Markup]:
     if evidence.header.faults:
         yield tag("h2", "The proof for each fault")
-        yield table(["fault", "in force", "how its effect was seen"], list(_proofs(evidence)))
+        yield table(["fault", "in force", "how its effect was seen"], list(_proofs(evidence, hits_on_subject(verdict))))
     yield tag("h2", "Machine and versions")
     yield table(["part", "version"], list(evidence.header.versions.items()))
 
 
-def _proofs(evidence: Evidence) -> Iterator[list[str]]:
+def _proofs(evidence: Evidence, hits: Mapping[str, int]) -> Iterator[list[str]]:
     for entry in evidence.header.faults:
         events = [one.event for one in evidence.faults if one.event.fault == entry.id]
         when = ", ".join(f"{one.stage} {one.t / 1e9:.3f} s" for one in events)
         seen = [words for one in events for words in _seen(one.evidence)]
         notes = [one.note for one in events if one.note and one.note != entry.what]
+        if hits.get(entry.id) == 0 and any(one.evidence.get("bites") for one in events):
+            seen.insert(0, "no effect on the subject")
         yield [entry.what, when or "never", ", ".join([*seen, *notes]) or "not seen"]
 
 

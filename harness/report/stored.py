@@ -17,23 +17,26 @@ from harness.backends.simulator.messages import Messages
 from harness.errors import BadInput
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import EVENTS_SHOWN, SHRINK_BADLY, fingerprint, schedule_lines, size
+from harness.explain.untested import NOT_TESTED
 from harness.plan.plan import Plan
 from harness.plan.reading import decode, read_bytes
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import meets
 from harness.run.store import HISTORY, LATEST, MESSAGES, PLAN, RETRIED, VERDICT, Retried
 from harness.search.judge import stored_history
-from harness.search.smallest import SMALLEST, knhk
+from harness.search.smallest import SMALLEST, UNFINISHED, knhk
 from harness.subject import REFERENCE
 
 NOT_RECORDED = SubjectEntry("not recorded")
 """Stands for the subject of a run whose files do not name it."""
+STOPPED_EARLY = "Shrinking stopped early, so a smaller schedule may show the same failure."
 
 
 class StoredRun(NamedTuple):
     """A run as it was stored.  `smallest` is the run of its smallest schedule, if there is one.
 
-    `retried` is set if another try of the same plan followed.
+    `retried` is set if another try of the same plan followed.  With `shrinking_stopped`, `smallest` is only as far as
+    the search came.
     """
 
     path: Path
@@ -42,6 +45,7 @@ class StoredRun(NamedTuple):
     evidence: Evidence | None
     smallest: StoredRun | None = None
     retried: Retried | None = None
+    shrinking_stopped: bool = False
 
     @property
     def subject(self) -> SubjectEntry:
@@ -74,8 +78,8 @@ class StoredRun(NamedTuple):
 
     @property
     def is_shrunk(self) -> bool:
-        """Whether the run has a smallest schedule of few steps."""
-        return self.smallest is not None and size(self.smallest.plan) <= EVENTS_SHOWN
+        """Whether the run has a smallest schedule of few steps, whose search has finished."""
+        return self.smallest is not None and not self.shrinking_stopped and size(self.smallest.plan) <= EVENTS_SHOWN
 
     @property
     def repeat(self) -> str:
@@ -102,7 +106,7 @@ def first_anomaly(run: StoredRun) -> Anomaly | None:
 def unknown_notes(verdict: Verdict) -> list[str]:
     """The reasons for an unknown verdict."""
     notes = [f"{one.checker}: {note}" for one in verdict.results if one.validity == "unknown" for note in one.notes]
-    return [*notes, *verdict.notes]
+    return [*notes, *(note for note in verdict.notes if not NOT_TESTED.search(note))]
 
 
 def run_directories(store: Path) -> list[Path]:
@@ -127,13 +131,16 @@ def read_run(path: Path) -> StoredRun:
     if evidence is not None and _counts_events_from_zero(evidence.header):
         for anomaly in (anomaly for result in verdict.results for anomaly in result.anomalies):
             anomaly.events[:] = [index + FIRST_LINE for index in anomaly.events]
+    if smallest is not None and not failing_anomalies(smallest.verdict):
+        smallest = None
     return StoredRun(
         path=path,
         plan=plan,
         verdict=verdict,
         evidence=evidence,
         retried=_retried(path / RETRIED),
-        smallest=smallest if smallest is not None and failing_anomalies(smallest.verdict) else None,
+        smallest=smallest,
+        shrinking_stopped=smallest is not None and (smallest.path / UNFINISHED).exists(),
     )
 
 

@@ -173,6 +173,7 @@ class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A run that is not stored: it has passed, or a stored run with this `fingerprint` shows the same failure.
 
     `figures` are its measurements, for the trends over nights.  `subject` is None in lines of 5ee419d.
+    `untested` names the checkers and actions that the run did not test.  It is None in lines of 3c86468 and before.
     """
 
     campaign: str
@@ -183,6 +184,7 @@ class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     figures: dict[str, float] = {}
     fingerprint: str = ""
     subject: SubjectEntry | None = None
+    untested: list[str] | None = None
 
 
 def count_run(store: Path, run: Counted) -> str | None:

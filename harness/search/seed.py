@@ -12,7 +12,8 @@ from harness.backends.registry import has_virtual_time
 from harness.errors import BadInput
 from harness.explain.program_log import exceptions_of, traceback_lines
 from harness.explain.render import causes, failing_anomalies, fitted_lines, outcome_line, verdict_lines
-from harness.explain.summary import summary_lines
+from harness.explain.summary import hits_on_subject, summary_lines
+from harness.explain.untested import untested
 from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
 from harness.run.abilities import kind_named
@@ -69,6 +70,7 @@ class SeedResult(msgspec.Struct, frozen=True):
     """The short form of `lines`."""
     exceptions: dict[str, list[str]] = {}
     """The traceback of each unhandled exception, by its cause."""
+    untested: list[str] = []
 
 
 def run_seed(
@@ -128,12 +130,13 @@ def count_result(store: Path, campaign: str, where: Where, result: SeedResult, f
         figures=result.figures,
         fingerprint=fingerprint,
         subject=subject_entry(where.subject),
+        untested=result.untested,
     )
     return count_run(store, run)
 
 
 def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResult:
-    verdict, hits = outcome.verdict, _hits(outcome.verdict)
+    verdict, hits = outcome.verdict, hits_on_subject(outcome.verdict)
     run = f", in {outcome.plan.campaign} seed {outcome.plan.seed}"
     return SeedResult(
         seed=outcome.plan.seed,
@@ -152,6 +155,7 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         fitted=outcome.plan.fitted,
         retried=tries,
         causes=causes(verdict),
+        untested=untested(verdict),
         exceptions={found.cause: traceback_lines(found, run=run) for found in exceptions_of(outcome.history)},
     )
 
@@ -172,11 +176,6 @@ def _situations(verdict: Verdict) -> list[str]:
 def _figures(verdict: Verdict) -> dict[str, float]:
     found = ((FIGURES[one.checker], one.figures) for one in verdict.results if one.checker in FIGURES)
     return {name: round(figures[name], 3) for name, figures in found if figures.get(name) is not None}
-
-
-def _hits(verdict: Verdict) -> dict[str, int]:
-    """Return the number of effects of each fault, as the checker `exposure` has counted them."""
-    return next((found.figures.get("bites", {}) for found in verdict.results if found.checker == "exposure"), {})
 
 
 def _make_directory(store: Path | None, plan: Plan) -> tuple[RunDirectory | None, str | None]:

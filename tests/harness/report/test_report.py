@@ -96,6 +96,16 @@ def test_a_page_has_words_before_counters(store):
     assert re.search(r"\d effects, .*dropped \d", text) and "bites" not in text
 
 
+def test_a_schedule_whose_shrinking_stopped_is_not_called_smallest(store, tmp_path):
+    copied = copytree(store / "registers/latest", tmp_path / "registers/20260101T000000.000000Z-0")
+    assert "The smallest schedule" in text_of(pages(tmp_path)[1]["registers"])
+    (copied / "smallest/unfinished").touch()
+    index, runs = pages(tmp_path)
+    for text in (text_of(index), text_of(runs["registers"]), index.with_name("summary.md").read_text()):
+        assert "Shrinking stopped early" in text and "smallest schedule" not in text
+    assert f"knhk shrink {copied}" in text_of(runs["registers"])
+
+
 def test_a_long_schedule_is_folded_and_follows_the_short_ones(store, tmp_path):
     short = copytree(store / "registers/latest", tmp_path / "registers/20260101T000000.000000Z-0")
     long = tmp_path / "registers/20260102T000000.000000Z-0"
