@@ -18,6 +18,8 @@ from harness.explain.schedule import folded
 from harness.explain.steps import STEPS_SHOWN, Step, step_lines
 from harness.explain.summary import run_record, summary_lines
 from harness.output import json_output, record, say
+from harness.plan.bundled import bundled
+from harness.plan.campaign import read_campaign
 from tests.checkers.histories import header
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -206,10 +208,9 @@ def test_a_power_loss_takes_effect_only_on_a_disk_that_was_written(unused, line)
     assert run_record(history, verdict)["faults"][0].effects == 1 - len(unused)
 
 
-def test_list_prints_the_claim_as_fitted_to_the_subject(knhk):
-    def claims(*subject):
-        return dict(line.split(maxsplit=1) for line in knhk("list", *subject).splitlines())
-
-    reference, own = claims(), claims("--subject", str(EXAMPLE / "subject.toml"))
-    assert own["ticks"] == "All links become slower for a while: nothing is lost, and all nodes converge."
-    assert own["ticks"] != reference["ticks"] and own["halves"] == reference["halves"]
+def test_list_prints_the_claim_as_fitted_to_the_subject(knhk, monkeypatch):
+    ticks = read_campaign(bundled()["ticks"])
+    monkeypatch.setattr("harness.search_commands.possible", lambda _, where: ([(ticks, where)], []))
+    assert ticks.fit.shows and ticks.fit.shows != ticks.shows
+    assert knhk("list").split(maxsplit=1) == ["ticks", f"{ticks.shows}\n"]
+    assert knhk("list", *HASTY).split(maxsplit=1) == ["ticks", f"{ticks.fit.shows}\n"]
