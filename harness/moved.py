@@ -193,6 +193,7 @@ NAMES = {
     },
     "harness.search.sweep": {
         "FIGURES": "harness.search.seed",
+        "LOWEST_PRIORITY": "harness.search.pool",
         "SeedResult": "harness.search.seed",
         "run_seed": "harness.search.seed",
     },

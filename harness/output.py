@@ -24,7 +24,7 @@ _STYLES = (
     (rf"{_VERDICT}(unknown)(?=$|  |,| \()", _YELLOW),
     (rf"{_VERDICT}(invalid|red|valid(?= \(expected|, NOT))(?=$|  |,| \()", _RED),
     (rf"{_VERDICT}(valid|green)(?=$|  )", _GREEN),
-    (r"^ *(smallest schedule .*|repeat it: .*|> +\d+ .*)", _BOLD),
+    (r"^ *((?:smallest )?schedule that shows .*|repeat it: .*|> +\d+ .*)", _BOLD),
 )
 _record_streams: list[TextIO] = []
 

@@ -43,8 +43,8 @@ def sweep(
     """Run campaigns with many seeds and print the results.  `with_large` adds the large ones, with every tenth seed.
 
     Return 0 if every verdict was as expected, 2 if the others are all "unknown", else 1.  Also return 1 if a campaign
-    never reached a situation that it requires, and 2 if all campaigns were skipped.  Return 64 if only the storing of a
-    run failed.
+    never reached a situation that it requires, and 2 if all campaigns were skipped.  Without an invalid run, return 64
+    if a campaign could not run, or if only the storing of a run failed.
     """
     coverage = Coverage()
     results: list[SweepResult] = []
@@ -54,7 +54,14 @@ def sweep(
     try:
         for number, (path, some) in enumerate(work, start=1):
             result = sweep_campaign(
-                path, seeds=some, where=where, jobs=jobs, until_caught=until_caught, store=store, coverage=coverage
+                path,
+                seeds=some,
+                where=where,
+                jobs=jobs,
+                until_caught=until_caught,
+                store=store,
+                coverage=coverage,
+                keep_error=True,
             )
             results.append(result)
             if as_json:
@@ -63,6 +70,8 @@ def sweep(
             elif len(work) > 1 and result.seeds:
                 failed = f": {len(result.unexpected)} not as expected" if result.unexpected else ""
                 say(f"[{number}/{len(work)}] {result.campaign}{failed}", file=sys.stderr)
+            if result.error:
+                say(*result.error, file=sys.stderr)
         if not as_json:
             _shrink_distinct(results, [path for path, _ in work], where)
     finally:  # Ctrl-C or a bad campaign must not lose the results so far
@@ -76,6 +85,8 @@ def sweep(
     failures = {seed.validity for result in results for seed in result.unexpected}
     if failures - {"unknown"} or any(result.unreached for result in results):
         return EXIT_INVALID
+    if any(result.error for result in results):
+        return EXIT_BAD_INPUT
     if failures or not any(result.seeds for result in results):
         return EXIT_UNKNOWN
     return EXIT_BAD_INPUT if any(result.unstored for result in results) else EXIT_VALID
@@ -104,7 +115,7 @@ def timed_sweep(
 ) -> int:
     """Run new seeds of the campaigns until the time is over, and print the distinct failures.
 
-    Return 1 if there is a failure or a situation was never reached.  Return 2 if a part was lost or nothing could run,
+    Return 1 if there is a failure or a situation was never reached.  Return 2 if a part was lost or no run ended,
     else 64 if a run could not be stored.  Return 130 after Ctrl-C.
     """
     from harness.search.all_campaigns import CORES_A_RUN
@@ -126,16 +137,16 @@ def timed_sweep(
     coverage.merge(swept.coverage)
     say(*coverage.lines())
     say(*swept.lines(), *(f"lost: {one}" for one in swept.lost), f"details: {knhk('report', store)}")
-    for kept in sorted(swept.kept.values(), key=smallest_size)[: None if verbose else 1]:
+    for kept in sorted([*swept.kept.values(), *swept.kept_whole.values()], key=smallest_size)[: None if verbose else 1]:
         say("", *stored_lines(Path(kept)))
-    names = ("seeds", "passed", "virtual_s", "unshrunk", "unreached", "lost", "interrupted")
+    names = ("seeds", "passed", "virtual_s", "unshrunk", "unreached", "lost", "abandoned", "errors", "interrupted")
     record({**{name: getattr(swept, name) for name in names}, "failures": swept.kept, "coverage": coverage})
     if swept.unstored is not None:
         say(f"not stored: {swept.unstored}", file=sys.stderr)
     if swept.interrupted:
         say("interrupted; the same command goes on with the next seeds")
         return EXIT_INTERRUPTED
-    if swept.failures or swept.unreached:
+    if swept.failures or swept.unshrunk or swept.unreached:
         return EXIT_INVALID
     if swept.lost or not swept.seeds:
         return EXIT_UNKNOWN

@@ -43,6 +43,7 @@ from harness.search.all_campaigns import CORES_A_RUN
 from harness.search.corpus import CORPUS, caveat, entry_files, read_entry, relapse, where_of
 from harness.search.coverage import Coverage
 from harness.search.smallest import SMALLEST
+from harness.search.sweep import NOT_STARTED
 from harness.search.timed_sweep import Lane, Swept, sweep_for
 from harness.subject import read_subject
 
@@ -138,6 +139,9 @@ def run_night(nights: Path, *, seconds: float, subject: Path | None, bugs: Path,
             say(f"{name}: {len(lane.campaigns)} campaigns for {for_s:.0f} s")
             sweeps[name] = sweep_for(for_s, lane, store=store, first_seed=first_seed)
             parts.append(_sweep_part(name, sweeps[name], len(lane.courses)))
+            for campaign, lines in sweeps[name].errors.items():
+                parts.append(Part(f"{name}, {campaign}", False, f"{NOT_STARTED}: {' '.join(map(str.strip, lines))}"))
+                coverage.skipped[campaign] = NOT_STARTED
             coverage.merge(sweeps[name].coverage)
 
     sweep("real nodes", real, REAL_SHARE if simulated.campaigns else 1.0)
@@ -286,7 +290,7 @@ def _untested(last: Night, store: Path) -> dict[str, tuple[str, str]]:
 
 
 def _sweep_part(name: str, swept: Swept, campaigns: int) -> Part:
-    said = "; ".join([f"{campaigns - swept.not_run} of {campaigns} campaigns ran", *swept.lines()])
+    said = "; ".join([f"{campaigns - swept.not_run - len(swept.errors)} of {campaigns} campaigns ran", *swept.lines()])
     if swept.interrupted:
         said += "; interrupted"
     if swept.lost:
@@ -294,7 +298,7 @@ def _sweep_part(name: str, swept: Swept, campaigns: int) -> Part:
     if swept.unstored:
         said += f"; not stored: {swept.unstored}"
     whole = swept.seeds > 0 and not (swept.lost or swept.unreached or swept.interrupted or swept.unstored)
-    return Part(name, whole and not swept.failures, said, partial=swept.not_run > 0)
+    return Part(name, whole and not (swept.failures or swept.unshrunk), said, partial=swept.not_run > 0)
 
 
 def _figures(store: Path, sweeps: dict[str, Swept]) -> dict[str, float]:

@@ -25,8 +25,8 @@ from harness.project import find_project
 from harness.run.execution import meets
 from harness.run.header import contradiction
 from harness.run.store import HISTORY, VERDICT, read_verdict
+from harness.search.pool import worker_pool
 from harness.search.smallest import SMALLEST
-from harness.search.sweep import worker_pool
 
 Imports = Literal["none", "project", "all"]
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from pathlib import Path
+from shutil import rmtree
 
 import msgspec
 
@@ -20,7 +22,18 @@ from harness.run.abilities import kind_named
 from harness.run.execution import Result, execute, store_outcome, until_decided
 from harness.run.fit import Where, fault_kinds, lacking, plan_for
 from harness.run.header import subject_entry
-from harness.run.store import RETRY_WORDS, Counted, Retried, RetryReason, RunDirectory, count_run, remove_run
+from harness.run.store import (
+    RETRY_WORDS,
+    VERDICT,
+    Counted,
+    Retried,
+    RetryReason,
+    RunDirectory,
+    count_run,
+    remove_run,
+    safe_name,
+)
+from harness.search.smallest import SMALLEST
 
 FIGURES = {
     "convergence": "converged_after_ms",
@@ -117,6 +130,16 @@ def run_seed(
     elif count and store is not None and outcome.as_expected:
         unstored = unstored or count_result(store, campaign.name, where, result)
     return msgspec.structs.replace(result, unstored=unstored)
+
+
+def remove_unfinished(store: Path, campaign: str, seeds: Iterable[int]) -> None:
+    """Remove what abandoned runs and searches of these seeds have stored.  A killed worker cannot do that itself."""
+    for seed in seeds:
+        for run in list((store / safe_name(campaign)).glob(f"*Z-{seed}")):
+            if not (run / VERDICT).is_file():
+                remove_run(run)
+            elif not (run / SMALLEST / VERDICT).is_file():
+                rmtree(run / SMALLEST, ignore_errors=True)
 
 
 def count_result(store: Path, campaign: str, where: Where, result: SeedResult, fingerprint: str = "") -> str | None:

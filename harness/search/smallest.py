@@ -170,7 +170,7 @@ def found_lines(found: Smallest) -> list[str]:
     """Return the schedule, its anomaly, and the command that repeats it."""
     plan, anomaly = found.outcome.plan, anomaly_of(found)
     search = f", found in {counted(found.runs, 'run')}" if found.runs else ""
-    lines = [f"smallest schedule that shows {found.target}{search}:"]
+    lines = [f"{'smallest ' if found.finished else ''}schedule that shows {found.target}{search}:"]
     if not found.finished:
         longer = f"; to search longer: {knhk('shrink', found.path.parent)} --for 300" if found.path else ""
         lines.append(f"    shrinking stopped early, at {counted(size(plan), 'step')}{longer}")

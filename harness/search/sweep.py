@@ -5,37 +5,35 @@ The command `sweep`, the pytest items and the search for planted bugs use this m
 
 from __future__ import annotations
 
-import os
-import threading
 import time
-from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
-from concurrent.futures import ProcessPoolExecutor, as_completed
-from contextlib import contextmanager
+from collections import Counter, deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, wait
+from contextlib import ExitStack
+from functools import partial
 from math import inf
-from multiprocessing import active_children
 from pathlib import Path
+from typing import TypeVar
 
 import msgspec
 
 from harness.backends.registry import has_virtual_time
-from harness.ending import end_as_interrupted, end_with_parent
+from harness.errors import BadInput
 from harness.explain.schedule import targets
 from harness.plan.campaign import Campaign, OpenCampaign, read_campaign
 from harness.progress import progress
 from harness.run.fit import SIMULATOR, Where, needs, plan_for, situations_for, transports_for
 from harness.search.coverage import Coverage
-from harness.search.seed import SeedResult, Try, run_seed
+from harness.search.pool import worker_pool
+from harness.search.seed import SeedResult, Try, remove_unfinished, run_seed
 from harness.search.smallest import run_command, smallest_lines, unshrunk_lines
+from harness.search.workers import GRACE_S, REAL_GRACE_S, Processes, has_result
 
-LOWEST_PRIORITY = 19
+T = TypeVar("T")
+NOT_STARTED = "could not run"
 SEEDS_SHOWN = 10
 SEEDS_TO_REACH = 100
 """A sweep with fewer seeds need not reach the situations that its campaign requires."""
-_working = threading.Lock()
-"""Held while this worker process runs a seed."""
-_interrupted: list[int] = []
-"""The seed during which this worker process was interrupted."""
 
 
 class SweepResult(msgspec.Struct, frozen=True):
@@ -62,6 +60,8 @@ class SweepResult(msgspec.Struct, frozen=True):
     retried: list[Try] = []
     skipped: dict[int, str] = {}
     """The seeds that have drawn a plan that cannot run here, with the reason."""
+    error: list[str] = []
+    """Why a seed could not run, which ended this campaign: for example, its nodes did not start."""
 
     @property
     def unreached(self) -> list[str]:
@@ -79,6 +79,8 @@ class SweepResult(msgspec.Struct, frozen=True):
             return [f"{self.campaign}: skipped: {'; '.join(self.lacking)}"]
         head = f"{self.campaign}: {self.seeds} seeds, {len(self.unexpected)} not as expected"
         head += f", {self.virtual_s / 3600:.2f} virtual hours in {self.wall_s:.0f} s of work"
+        if self.error:
+            head += "; then a seed could not run" if self.seeds else "; it could not run"
         if self.situations:
             head += f"; {reached_line(self.situations)}"
         if self.skipped:
@@ -91,9 +93,14 @@ class SweepResult(msgspec.Struct, frozen=True):
         else:
             lines = [*(shown.summary or shown.lines if shown else [])]
             lines += _seed_lines((run for run in self.unexpected if run is not shown), "also " if shown else "")
-        lines += [*self.unreached, *(earlier.line() for earlier in self.retried)]
+        lines += [*self.error, *self.unreached, *(earlier.line() for earlier in self.retried)]
         lines += [] if self.unstored is None else [f"not stored: {self.unstored}"]
         return [head, *(f"  {line}" for line in (*lines, *self.smallest))]
+
+
+def error_lines(error: BadInput) -> list[str]:
+    """Return why there was no run.  If a node did not start, the end of its log follows."""
+    return [str(error), *getattr(error, "__notes__", ())]
 
 
 def failure_of(result: SeedResult) -> str:
@@ -120,21 +127,29 @@ def sweep_campaign(
     store: Path | None = None,
     shrink_s: float = 0.0,
     coverage: Coverage | None = None,
+    keep_error: bool = False,
 ) -> SweepResult:
     """Run `seeds` of the campaign at `path`, and add them to `coverage`.
 
     With `until_caught`, stop at the first unexpected verdict that is not unknown.  With `shrink_s`, the first
     unexpected run with an anomaly is explained by its smallest schedule.  The search takes at most so many seconds.  If
-    the campaign cannot be compiled, this function raises BadInput before any seed runs.
+    the campaign cannot be compiled, this function raises BadInput before any seed runs.  It also raises BadInput if the
+    nodes do not start.  With `keep_error`, that becomes the `error` of the result.
     """
     campaign = read_campaign(path)
     needed = needs(campaign, where, seed=seeds[0], source=path.name)
     done: list[SeedResult] = []
     skipped: dict[int, str] = {}
+    error: list[str] = []
     redrawn = isinstance(campaign, OpenCampaign) and where.transport in (None, *transports_for(campaign, where))
     if not needed or redrawn:
         results = _results(campaign, seeds, jobs, where, store)
         for result in progress(results, total=len(seeds), what=campaign.name):
+            if isinstance(result, BadInput):
+                if not keep_error:
+                    raise result
+                error, needed = error_lines(result), []
+                break
             if result.lacking:
                 skipped[result.seed] = "; ".join(result.lacking)
                 continue
@@ -144,7 +159,7 @@ def sweep_campaign(
             if until_caught and not result.as_expected and result.validity != "unknown":
                 break
     if coverage is not None and not done:
-        coverage.skip(campaign.name, where, "; ".join(needed))
+        coverage.skip(campaign.name, where, NOT_STARTED if error else "; ".join(needed))
     swept = SweepResult(
         campaign=campaign.name,
         shows=campaign.shows,
@@ -156,6 +171,7 @@ def sweep_campaign(
         fitted=done[0].fitted if done else (),
         retried=[earlier for result in done for earlier in result.retried],
         skipped=skipped,
+        error=error,
         unstored=next((one.unstored for one in done if one.unstored is not None), None),
         situations=count_situations(campaign, done, where) if done else {},
     )
@@ -191,87 +207,115 @@ def explain(path: Path, result: SeedResult, where: Where, shrink_s: float) -> li
     """Search for the smallest schedule that shows an anomaly of `result`.  The last line repeats the failure."""
     plan = plan_for(read_campaign(path), result.seed, where, source=path.name)
     beside = Path(result.kept) if result.kept is not None else None
-    lines = smallest_lines(plan, result.anomalies, where=where, beside=beside, budget_s=shrink_s)
+    lines = smallest_lines(plan, result.anomalies, where=where, beside=beside, budget_s=shrink_s) if shrink_s else []
     lines = lines or unshrunk_lines(plan, beside, where)
     return lines if beside else [*lines, f"repeat it: {run_command(path, result.seed, where)}"]
 
 
 def _results(
     campaign: Campaign, seeds: Sequence[int], jobs: int, where: Where, store: Path | None
-) -> Iterator[SeedResult]:
+) -> Iterator[SeedResult | BadInput]:
     if jobs == 1:
         for seed in seeds:
-            yield run_seed(campaign, seed, where, store)
+            yield _try_seed(campaign, seed, where, store)
         return
     count = len(seeds)
     # Real runs take long, so a process gets one at a time.
     chunk = max(1, min(8, count // (4 * jobs))) if has_virtual_time(where.backend) else 1
     with worker_pool(jobs) as pool:
-        yield from pool.map(_run_in_pool, [campaign] * count, seeds, [where] * count, [store] * count, chunksize=chunk)
+        yield from pool.map(_try_seed, [campaign] * count, seeds, [where] * count, [store] * count, chunksize=chunk)
+
+
+def _try_seed(campaign: Campaign, seed: int, where: Where, store: Path | None) -> SeedResult | BadInput:
+    try:
+        return run_seed(campaign, seed, where, store)
+    except BadInput as error:
+        return error
 
 
 def one_seed_each(
-    runs: Sequence[tuple[Path, Where]], *, seed: int, simulated: int, real: int, store: Path | None, until: float = inf
+    runs: Sequence[tuple[Path, Where]],
+    *,
+    seed: int,
+    simulated: int,
+    real: int,
+    store: Path | None,
+    until: float = inf,
+    without_result: Callable[[int, BadInput | None], None] | None = None,
 ) -> Iterator[tuple[int, SeedResult]]:
     """Run each campaign in `runs` once, with the same seed.  Yield (index in `runs`, result) as each run ends.
 
     First the simulator runs, `simulated` runs at a time.  Then real nodes have the machine alone, `real` runs at a
-    time.  Simulated runs that still wait at the monotonic time `until` are left out.
+    time.  No simulated run begins after the monotonic time `until`, and running ones are abandoned after a grace.  If
+    all runs are real, `until` limits those.
+
+    `without_result` gets the index of each run that could not start, and the error.  For an abandoned run, the error is
+    None.  Without this function, the error is raised.
     """
     for virtual, jobs in ((True, simulated), (False, real)):
-        with worker_pool(jobs) as pool:
-            begun = {
-                pool.submit(_run_in_pool, read_campaign(path), seed, where, store): at
-                for at, (path, where) in enumerate(runs)
-                if has_virtual_time(where.backend) == virtual
-            }
-            for done in as_completed(begun):
-                if virtual and time.monotonic() > until:
-                    for waiting in begun:
-                        waiting.cancel()
-                if not done.cancelled():
-                    yield begun[done], done.result()
+        chosen = [at for at, (_, where) in enumerate(runs) if has_virtual_time(where.backend) == virtual]
+        campaigns = {at: read_campaign(runs[at][0]) for at in chosen}
+        calls = {at: partial(_try_seed, campaign, seed, runs[at][1], store) for at, campaign in campaigns.items()}
+        limit = until if virtual or len(chosen) == len(runs) else inf
+        for at, result in in_time(calls, jobs=jobs, until=limit, real=not virtual):
+            if isinstance(result, SeedResult):
+                yield at, result
+                continue
+            if result is None and store is not None:
+                remove_unfinished(store, campaigns[at].name, [seed])
+            if without_result is not None:
+                without_result(at, result)
+            elif result is not None:
+                raise result
 
 
-@contextmanager
-def worker_pool(jobs: int, *, gives_way: bool = False) -> Iterator[ProcessPoolExecutor]:
-    """Yield a pool of `jobs` processes.  If an exception ends the block, the work that still runs is interrupted.
+def in_time(
+    calls: Mapping[int, Callable[[], T]], *, jobs: int, until: float, real: bool = False
+) -> Iterator[tuple[int, T | None]]:
+    """Run `calls` in `jobs` processes, and yield each key with its result.  The result of an abandoned call is None.
 
-    If the pool `gives_way`, its processes have the lowest priority.
+    The first `jobs` calls always begin, and the others only before the monotonic time `until`.
     """
-    with ProcessPoolExecutor(max_workers=jobs, initializer=_begin_in_pool, initargs=(gives_way,)) as pool:
-        try:
-            yield pool
-        except BaseException:
-            for child in active_children():
-                child.terminate()
-            pool.shutdown(cancel_futures=True)  # waits until the processes have removed their unfinished runs
-            raise
-
-
-def _begin_in_pool(gives_way: bool) -> None:
-    if gives_way:
-        os.nice(LOWEST_PRIORITY)
-    end_as_interrupted()
-    end_with_parent(_working)
+    waiting = deque(calls)
+    end = max(until, time.monotonic()) + (REAL_GRACE_S if real else GRACE_S)
+    with ExitStack() as stack:
+        workers = Processes(stack, jobs)
+        running: dict[Future[T], int] = {}
+        while time.monotonic() < end:
+            while waiting and len(running) < jobs and (time.monotonic() < until or len(calls) - len(waiting) < jobs):
+                at = waiting.popleft()
+                running[workers.submit(calls[at])] = at
+            if not running:
+                return
+            for future in wait(running, timeout=1.0, return_when=FIRST_COMPLETED).done:
+                yield running.pop(future), future.result()
+        workers.abandon(real=real)
+    for future, at in running.items():
+        yield at, future.result() if has_result(future) else None
 
 
 def run_batch(
-    campaign: Campaign, seeds: Sequence[int], where: Where, store: Path | None, keep_all: bool, count: bool = True
+    campaign: Campaign,
+    seeds: Sequence[int],
+    where: Where,
+    store: Path | None,
+    keep_all: bool,
+    count: bool = True,
+    stop_early: bool = False,
 ) -> list[SeedResult]:
-    """Run several seeds, one after the other.  A long sweep calls this function in its worker processes."""
-    return [_run_in_pool(campaign, seed, where, store, keep_all, count) for seed in seeds]
+    """Run several seeds, one after the other.  A long sweep calls this function in its worker processes.
 
-
-def _run_in_pool(
-    campaign: Campaign, seed: int, where: Where, store: Path | None, keep_all: bool = False, count: bool = True
-) -> SeedResult:
-    """Call `run_seed`.  A worker process that was interrupted runs no other seed, even if some are waiting."""
-    if _interrupted:
-        raise KeyboardInterrupt
-    try:
-        with _working:
-            return run_seed(campaign, seed, where, store, keep_all=keep_all, count=count)
-    except KeyboardInterrupt:
-        _interrupted.append(seed)
-        raise
+    With `stop_early`, return the results so far after a failure, and if a later seed is interrupted or cannot run.  So
+    a seed that hangs takes no failure with it.
+    """
+    results: list[SeedResult] = []
+    for seed in seeds:
+        try:
+            results.append(run_seed(campaign, seed, where, store, keep_all=keep_all, count=count))
+        except (BadInput, KeyboardInterrupt):
+            if not (stop_early and results):
+                raise
+            break
+        if stop_early and not (results[-1].as_expected or results[-1].lacking):
+            break
+    return results

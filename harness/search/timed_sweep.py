@@ -5,7 +5,9 @@ searched while the sweep goes on.  Of failures with the same fingerprint, one is
 On real nodes, every failure and every repeated try is kept, because such a run cannot be made again.
 
 The store knows which seeds have a verdict, so the next sweep into the same store goes on with others.  The seeds of a
-batch count only when the whole batch has come back.
+batch count only when the batch has come back, which it does at once after a failure.
+
+Work that still runs a grace after the time is abandoned.  Its seeds have no verdict.
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, wait
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from itertools import count, filterfalse, islice
+from math import inf
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -33,11 +36,11 @@ from harness.run.execution import execute
 from harness.run.fit import Where, plan_for, possible, situations_for
 from harness.run.store import RunDirectory, read_verdict, remove_run, seeds_run
 from harness.search.coverage import Coverage
-from harness.search.seed import SeedResult, count_result
+from harness.search.seed import SeedResult, count_result, remove_unfinished
 from harness.search.shrink import BUDGET_S
 from harness.search.smallest import AT_ONCE_S, find_smallest, knhk
-from harness.search.sweep import reached_line, run_batch, unreached
-from harness.search.workers import Processes, Workers, dask_cluster
+from harness.search.sweep import NOT_STARTED, error_lines, reached_line, run_batch, unreached
+from harness.search.workers import GRACE_S, REAL_GRACE_S, Processes, Workers, dask_cluster, has_result
 
 BATCH_S = 5.0
 """The aim for the length of a batch.  An interrupted sweep loses so much work of each process."""
@@ -51,17 +54,25 @@ LARGE_S = 60.0
 LARGE_SHARE = 4
 """A large campaign gets the time of so many short ones."""
 LATE_S = 600.0
-"""So long after its time, a sweep waits for the last batches."""
+"""An abandoned batch counts as lost if it has run for so long, because it probably hangs."""
+SLOWER = 20
+"""So does a batch that has run for three graces, and SLOWER times as long as any earlier run of its campaign."""
 
 
 class _Work(NamedTuple):
-    """Work for a worker process: `call(*arguments)`.  `then` gets the result.  `what` names the work if it fails."""
+    """Work for a worker process: `call(*arguments)`.  `then` gets the result.  `what` names the work if it fails.
+
+    `seeds` are those of a batch.  A search has none.
+    """
 
     what: str
+    course: _Course
+    seeds: list[int]
     call: Callable[..., Any]
     arguments: tuple[Any, ...]
     then: Callable[[Any], None]
     tries: int = 1
+    hangs_at: float = inf
 
 
 @dataclass
@@ -74,6 +85,9 @@ class _Course:
     large: bool = False
     runs: int = 0
     spent_s: float = 0.0
+    longest_s: float = 0.0
+    refused: bool = False
+    """Whether a seed could not run.  The next seeds would fail in the same way."""
     reached: Counter[str] = field(default_factory=Counter)
 
     @property
@@ -162,6 +176,12 @@ class Swept:
     """The batches that ran again, because their worker process had died."""
     kept: dict[str, str] = field(default_factory=dict)
     """The stored run of each fingerprint."""
+    kept_whole: dict[str, str] = field(default_factory=dict)
+    """The stored run of each failure in `unshrunk` that has one."""
+    abandoned: list[str] = field(default_factory=list)
+    """The batches that had not ended a grace after the time."""
+    errors: dict[str, list[str]] = field(default_factory=dict)
+    """For each campaign that could not run, the reason and the end of a node's log.  `lost` has the reason, too."""
 
     @property
     def rate(self) -> float:
@@ -178,6 +198,7 @@ class Swept:
     def lines(self) -> list[str]:
         """The state, and what the sweep has reached and missed."""
         lines = [self.state(), *(f"failed, but not shrunk to the end: {one}" for one in self.unshrunk)]
+        lines += [f"abandoned, because the time was over: {one}" for one in self.abandoned]
         if self.not_run:
             lines.append(f"campaigns for which the time was too short: {self.not_run}")
         if self.skipped:
@@ -205,8 +226,9 @@ def sweep_for(seconds: float, lane: Lane, *, store: Path, first_seed: int = 0, k
     except KeyboardInterrupt:
         sweep.swept.interrupted = True
     sweep.swept.ended = time.monotonic()
+    sweep.clean_up()
     for course in lane.courses:
-        sweep.swept.not_run += not course.runs
+        sweep.swept.not_run += not (course.runs or course.refused)
         sweep.swept.situations.update(course.situations)
         sweep.swept.unreached += unreached(course.campaign.name, course.runs, course.situations)
     return sweep.swept
@@ -214,6 +236,15 @@ def sweep_for(seconds: float, lane: Lane, *, store: Path, first_seed: int = 0, k
 
 def _repeats(where: Where) -> bool:
     return has_virtual_time(where.backend)
+
+
+def _batch_name(course: _Course, seeds: list[int]) -> str:
+    return f"{course.campaign.name}, " + (f"seeds {seeds[0]} to {seeds[-1]}" if seeds[1:] else f"seed {seeds[0]}")
+
+
+def _begun(work: _Work) -> _Work:
+    slow_s = max(3 * GRACE_S, BATCH_S + SLOWER * work.course.longest_s) if work.course.longest_s else inf
+    return work._replace(hangs_at=time.monotonic() + min(slow_s, LATE_S))
 
 
 class _Sweep:
@@ -229,68 +260,102 @@ class _Sweep:
         self._home = lane if near else Lane([], gives_way=True)
         self.lanes = [lane] if near else [self._home, lane]
         self._kinds: dict[tuple[str, ...], _Kind] = {}
+        self._running: dict[Future[Any], tuple[Lane, _Work]] = {}
+        self._real = not all(_repeats(where) for _, where in lane.campaigns)
 
     def run(self) -> None:
         """Give work to all workers until the time is over, and take their results."""
         self.swept.begun = time.monotonic()  # the workers are ready
         self._until = self.swept.begun + self._seconds
-        running: dict[Future[Any], tuple[Lane, _Work]] = {}
+        running = self._running
         with state_of("sweep") as tell:
-            while True:
-                left = self._until - time.monotonic()
+            while (left := self._until - time.monotonic()) > -(REAL_GRACE_S if self._real else GRACE_S):
                 for lane in self.lanes:
-                    while lane.busy < lane.workers.size and (work := self._next(lane, left)) is not None:
-                        running[lane.workers.submit(work.call, *work.arguments)] = lane, work
+                    size = lane.workers.size
+                    while lane.busy < size and (work := self._next(lane, left)) is not None:
+                        running[lane.workers.submit(work.call, *work.arguments)] = lane, _begun(work)
                         lane.busy += 1
                 if not running:
-                    return
-                if left < -LATE_S:
-                    late = f"still runs {LATE_S:.0f} s after the end"
-                    self.swept.lost += [f"{work.what}: {late}" for _, work in running.values()]
-                    raise KeyboardInterrupt  # ends the workers
+                    if size or left <= 0:
+                        break
+                    time.sleep(min(1.0, left))  # the cluster has no worker yet
                 for future in wait(running, timeout=1.0, return_when=FIRST_COMPLETED).done:
                     lane, work = running.pop(future)
                     lane.busy -= 1
                     self._returned(lane, work, future)
                 tell(min(1.0, 1 - left / self._seconds), self.swept.state())
+        self._abandon()
+
+    def _abandon(self) -> None:
+        """End the work that still runs, and take what it has found."""
+        for lane in self.lanes:
+            lane.workers.abandon(real=self._real)
+            if not lane.workers.size:
+                self.swept.lost.append(f"the dask cluster at {lane.dask} has no worker")
+        for future, (lane, work) in self._running.items():
+            rest = work.seeds
+            if has_result(future):
+                work.then(future.result())  # the rest of a batch waits again
+                rest = rest[len(future.result()) :]
+            elif rest:
+                lane.waiting.append(work)
+            if rest and time.monotonic() > work.hangs_at:
+                self.swept.lost.append(f"{_batch_name(work.course, rest)}: a run seems to hang")
+        for work in (work for lane in self.lanes for work in lane.waiting if work.seeds):
+            work.course.runs -= len(work.seeds)
+            self.swept.abandoned.append(work.what)
+
+    def clean_up(self) -> None:
+        """Remove the runs and searches that did not end.  The workers must have ended."""
+        for _, work in self._running.values():
+            remove_unfinished(self._store, work.course.campaign.name, work.seeds or [work.arguments[1].seed])
 
     def _next(self, lane: Lane, left: float) -> _Work | None:
         if lane.waiting:
             return lane.waiting.popleft()
-        courses = [course for course in lane.courses if left > (LARGE_S if course.large else 0)]
+        courses = [course for course in lane.courses if not course.refused and left > (LARGE_S if course.large else 0)]
         if not courses:
             return None
         course = min(courses, key=lambda course: course.spent_s / (LARGE_SHARE if course.large else 1))
         each_s = course.spent_s / course.runs if course.runs else BATCH_S
         size = max(1, min(BATCH_MAX, int(min(BATCH_S, left) / max(each_s, 0.001))))
         seeds = list(islice(course.seeds, size))
-        expected_s = each_s * len(seeds)
-        course.spent_s += expected_s  # so that another campaign is next
+        course.spent_s += each_s * len(seeds)  # so that another campaign is next
         course.runs += len(seeds)
+        return self._batch(lane, course, seeds, each_s)
 
+    def _batch(self, lane: Lane, course: _Course, seeds: list[int], each_s: float) -> _Work:
         def then(results: list[SeedResult]) -> None:
-            course.spent_s += sum(each_s if one.lacking else one.wall_s for one in results) - expected_s
+            course.spent_s += sum(one.wall_s - each_s for one in results if not one.lacking)
             for one in results:
+                course.longest_s = max(course.longest_s, one.wall_s)
                 self._take(course, one)
+            if rest := seeds[len(results) :]:
+                lane.waiting.append(self._batch(lane, course, rest, each_s))
 
         store = self._store if lane.dask is None else None
-        arguments = course.campaign, seeds, course.where, store, self._keep_all, False
-        return _Work(f"{course.campaign.name}, seeds {seeds[0]} to {seeds[-1]}", run_batch, arguments, then)
+        arguments = course.campaign, seeds, course.where, store, self._keep_all, False, True
+        return _Work(_batch_name(course, seeds), course, seeds, run_batch, arguments, then)
 
     def _returned(self, lane: Lane, work: _Work, future: Future[Any]) -> None:
-        error = future.exception()
+        error = BrokenExecutor("the scheduler has dropped it") if future.cancelled() else future.exception()
         if error is None:
             work.then(future.result())
-        elif work.tries < TRIES and isinstance(error, BrokenExecutor | KeyboardInterrupt):
+            return
+        if work.tries < TRIES and isinstance(error, BrokenExecutor | KeyboardInterrupt):
             self.swept.repeated += 1  # any other error may be the subject's, and another try would hide it
             lane.waiting.append(work._replace(tries=work.tries + 1))
-        else:
-            problem = str(error).partition("\n")[0] or type(error).__name__
-            times = f" {work.tries} times" if work.tries > 1 else ""
-            self.swept.lost.append(f"{work.what}: failed{times}: {problem}")
-            if isinstance(error, BadInput):  # the next seeds would fail in the same way
-                lane.courses[:] = [course for course in lane.courses if course.campaign is not work.arguments[0]]
-            say(f"harness: {self.swept.lost[-1]}")
+            return
+        problem = str(error).partition("\n")[0] or type(error).__name__
+        times = f" {work.tries} times" if work.tries > 1 else ""
+        self.swept.lost.append(f"{work.what}: failed{times}: {problem}")
+        say(f"harness: {self.swept.lost[-1]}", *getattr(error, "__notes__", ()))
+        if isinstance(error, BadInput) and work.seeds:
+            course = work.course
+            course.refused = True
+            course.runs -= len(work.seeds)
+            self.swept.errors[course.campaign.name] = error_lines(error)
+            self.swept.coverage.skip(course.campaign.name, course.where, NOT_STARTED)
 
     def _take(self, course: _Course, result: SeedResult) -> None:
         swept = self.swept
@@ -318,10 +383,13 @@ class _Sweep:
         kind.searches += 1
         what = f"{course.campaign.name} seed {result.seed}"
         swept.unshrunk.append(what)
+        if result.kept is not None:
+            swept.kept_whole[what] = result.kept
 
         def then(found: tuple[str, str]) -> None:
             kind.fingerprint, kept = found
             swept.unshrunk.remove(what)
+            swept.kept_whole.pop(what, None)
             if kind.fingerprint in swept.failures:
                 self._count(course, msgspec.structs.replace(result, kept=kept), kind.fingerprint)
             else:
@@ -331,7 +399,7 @@ class _Sweep:
             self._count_later(kind)
 
         arguments = course.campaign, result, course.where, self._store, self._until
-        self._home.waiting.append(_Work(what, keep, arguments, then))
+        self._home.waiting.append(_Work(what, course, [], keep, arguments, then))
 
     def _count_later(self, kind: _Kind) -> None:
         while kind.fingerprint is not None and kind.later:

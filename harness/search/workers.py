@@ -1,16 +1,23 @@
-"""Where the batches of a long sweep run: processes on this machine, or a cluster of dask.distributed."""
+"""Where work with a time limit runs: processes on this machine, or a cluster of dask.distributed."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from concurrent.futures import BrokenExecutor, Future, ProcessPoolExecutor
+from concurrent.futures import BrokenExecutor, Future
 from contextlib import ExitStack, contextmanager
 from typing import Any, Protocol
 
+from harness.ending import ENDING_S
 from harness.errors import BadInput
-from harness.search.sweep import worker_pool
+from harness.search.pool import Pool, end_pools
 
 CONNECT_S = 10
+GRACE_S = 10.0
+"""Simulated runs and searches may go on for so long after the time of `--for`.  Then they are abandoned."""
+REAL_GRACE_S = 60.0
+"""The same for runs on real nodes."""
+CLEAN_UP_S = 5.0
+"""Abandoned work in the simulator has so long to clean up.  Real nodes have ENDING_S."""
 
 
 class Workers(Protocol):
@@ -21,15 +28,22 @@ class Workers(Protocol):
 
     def submit(self, call: Callable[..., Any], /, *arguments: Any) -> Future[Any]: ...
 
+    def abandon(self, *, real: bool) -> None:
+        """End the work that still runs.  `real` work has nodes to stop."""
+
+
+def has_result(future: Future[Any]) -> bool:
+    return future.done() and not future.cancelled() and future.exception() is None
+
 
 class Processes:
     """Processes on this machine.  Each has a pool of its own, so one that dies takes only its own work with it."""
 
     def __init__(self, stack: ExitStack, size: int, *, gives_way: bool = False) -> None:
         self.size = size
-        self._stack = stack
         self._gives_way = gives_way
-        self._last: dict[ProcessPoolExecutor, Future[Any]] = {}
+        self._last: dict[Pool, Future[Any]] = {}
+        stack.callback(self.abandon, real=True)
 
     def submit(self, call: Callable[..., Any], /, *arguments: Any) -> Future[Any]:
         """Run `call` in an idle process, or in a new one if there is none."""
@@ -41,9 +55,15 @@ class Processes:
                 except BrokenExecutor:  # it has died since
                     pass
             del self._last[pool]
-        pool = self._stack.enter_context(worker_pool(1, gives_way=self._gives_way))
+            end_pools([pool])
+        pool = Pool(1, gives_way=self._gives_way)
         self._last[pool] = pool.submit(call, *arguments)
         return self._last[pool]
+
+    def abandon(self, *, real: bool) -> None:
+        """End all processes.  Interrupted work may still return a result."""
+        end_pools(self._last, ENDING_S if real else CLEAN_UP_S)
+        self._last.clear()
 
 
 class Cluster:
@@ -51,16 +71,25 @@ class Cluster:
 
     def __init__(self, client: Any) -> None:
         self._client = client
+        self._gone = False
         self._executor = client.get_executor(pure=False)
 
     @property
     def size(self) -> int:
-        """The number of threads that the workers have now.  Workers may come and go."""
-        return max(1, sum(map(int, self._client.nthreads().values())))
+        """The number of threads that the workers have now.  Workers may come and go, and the scheduler may go."""
+        if not self._gone:
+            try:
+                return sum(map(int, self._client.nthreads(callback_timeout=CONNECT_S).values()))
+            except (OSError, RuntimeError, AttributeError):  # the last is that of a client that has closed itself
+                self._gone = self._client.status != "running"
+        return 0
 
     def submit(self, call: Callable[..., Any], /, *arguments: Any) -> Future[Any]:
         future: Future[Any] = self._executor.submit(call, *arguments)
         return future
+
+    def abandon(self, *, real: bool) -> None:
+        """Do nothing: the scheduler drops the work when the client closes."""
 
 
 @contextmanager

@@ -98,7 +98,8 @@ def test_an_interrupted_search_keeps_what_it_has(last_to_arrive_wins, registers,
 
     monkeypatch.setattr(Shrinker, "steps", interrupted)
     assert main(["run", registers, "--store", str(tmp_path)]) == 1
-    assert "shrinking stopped early" in capsys.readouterr().out
+    output = capsys.readouterr().out
+    assert "shrinking stopped early" in output and "smallest schedule" not in output
 
 
 def test_the_sizes_of_planted_bugs_are_a_table(capfd):
