@@ -42,7 +42,7 @@ from harness.run.where import where_to
 from harness.search.all_campaigns import CORES_A_RUN
 from harness.search.corpus import CORPUS, caveat, entry_files, read_entry, relapse, where_of
 from harness.search.coverage import Coverage
-from harness.search.smallest import SMALLEST
+from harness.search.smallest import SMALLEST, UNFINISHED
 from harness.search.sweep import NOT_STARTED
 from harness.search.timed_sweep import Lane, Swept, sweep_for
 from harness.subject import read_subject
@@ -272,6 +272,9 @@ def _still_there(last: Path, store: Path, subject: Path | None) -> dict[str, tup
                 run = RunDirectory.in_store(store, plan.campaign, plan.seed)
                 for directory in (run, RunDirectory(run.path / SMALLEST)):  # the next night repeats the second
                     execute(plan, subject=where.subject, directory=directory)
+                if path.with_name(UNFINISHED).exists():
+                    with suppress(OSError):
+                        (run.path / SMALLEST / UNFINISHED).touch()
         except BadInput as error:
             say(f"cannot be repeated: {error}")
     return found
