@@ -1,6 +1,7 @@
 """make and ./knhk install only what a command needs, and only once.  The installer here just notes its arguments."""
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -56,3 +57,21 @@ def test_a_target_installs_one_extra(shell, target, extra):
 
 def test_ci_runs_the_campaigns_without_a_limit():
     assert " campaign CAMPAIGN_FOR=\n" in (ROOT / ".ci/run").read_text()
+
+
+@pytest.mark.parametrize(
+    ("laws", "code", "passes"),
+    [
+        ("12 of 185 properties held", 0, True),
+        ("12 of 185 properties held", 1, False),
+        ("0 of 185 properties held", 0, False),
+        ("no property was tried", 0, False),
+    ],
+)
+def test_the_nightly_stage_of_ci_needs_a_green_run_and_a_property_that_held(tmp_path, laws, code, passes):
+    (report := tmp_path / "store/nights/latest/report").mkdir(parents=True)
+    (report / "index.html").write_text("a page")
+    (report / "summary.md").write_text(f"- laws: {laws}\n")
+    stage = re.search(r"^nightly\(\) \{.*?^\}", (ROOT / ".ci/run").read_text(), re.M | re.S)[0]
+    done = subprocess.run(["bash", "-c", f"make() {{ return {code}; }}\n{stage}\nnightly"], cwd=tmp_path, timeout=60)
+    assert (done.returncode == 0) == passes

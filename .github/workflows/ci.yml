@@ -11,6 +11,14 @@ jobs:
         with: { python-version: "3.11" }
       - run: make check docs PYTHON=python3.11
 
+  install:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with: { python-version: "3.11" }
+      - run: .ci/install
+
   test:
     runs-on: ubuntu-latest
     strategy:
@@ -54,6 +62,8 @@ jobs:
             run: make local
           - backend: quorum
             run: make quorum
+          - backend: nightly
+            run: make nightly ARGS="--for 1m" && grep -E '[1-9][0-9]* of [0-9]+ properties held' store/nights/latest/report/summary.md
           - backend: docker
             run: make containers
     steps:
