@@ -53,8 +53,10 @@ class Run(NamedTuple):
     workloads: frozenset[str] = frozenset()
     """The workloads that are not those of a CRDT type."""
     converges: bool = True
-    discovery: bool = False
     """Whether the nodes must become equal."""
+    discovery: bool = False
+    bundled: bool = False
+    """Whether some workload is not a user's own."""
 
     def judged_by(self, checker: str) -> bool:
         """Whether the run has an object of a type that `checker` was made for, such as a set for `set_full`."""

@@ -25,7 +25,7 @@ from checkers.history import History, ObjectEntry, no_search_for_cycles
 from checkers.linear import runs as linearizable
 from checkers.partition import partition
 from checkers.quorum import quorum
-from checkers.service import availability, crashes, latency, membership, telemetry
+from checkers.service import availability, crashes, latency, membership, progress, recovery, telemetry
 from checkers.service.errors import error_notes
 from checkers.types import TYPES, type_named
 from checkers.values import (
@@ -47,7 +47,9 @@ _ALL = (
     visibility.CHECKER,
     availability.CHECKER,
     latency.CHECKER,
+    recovery.CHECKER,
     exposure.CHECKER,
+    progress.CHECKER,
     work.CHECKER,
     footprint.CHECKER,
     leaks.CHECKER,

@@ -34,7 +34,8 @@ accepted.
 
     invoke
       op          a number that only this operation has
-      process     the logical client. It has one request at a time. After an unknown outcome, a new process continues
+      process     the logical client. It has one request at a time. After an unknown outcome, a new process continues.
+                  The processes "observerN.recovery" send a write and a read after the final reads
       node        the node that gets the request
       t, intended   the actual and the planned time of the request (ns)
       object      the object's name, "" for a digest
@@ -74,6 +75,7 @@ accepted.
       data        depends on the name:
         started     {held}: the node's process has started. held is the number of commits that it had then, if known
         crashed, bad-exit   {error}: the process ended by itself; it did not end well when it was asked to
+        recover     {error}: the adapter's `recover` has returned, or has failed with this error
         events-lost {}: some events of the node are missing in the history
         broke-contract   {error}: an answer of the node broke the node contract
         committed   {id, author, incarnation, seq, prev, deps, clock, operations, accuses}. A Byzantine node reports
@@ -153,6 +155,9 @@ _NOT_STRUCTURE = bytes(set(range(256)) - set(b'[{]}"'))
 _MANY_OBJECTS = 1_000_000
 LATENCY_MS_MAX = 1e9
 """The greatest latency of a network, eleven days one way.  It keeps computed bounds finite."""
+
+RECOVERY = "recovery"
+"""Ends the name of a process that sends requests after the final reads, to see whether the nodes serve again."""
 
 Element = int | str
 Outcome = Literal["ok", "fail", "info"]

@@ -16,7 +16,7 @@ UNHEARD_NS may be missing.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
 from heapq import merge
 from itertools import chain
@@ -31,10 +31,12 @@ from checkers.evidence.load import NO_PROCESSOR as NO_PROCESSOR
 from checkers.evidence.load import Starved, doubt
 from checkers.evidence.operations import Operation
 from checkers.evidence.reach import DOWN, Reach
-from checkers.evidence.spans import Condition, Span
+from checkers.evidence.serving import Serving, serving
+from checkers.evidence.spans import FOREVER, Condition, Span
 from checkers.evidence.wipes import Wipes
 from checkers.history import (
     FIRST_LINE,
+    RECOVERY,
     Complete,
     Event,
     FaultEvent,
@@ -82,7 +84,8 @@ class Struck(NamedTuple):
 class Evidence:
     """The history of a run, indexed for the checkers.
 
-    `operations` are in the order of their completions.  `unfinished` are those without a completion.
+    `operations` are in the order of their completions.  `unfinished` are those without a completion.  The requests
+    after the final reads are only in `recovery`, because no final read can show their writes.
     """
 
     def __init__(self, history: History) -> None:
@@ -90,6 +93,7 @@ class Evidence:
         self.events: list[Event] = history.events
         self.operations: list[Operation] = []
         self.unfinished: list[Operation] = []
+        self.recovery: list[Operation] = []
         self.faults: list[Struck] = []
         self.phases: list[tuple[int, Phase]] = []
         self.disturbed = Condition()
@@ -98,6 +102,7 @@ class Evidence:
         """The time when the run ended.  If it did not end, the last time in the history."""
         self._told: defaultdict[str, list[Told]] = defaultdict(list)
         self._offsets: dict[int, int] = {}
+        self._serving: dict[tuple[str, str], Serving] = {}
         self._read()
         if unplanned := [event.entry for _, event in self.faults if event.entry is not None]:
             entries = {entry.id: entry for entry in (*self.header.faults, *unplanned)}  # an event has the real nodes
@@ -156,6 +161,9 @@ class Evidence:
                 done = event.t if event.phase == "done" else done
         self.unfinished = [Operation.never_ended(index, invoke) for index, invoke in flying.values()]
         self.end = end if done is None else done
+        while self.operations and self.operations[-1].process.endswith(f".{RECOVERY}"):
+            self.recovery.append(self.operations.pop())
+        self.recovery.reverse()
 
     def _tell(self, index: int, event: NodeEvent) -> None:
         if event.name == "clock":
@@ -191,6 +199,51 @@ class Evidence:
     def begun(self, phase: str) -> int | None:
         """The number of the event in which a phase first began, or None."""
         return next((index for index, one in self.phases if one.phase == phase), None)
+
+    @cached_property
+    def healed(self) -> int | None:
+        """The time from which the deadline counts: the heal, or an adapter's `recover` before the final reads."""
+        times = [phase.t for _, phase in self.phases if phase.phase == "heal"]
+        times += [call.event.t for call in self.told("recover") if call.number < (self.begun("final") or FOREVER)]
+        return max(times, default=None)
+
+    @cached_property
+    def too_busy(self) -> Doubt | None:
+        """A doubt about all that more time after the heal could have repaired."""
+        if self.healed is None or not self.starved:
+            return None
+        read = max((op.end_ns for op in self.operations if op.final), default=self.end)
+        return self.starvation(Span(self.healed, read)) or self.starvation(Span(self.healed, self.end))
+
+    @cached_property
+    def crashes(self) -> list[Told]:
+        """The events "crashed", without those of nodes that refused a restart until an adapter's `recover` came."""
+        recovered = max((call.number for call in self.told("recover") if not call.data.get("error")), default=0)
+
+        def refused_restart(crash: Told) -> bool:
+            starts = [start.number for start in self.told("started") if start.node == crash.node]
+            earlier = [number for number in starts if number < crash.number]
+            served = (op.invoked_at for op in self.operations if op.ok and op.object and op.node == crash.node)
+            return len(earlier) > 1 and not any(earlier[-1] < number < crash.number for number in served)
+
+        return [crash for crash in self.told("crashed") if crash.number > recovered or not refused_restart(crash)]
+
+    def serving(self, type: str, action: str) -> Serving:
+        """The nodes that served an action on the objects of a type during the load."""
+        if (type, action) not in self._serving:
+            names = {entry.name for entry in self.header.objects if entry.type == type}
+            asked = [op for op in self.operations if op.object in names and op.invoke.by_client]
+            first_fault = next((number for number, _ in self.faults), FOREVER)
+            self._serving[type, action] = serving(asked, action, self.header.core, first_fault)
+        return self._serving[type, action]
+
+    def unread(self, name: str, answered: Collection[int]) -> list[int]:
+        """The core nodes whose final read of an object is missing.  If followers refuse, one answer is enough."""
+        missing = [node for node in self.header.core if node not in answered]
+        if 0 < len(missing) < len(self.header.core):
+            type = next((entry.type for entry in self.header.objects if entry.name == name), "")
+            return [] if self.serving(type, "read").followers_refuse else missing
+        return missing
 
     @cached_property
     def correct(self) -> frozenset[int]:
@@ -258,7 +311,7 @@ class Evidence:
     @cached_property
     def reach(self) -> Reach:
         """The nodes that could reach each other, and when."""
-        return Reach(self.header, self.outages, {one.node: one.event.t for one in reversed([*self.told("crashed")])})
+        return Reach(self.header, self.outages, {one.node: one.event.t for one in reversed(self.crashes)})
 
     def objects(self, shows: Shows) -> list[str]:
         """The names of the objects whose reads the history records as `shows`: elements, number or value."""

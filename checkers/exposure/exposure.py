@@ -107,10 +107,13 @@ def _only_members(evidence: Evidence) -> bool:
 
 
 def _is_expected(what: str, evidence: Evidence) -> bool:
-    """Whether the load has "reads", or "writes".  A user's workload may have only one of the two."""
+    """Whether the load has "reads", or "writes".  A user's workload may have only one of the two.
+
+    Final reads can judge a load of only writes.
+    """
     if _only_members(evidence):
         return what == "reads"
-    if not all(entry.workload for entry in evidence.header.objects):
+    if what == "writes" and not all(entry.workload for entry in evidence.header.objects):
         return True
     kinds = _reads(evidence)
     sent = {kinds.get((op.object, op.action), "writes") for op in evidence.operations if op.invoke.by_client}

@@ -29,7 +29,7 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
 from checkers.history import Element, HistoryError, as_set_read
 from checkers.types import TYPES
-from checkers.verdict import Anomaly
+from checkers.verdict import Anomaly, Doubt
 
 _CLOCK = tuple[int, ...]
 
@@ -59,7 +59,7 @@ class StableWrites:
         self.reads = [one for one in reads if one.ok and one.invoke.action == "read"]
         self.writes = [one for one in mine if one.ok and one.writes and one.invoke.level == "stable"]
         self.notes: list[str] = []
-        self.unknown: list[str] = []
+        self.unknown: list[str | Doubt] = []
 
     def unfounded(self) -> list[Anomaly]:
         """Stable writes that their commit does not contain.  An operation in a commit counts for one write only."""
@@ -106,7 +106,10 @@ class StableWrites:
             position = self._position(write)
             untold += position is None
             lacking = [one.read for one in finals if self._lacks(write, position, one)]
-            if lacking:
+            busy = self._evidence.too_busy
+            if lacking and busy and {read.node for read in lacking} != set(self._core):
+                self.unknown.append(busy.about(self._is_lost(write, lacking).message))
+            elif lacking:
                 found.append(self._is_lost(write, lacking))
         if untold:
             said = f"the commits of {untold} stable writes were not reported by their authors"

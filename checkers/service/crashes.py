@@ -1,7 +1,7 @@
 """Crashes: no node ends by itself, no work grows without bound, and all nodes end without error after the run.
 
     `node-crashed`  a node died, and no fault of the harness killed it. The backend reports it as the event "crashed",
-                    with the last output of the process.
+                    with the last output of the process.  A node may refuse a restart until the adapter's `recover`.
     `bad-exit`      after the run, a node was asked to end, and did so with an error or too late
     `task-failed`   an exception ended a task of an asyncio program, and the program never awaited that task.  An
                     expected exception is only a note, and so is one in a callback or a connection handler.
@@ -62,7 +62,9 @@ def unhandled(events: Sequence[tuple[int, NodeEvent]]) -> list[Unhandled]:
 
 def check(evidence: Evidence, options: Options) -> CheckResult:
     """Invalid with any crash.  Unknown if no node was seen to start."""
-    anomalies = [_anomaly(one) for one in evidence.told(*ENDS) if one.node in evidence.correct]
+    anomalies = [
+        _anomaly(end) for end in (*evidence.crashes, *evidence.told("bad-exit")) if end.node in evidence.correct
+    ]
     anomalies += map(_storm, evidence.told(STORM))
     raised = unhandled([(told.number, told.event) for told in evidence.told("exception", "awaited")])
     anomalies += [_failed_task(found) for found in raised if found.is_anomaly]

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.verdict import CheckResult
-from checkers.words import counted
+from checkers.words import clip, counted
 
 CHARS_MAX = 300
 
@@ -28,6 +28,13 @@ def error_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[str]
     alike = [op for op in failed if _kind(op) == kind]
     times = counted(len(alike), "time")
     return [f"most frequent error{' of final reads' if final else ''} ({times}): {_error(alike[-1])}"]
+
+
+def frequent_errors(operations: Sequence[Operation]) -> str:
+    """The two most frequent errors with their counts, such as `"read-only" (12 times)`."""
+    examples = {_kind(op): _error(op) or "no answer" for op in operations}
+    counts = Counter(map(_kind, operations)).most_common(2)
+    return " and ".join(f'"{clip(examples[kind], 120)}" ({counted(count, "time")})' for kind, count in counts)
 
 
 def commonest_error(operations: Sequence[Operation]) -> str:

@@ -109,7 +109,7 @@ class _Judge:
 
     def lost(self, view: Operation) -> Iterator[Anomaly]:
         evidence, listed = self._evidence, set(view.result)
-        healed = max((phase.t for _, phase in evidence.phases if phase.phase == "heal"), default=FOREVER)
+        healed = FOREVER if evidence.healed is None else evidence.healed
         crashed = {event.node for event in evidence.told("crashed")}
         for member in evidence.header.core:
             if self._agents[member] not in listed and member not in crashed:

@@ -100,14 +100,14 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
 def _by_reads(evidence: Evidence) -> CheckResult:
     """Judge a run without digests.  Its deadline is no gossip deadline, so it has no interval."""
     header = evidence.header
-    healed = next((phase.t for _, phase in evidence.phases if phase.phase == "heal"), None)
+    healed = evidence.healed
     if healed is None:
         return result(NAME, [], unknown=["the run never came to its heal"])
     if not any(entry.compared for entry in header.objects):
         return result(NAME, [], unknown=["no workload has final reads to compare"])
     reads = EqualReads(evidence, header.objects)
     apart, figures = reads.diverged, {"deadline_ms": header.deadline.total_ns / 1e6}
-    notes = []
+    notes = [f"{name}: only one node answers reads at a time, so none were compared" for name in reads.alone[:1]]
     if reads.since is not None:
         figures["converged_after_ms"] = (reads.since - healed) / 1e6
         if 0 < header.deadline.total_ns < reads.since - healed:
@@ -115,7 +115,7 @@ def _by_reads(evidence: Evidence) -> CheckResult:
                 apart.append(_late(reads.since - healed, header.deadline, []))
             else:
                 notes.append("some objects had their turn to be read only after the deadline, and were equal then")
-    if starvation := evidence.starvation(Span(healed, evidence.end)):
+    if starvation := evidence.too_busy:
         doubts = [starvation.about(anomaly.message) for anomaly in apart]
         return result(NAME, [], unknown=[*reads.missing, *doubts], figures=figures)
     return result(NAME, apart, unknown=reads.missing, notes=notes, figures=figures)

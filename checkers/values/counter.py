@@ -31,7 +31,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.wipes import Wipe
 from checkers.values.equal_reads import differences, grouped
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, result
 
 NAME = "counter"
 
@@ -53,7 +53,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
     """Judge all reads of all counters.  Never valid without all final reads, or without an acknowledged write."""
     names = options.chosen(evidence.judged_by(NAME))
     anomalies: list[Anomaly] = []
-    unknown = [] if names else ["there is no counter to judge"]
+    unknown: list[str | Doubt] = [] if names else ["there is no counter to judge"]
     figures: dict[str, object] = {}
     counted = False
     for name in names:
@@ -64,13 +64,16 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
             reads = [read._replace(own=read.begun) for read in reads]
         found, unsure = _judge_reads(evidence, reads)
         final = {one.operation.node: one.operation for one in reads if one.operation.invoke.final}
-        missing = [node for node in evidence.header.core if node not in final]
+        missing = evidence.unread(name, final)
         if missing:
             unknown.append(f"{name}: no final read of core nodes {missing}")
         counted |= any(one.ok for one in operations if one.invoke.action != "read")
         bounds = _final_bounds(evidence, operations)
         finals = {node: final[node] for node in evidence.header.core if node in final}
-        anomalies += [*_judge_finals(name, finals, bounds), *found]
+        wrong_ends = _judge_finals(name, finals, bounds)
+        if evidence.too_busy and (missing or len({final.result for final in finals.values()}) > 1):
+            unknown, wrong_ends = [*unknown, *(evidence.too_busy.about(end.message) for end in wrong_ends)], []
+        anomalies += [*wrong_ends, *found]
         unknown += unsure
         ends = sorted({one.complete.value for one in finals.values()})
         figures[name] = {"reads": len(reads), "bounds": [*bounds], "final": ends}

@@ -17,7 +17,8 @@ true:
 
 Excused writes are only counted.  With `wipe_excuses = false` none is excused.  The level of a write has no effect:
 `quorum` judges stable writes.  If a final read is missing, the result is never valid.  A node that was ever wiped is
-not judged for its removes.
+not judged for its removes.  On a machine without an idle processor, a write or a remove that only some core nodes lack
+may be late, and the result is unknown.
 
 Definition: docs/specification/byzantine.md, "What the checkers verify"; the rule for removes is that of the
 observed-remove set, Shapiro et al., INRIA RR-7506 (2011), specification 15.  Complexity: O(1) a change.  Cannot see:
@@ -35,10 +36,11 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
 from checkers.history import Element
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, result
 from checkers.words import nodes, nodes_that, short
 
 NAME = "durability"
+REASONS_SHOWN = 20
 
 
 class DurabilityOptions(Options, frozen=True, kw_only=True):
@@ -83,26 +85,34 @@ class _Object:
 def check(evidence: Evidence, options: DurabilityOptions) -> CheckResult:
     """Report lost writes and resurrections.  Never valid without all final reads, or without an acknowledged write."""
     anomalies: list[Anomaly] = []
-    unknown: list[str] = []
+    unknown: list[str | Doubt] = []
     excused = 0
     for name in evidence.writes:
         found = _Object(evidence, name)
-        missing = [node for node in evidence.header.core if node not in found.final]
+        missing = evidence.unread(name, found.final)
         if missing:
             unknown.append(f"{name}: no final read of core nodes {missing}")
         for element, adds in found.writes.adds.items():
             lost = _lost(evidence, found, element, adds)
             if lost is not None and options.wipe_excuses and _went_with_disks(evidence, found, element, adds):
                 excused += 1
+            elif lost is not None and evidence.too_busy and lost.data["nodes"] != evidence.header.core:
+                unknown.append(evidence.too_busy.about(lost.message))
             elif lost is not None:
                 anomalies.append(lost)
         for element, removes in found.writes.removes.items():
-            anomalies += _resurrected(evidence, found, element, removes)
+            for anomaly in _resurrected(evidence, found, element, removes):
+                if evidence.too_busy and anomaly.name == "lost-remove":
+                    unknown.append(evidence.too_busy.about(anomaly.message))
+                else:
+                    anomalies.append(anomaly)
     sets = evidence.writes.keys()
     writes = sum(one.invoke.object in sets and one.writes and one.ok for one in evidence.operations)
     if not writes:
         unknown.append("no write to a set was acknowledged")
-    return result(NAME, anomalies, unknown=unknown, figures={"writes": writes, "excused_by_wipe": excused})
+    return result(
+        NAME, anomalies, unknown=unknown[:REASONS_SHOWN], figures={"writes": writes, "excused_by_wipe": excused}
+    )
 
 
 def _vouched(evidence: Evidence, found: _Object, element: Element, adds: list[Operation]) -> list[Operation]:

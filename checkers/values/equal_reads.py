@@ -34,11 +34,13 @@ class EqualReads:
     """Compares the reads of some objects after the heal.
 
     `since` is the time since which all nodes have read equal values, or None.  `missing` names absent final reads.
+    `alone` names the objects that only the leader lets clients read.
     """
 
     def __init__(self, evidence: Evidence, objects: list[ObjectEntry]) -> None:
         self.diverged: list[Anomaly] = []
         self.missing: list[str] = []
+        self.alone: list[str] = []
         self._evidence = evidence
         self._agreeing: list[Operation] = []
         times = [self._compare(entry, action) for entry in objects for action in entry.compared]
@@ -55,10 +57,12 @@ class EqualReads:
             values[read.node] = canonical(read.result, entry.type)
             if read.invoke.final:
                 final[read.node] = read
-            equal = len(values) == len(core) and len(set(values.values())) == 1
+            equal = len(set(values.values())) == 1 and not self._evidence.unread(entry.name, values)
             since = (since or read) if equal else None
-        if absent := [node for node in core if node not in final]:
+        if absent := self._evidence.unread(entry.name, final):
             self.missing.append(f"{entry.name}: no final {action} of core nodes {absent}")
+        elif len(final) < len(core):
+            self.alone.append(entry.name)
         groups = grouped({node: values[node] for node in final})
         if len(groups) > 1:
             message = f"{entry.name}: the final reads differ: {differences(groups)}"
@@ -72,12 +76,15 @@ class EqualReads:
         return max(read.complete.t - self._queued(read, healed) for read in self._agreeing)
 
     def _queued(self, read: Operation, healed: int) -> int:
+        """A read's turn begins with its first try: the failed ones just before it belong to the same turn."""
         queued, until = 0, read.invoke.t
         for index in reversed(range(bisect_left(self._polls, read.invoked_at, key=lambda poll: poll.completed_at))):
             poll = self._polls[index]
-            if (poll.object, poll.action) == (read.object, read.action) or poll.invoke.t < healed:
+            is_own = (poll.object, poll.action) == (read.object, read.action)
+            is_turn = not queued and (not poll.ok or poll.node != read.node)
+            if (is_own and not is_turn) or poll.invoke.t < healed:
                 break
-            queued += max(0, min(until, poll.complete.t) - poll.invoke.t)
+            queued += 0 if is_own else max(0, min(until, poll.complete.t) - poll.invoke.t)
             until = min(until, poll.invoke.t)
         return queued
 

@@ -25,7 +25,8 @@ from checkers.evidence.elements import SetState
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.values.equal_reads import EqualReads
+from checkers.verdict import Anomaly, CheckResult, Doubt, result
 from checkers.words import short
 
 NAME = "last_writes"
@@ -60,20 +61,25 @@ class _Part:
 def check(evidence: Evidence, options: Options) -> CheckResult:
     """Judge all reads.  Never valid without all final reads, or without an acknowledged write."""
     anomalies: list[Anomaly] = []
-    unknown = []
+    unknown: list[str | Doubt] = []
     written = False
     for entry in evidence.header.objects:
         if entry.type not in JUDGED:
             continue
-        anomalies += _judge(evidence, entry.name, entry.type)
+        found = list(_judge(evidence, entry.name, entry.type, own_only=False))
+        if evidence.too_busy and EqualReads(evidence, [entry]).since is None:  # other nodes' writes may be late
+            certain = list(_judge(evidence, entry.name, entry.type, own_only=True))
+            unknown += [evidence.too_busy.about(anomaly.message) for anomaly in found if anomaly not in certain]
+            found = certain
+        anomalies += found
         answered = [op for op in evidence.on(entry.name)[0] if op.ok]
         written |= any(op.writes for op in answered)
-        if missing := set(evidence.header.core) - {op.node for op in answered if op.invoke.final}:
-            unknown.append(f"{entry.name}: no final read of core nodes {sorted(missing)}")
+        if missing := evidence.unread(entry.name, {op.node for op in answered if op.invoke.final}):
+            unknown.append(f"{entry.name}: no final read of core nodes {missing}")
     return result(NAME, anomalies, unknown=unknown if written else [*unknown, "no write was acknowledged"])
 
 
-def _judge(evidence: Evidence, name: str, type: str) -> Iterator[Anomaly]:
+def _judge(evidence: Evidence, name: str, type: str, *, own_only: bool) -> Iterator[Anomaly]:
     finished, unfinished = evidence.on(name)
     writes = [op for op in (*finished, *unfinished) if op.writes and op.complete.outcome != "fail"]
     steps = {op.invoked_at: op for op in writes} | {op.completed_at: op for op in finished if op.ok}
@@ -91,7 +97,8 @@ def _judge(evidence: Evidence, name: str, type: str) -> Iterator[Anomaly]:
                     parts[key].acknowledged[op.node].append((op.complete.t, op))
         elif op.invoke.action == "read":
             shown = _shown(type, op, sets[op.node])
-            included = sorted(kept.intersection(core if op.invoke.final and op.node in core else [op.node]))
+            has_all = op.invoke.final and op.node in core and not own_only
+            included = sorted(kept.intersection(core if has_all else [op.node]))
             for key in {**parts, **shown}:
                 last = parts[key].last(included, op)
                 if wrong := [value for value in shown.get(key) or [ABSENT] if not parts[key].explains(value, last)]:

@@ -51,7 +51,7 @@ def check(evidence: Evidence, options: KeyOptions) -> CheckResult:
         phantoms = list(_phantoms(reads, writes))
         anomalies += phantoms[:1]
         finals = {read.node: read for read in reads if read.final and read.node in core}
-        if absent := sorted(core.difference(finals)):
+        if absent := evidence.unread(key, finals):
             unknown.append(f"{key}: no final read of core nodes {absent}")
         if phantoms or not writers or not writers <= core:
             continue
@@ -140,7 +140,7 @@ def _end_with(reads: list[Operation]) -> str:
 
 def _too_early(evidence: Evidence, anomaly: Anomaly, read_at: int) -> str | Doubt | None:
     """Return a reason for unknown if the nodes have not had their time."""
-    healed = max((phase.t for _, phase in evidence.phases if phase.phase == "heal"), default=FOREVER)
+    healed = FOREVER if evidence.healed is None else evidence.healed
     if read_at - healed < evidence.header.deadline.total_ns:
         return f"{anomaly.message}; but the deadline was not over"
     starvation = evidence.starvation(Span(healed, read_at))

@@ -24,7 +24,7 @@ from checkers.checker import Checker, ObjectOptions
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.values.equal_reads import canonical, differences, grouped
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, result
 from checkers.words import short
 
 NAME = "register"
@@ -52,7 +52,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
     """Judge all reads of all registers.  Never valid without all final reads, or without an acknowledged write."""
     names = options.chosen(evidence.judged_by(NAME))
     anomalies: list[Anomaly] = []
-    unknown = [] if names else ["there is no register to judge"]
+    unknown: list[str | Doubt] = [] if names else ["there is no register to judge"]
     figures: dict[str, Any] = {"reads": 0, "writes": 0}
     written = False
     for name in names:
@@ -63,7 +63,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
         figures["writes"] += len(writes)
         anomalies += _judge_reads(evidence, name, operations, writes)
         finals = {one.node: one for one in reads if one.invoke.final and one.node in evidence.header.core}
-        missing = [node for node in evidence.header.core if node not in finals]
+        missing = evidence.unread(name, finals)
         if missing:
             unknown.append(f"{name}: no final read of core nodes {missing}")
         written |= any(one.ok for one in writes)
@@ -72,9 +72,11 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
             groups = grouped({node: canonical(value, "") for node, value in values.items()})
             said = f"{name}: the final reads differ: {differences(groups)}"
             data = {"object": name, "nodes": [*values], "values": [*values.values()]}
-            anomalies.append(
-                Anomaly("unequal-registers", said, [finals[nodes[0]].number for nodes in groups.values()], data)
-            )
+            if evidence.too_busy:
+                unknown.append(evidence.too_busy.about(said))
+            else:
+                lines = [finals[nodes[0]].number for nodes in groups.values()]
+                anomalies.append(Anomaly("unequal-registers", said, lines, data))
     if names and not written:
         unknown.append(f"{', '.join(names)}: no write was acknowledged")
     return result(NAME, anomalies, unknown=unknown, figures=figures)

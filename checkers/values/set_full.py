@@ -39,7 +39,7 @@ from checkers.evidence.elements import SetState
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import Element
-from checkers.verdict import Anomaly, CheckResult, percentiles_ms, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, percentiles_ms, result
 from checkers.words import nodes, short
 
 NAME = "set_full"
@@ -66,15 +66,16 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
     """Judge each element.  Never valid if a core node's final read is missing, or nothing was added to any set."""
     stale_reads = isinstance(options, ReadOptions) and options.stale_reads
     sets = [_Set(evidence, name, stale_reads) for name in options.chosen(evidence.writes)]
-    unknown: list[str] = []
+    unknown: list[str | Doubt] = []
     figures: dict[str, Any] = {"reads": sum(one.reads for one in sets)}
     for one in sets:
         one.follow()
         unknown += one.unsettled[:WORST_SHOWN]
-        missing = [node for node in evidence.header.core if node not in one.final]
+        missing = evidence.unread(one.name, one.final)
         if missing:
             unknown.append(f"{one.name}: no final read of core nodes {missing}")
         figures[one.name] = one.conclude()
+        unknown += one.late[:WORST_SHOWN]
         figures.setdefault("by_node", {})[one.name] = one.by_node()
     if not any(one.writes.adds for one in sets):
         names = ", ".join(one.name for one in sets)
@@ -109,6 +110,8 @@ class _Set:
         self.writes = evidence.writes[name]
         self.anomalies: list[Anomaly] = []
         self.unsettled: list[str] = []  # elements that may have been lost with a disk in a kill
+        self.late: list[Doubt] = []  # elements that a busy machine may have kept from some nodes
+        self._too_busy = evidence.too_busy
         self.final: dict[int, tuple[int, frozenset[Element]]] = {}  # node -> event and elements of its final read
         self.staleness: dict[int, list[int]] = {}
         self.stalest: list[_Stale] = []
@@ -224,6 +227,8 @@ class _Set:
                 counts["stable"] += bool(self.final)
             elif vouched and everywhere and self._gone_with_disks(vouched):
                 counts["excused_by_wipe"] += 1
+            elif vouched and self._too_busy and lacking != self._core:
+                self.late.append(self._too_busy.about(f"{self.name}: {nodes(lacking)}: no element {short(element)}"))
             elif vouched:
                 counts["lost"] += 1
                 said = f"is absent from the final reads of {nodes(lacking)}, and no remove explains it"

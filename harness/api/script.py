@@ -43,6 +43,8 @@ from harness.run.tasks import sleep, until
 
 LOAD_NS_MAX = 3600 * SECOND
 AT_ONCE = (Kill, Join, Restore, Upgrade)
+OF_CAMPAIGNS = ("recovery", "progress")
+"""A script may ask for operations that must fail, and says itself what must succeed."""
 INTERVALS_MIN = 3
 """A fault that does not end AT_ONCE lasts at least so many gossip intervals.  A shorter one may meet no message."""
 
@@ -224,8 +226,8 @@ class Script:
         objects = [entry for entry in plan.objects if entry.workload or entry.name in written]
         campaign = replace(self._campaign, workloads=tuple(self._workloads))
         checks = checks_of(campaign, objects, seats_of(self._faults.values()), plan.campaign)
-        by_name = {check.name: check for check in checks}
         named = {check.name for check in campaign.checks}
+        by_name = {check.name: check for check in checks if check.name in named or check.name not in OF_CAMPAIGNS}
         if self._runner.observer().probes():
             by_name.setdefault("convergence", CheckEntry("convergence"))
         if "exposure" not in named:

@@ -80,13 +80,13 @@ class EventWords:
         self.evidence = Evidence(history)
         self.operations: dict[int, Operation] = {}
         """Each operation by the line of its request and by the line of its answer."""
-        for one in (*self.evidence.operations, *self.evidence.unfinished):
+        for one in (*self.evidence.operations, *self.evidence.unfinished, *self.evidence.recovery):
             self.operations[one.invoked_at] = self.operations[one.completed_at] = one
         self._faults = {one.id: one for one in self.evidence.header.faults}
         self.lasting = lasting_skews(history.header)
         self._crdts = {entry.name for entry in history.header.objects if entry.type in TYPES}
         self._agents = {one.agent: one.index for one in history.header.nodes}
-        self._reads = {one.invoke.op: one for one in self.evidence.operations if one.invoke.action == "read"}
+        self._reads = {one.invoke.op: one for one in self.operations.values() if one.invoke.action == "read"}
         self.begin_ns = next((one.t for _, one in self.evidence.phases if one.phase == "load"), 0)
 
     def event(self, line: int) -> Event:

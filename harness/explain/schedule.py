@@ -24,7 +24,7 @@ from harness.explain.steps import Step, step_lines
 from harness.plan.plan import Plan, PlannedOperation
 
 EVENTS_SHOWN = 20
-SHRINK_BADLY = ("convergence", "availability", "work", "footprint", "ticks")
+SHRINK_BADLY = ("convergence", "availability", "recovery", "work", "footprint", "ticks")
 """Checkers whose anomalies need a whole run.  If another checker has found an anomaly, that one is shrunk instead."""
 
 

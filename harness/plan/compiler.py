@@ -35,7 +35,16 @@ from harness.plan.custom import checkers_named, fault_of, object_of, workload_na
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.load import plan_workload
 from harness.plan.members import CHECK, asks_members, plan_members
-from harness.plan.plan import MACHINES, Plan, PlannedCluster, PlannedOperation, link_limit, nodes_under, seats_of
+from harness.plan.plan import (
+    MACHINES,
+    Plan,
+    PlannedCluster,
+    PlannedOperation,
+    Recovery,
+    link_limit,
+    nodes_under,
+    seats_of,
+)
 from harness.plan.requests import in_requests, plan_large_request, with_a_write
 from harness.plan.size import check_size
 from harness.plan.work import work_budget
@@ -115,6 +124,7 @@ def compile_campaign(
         takes=("long-strings",) if long_strings else (),
         adapter=adapter,
         machines=MACHINES,
+        recovery=Recovery(new_objects="objects" in takes),
         work=work_budget(cluster.nodes),
         python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
     )
@@ -301,6 +311,7 @@ def checks_of(
         workloads=frozenset(entry.workload for entry in objects),
         converges=any(entry.compared for entry in objects),
         discovery=bool(campaign.cluster.seeds),
+        bundled=any(not is_reference(entry.workload) for entry in objects),
     )
     asked = tuple(CheckEntry(check.name, check.options) for check in campaign.checks)
     workloads = dict.fromkeys(entry.workload for entry in objects if entry.workload)

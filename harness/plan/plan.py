@@ -97,6 +97,15 @@ MACHINES = Machines(flush_setup=True, must_write=True, silent_power_loss=True, o
 """Those of a new plan."""
 
 
+class Recovery(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """How a run ends.  A failed read after the heal is sent again, and each node gets a new write at last."""
+
+    new_objects: bool = True
+    """Whether the subject takes objects that the plan does not name."""
+    operator: bool = False
+    """Whether the subject has an adapter, which may have a function `recover`."""
+
+
 class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
     """Everything that a backend and the runner need for one run.
 
@@ -126,6 +135,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """What the subject must take."""
     adapter: str = "mesh"
     machines: Machines = Machines()
+    recovery: Recovery | None = None
+    """A script has none."""
     work: WorkBudget | None = None
     """What a simulated run may cause before it ends as a storm.  None is no limit."""
     python_path: tuple[str, ...] = ()

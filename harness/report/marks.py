@@ -52,7 +52,7 @@ def marks_of(evidence: Evidence, anomaly: Anomaly | None) -> list[Mark]:
     """The events for the sequence diagram, in the order of their times.  Those that `anomaly` names have numbers."""
     numbers = set(anomaly.events) if anomaly is not None else set()
     data = anomaly.data if anomaly is not None else {}
-    asked = [one for one in (*evidence.operations, *evidence.unfinished) if not one.invoke.is_probe]
+    asked = [one for one in (*evidence.operations, *evidence.unfinished, *evidence.recovery) if not one.invoke.is_probe]
     named = [one for one in asked if not numbers.isdisjoint(_numbers(one))]
     small = sum(not one.invoke.final for one in asked) <= OPERATIONS_MAX
     if small:
@@ -105,7 +105,9 @@ class _Values:
     """Turns the values that operations have read into short text.  Sets are put together from stored changes."""
 
     def __init__(self, evidence: Evidence, element: Any) -> None:
-        self._answers = {one.invoke.op: one.complete.value for one in evidence.operations if one.ok}
+        self._answers = {
+            one.invoke.op: one.complete.value for one in (*evidence.operations, *evidence.recovery) if one.ok
+        }
         self._sets = set(evidence.objects("elements"))
         self._element = element
 

@@ -56,7 +56,7 @@ def with_plain_kills(plan: Plan, subject: Subject) -> Plan:
 
 
 def with_server_checks(plan: Plan) -> Plan:
-    """Allow for clients that dial other nodes, and demand enough answers for a verdict."""
+    """Allow for clients that dial other nodes and for an operator, and demand enough answers for a verdict."""
     reads = {(entry.name, action) for entry in plan.objects for action in entry.reads} | {("", MEMBERS)}
     percents: Counter[str] = Counter()
     for op in plan.operations:
@@ -64,6 +64,7 @@ def with_server_checks(plan: Plan) -> Plan:
             option = "reads_min" if (op.object, op.action) in reads else "writes_min"
             percents[option] += LOCK_ANSWERED_PERCENT if op.type == "lock" else ANSWERED_PERCENT
     least = {option: ceil(percent / 100) for option, percent in percents.items()}
+    plan = replace(plan, recovery=plan.recovery and replace(plan.recovery, operator=True))
     return _with_defaults(plan, "exposure", clients_dial=True, **least)
 
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Awaitable, Callable, Hashable, Sequence
 
 from msgspec.structs import replace
 
+from checkers.evidence.evidence import Evidence
 from checkers.history import Complete, Invoke
 from checkers.service.membership import WITHIN_S
 from checkers.values.equal_reads import canonical
@@ -38,6 +39,9 @@ class Observer:
         self._number = number
         self._until = self._due = 0
         self._agreed: Hashable = None
+        self._given_up: set[int] = set()
+        self._is_unanswered = False
+        self._load: Evidence | None = None
 
     @property
     def poll_ns(self) -> int:
@@ -55,15 +59,27 @@ class Observer:
         """Return a note for the history about nodes that did not converge."""
         return "not converged"
 
-    async def converge(self, within_ns: int | None = None) -> bool:
-        """Wait until the core nodes are equal.  Return False if the time is over first."""
+    async def converge(
+        self, within_ns: int | None = None, *, operator: Callable[[], Awaitable[bool]] | None = None
+    ) -> bool:
+        """Wait until the core nodes are equal.  Return False if the time is over first.
+
+        `operator` is called if a node does not answer at the deadline.  If it returns True, the time begins again.
+        """
         backend = self._backend
         self._until = backend.now() + (DEADLINE_GRACE * self.deadline_ns if within_ns is None else within_ns)
         self._due = backend.now() + self.deadline_ns
         if not self.probes() and any(entry.final for entry in self.plan.objects):
             await sleep(backend, self.deadline_ns)  # no answer can show that the nodes have recovered
+            for entry in self.plan.objects[:1] if self.plan.recovery and self.plan.recovery.operator else ():
+                if entry.type == OWNED_KEYS:
+                    await self._read(Op(entry.name, entry.type, "read"), final=False)
         while True:
             self._agreed = await self._common_state(final=False)
+            if self._is_unanswered and backend.now() >= self._due and operator and await operator():
+                self._given_up.clear()
+                self._is_unanswered = False
+                return await self.converge(within_ns)
             if self._agreed is not None or backend.now() >= self._until:
                 return self._agreed is not None
             await sleep(backend, self.poll_ns)
@@ -81,7 +97,7 @@ class Observer:
         while True:
             for read in reads:
                 if read not in probes:
-                    await self.survey(self.plan.core, read, final=True)
+                    await self._read(read, final=True)
             if await self._unchanged():
                 break
             await sleep(self._backend, self.poll_ns)
@@ -121,14 +137,49 @@ class Observer:
     async def _common_state(self, *, final: bool) -> Hashable:
         """Return the state that all core nodes have.  None if a node has another one, or did not answer."""
         common = []
-        for probe in self.probes():
-            answers = await self.survey(self.plan.core, probe, final=final)
+        probes = self.probes()
+        self._is_unanswered &= not probes
+        for probe in probes:
+            answers = await self._read(probe, final=final)
             states = {self.state(probe, answer) if answer.outcome == "ok" else None for answer in answers.values()}
             common.append(states.pop() if len(states) == 1 else None)
         return None if None in common else tuple(common)
 
+    async def _read(self, op: Op, *, final: bool) -> dict[int, Answer]:
+        """Ask each core node.  If followers refuse, return only the leader's answer.
+
+        A node whose read fails is asked again by itself: on a lossy network, all nodes may never answer at once.  A
+        node that stays silent for a whole deadline is not waited for again.
+        """
+        backend = self._backend
+        until = backend.now() + self.deadline_ns
+        answers = dict(await self.survey(self.plan.core, op, final=final))
+        while self.plan.recovery and (failed := [node for node in answers if answers[node].outcome != "ok"]):
+            if len(failed) < len(answers) and self._followers_refuse(op):
+                return {node: answer for node, answer in answers.items() if node not in failed}
+            if backend.now() >= until:
+                self._given_up.update(failed)
+            if self._given_up.issuperset(failed):
+                self._is_unanswered = True
+                break
+            await sleep(backend, self.poll_ns)
+            answers |= await self.survey([node for node in failed if node not in self._given_up], op, final=final)
+        return answers
+
+    def _followers_refuse(self, op: Op) -> bool:
+        if self._load is None and op.object:
+            self._load = Evidence(self.recorder.history)
+        return self._load is not None and self._load.serving(op.type, op.action).followers_refuse
+
     def survey(
-        self, nodes: Sequence[int], op: Op, *, final: bool = False, writes: bool = False, recorded: bool = True
+        self,
+        nodes: Sequence[int],
+        op: Op,
+        *,
+        final: bool = False,
+        writes: bool = False,
+        recorded: bool = True,
+        role: str = "",
     ) -> Future[dict[int, Answer]]:
         """Send one operation to several nodes at once, and return their answers."""
         numbers: dict[int, int] = {}
@@ -136,7 +187,7 @@ class Observer:
         def started(node: int) -> None:
             if recorded:
                 number, now = numbers.setdefault(node, self._number()), self._backend.now()
-                process = f"{OBSERVER}{node}.{'final' if final else 'quiesce'}"
+                process = f"{OBSERVER}{node}.{role or ('final' if final else 'quiesce')}"
                 asked = {"object": op.object, "action": op.action, "value": op.value, "final": final}
                 self.recorder.record(Invoke(op=number, process=process, node=node, t=now, intended=now, **asked))
 

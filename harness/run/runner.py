@@ -16,6 +16,7 @@ from harness.run.clients import Clients
 from harness.run.nemesis import Faults, Refusal
 from harness.run.observer import Observer
 from harness.run.recorder import Recorder
+from harness.run.recovery import Recovery
 from harness.run.tasks import Future, spawn, until
 
 
@@ -52,11 +53,13 @@ class Runner:
         self._begin("heal", f"{abandoned} queued operations were never begun" if abandoned else "")
 
         self._begin("quiesce")
-        converged = await observer.converge()
+        recovery = Recovery(observer, self.faults)
+        converged = await observer.converge(operator=recovery.operator)
 
         self._begin("final", "" if converged else await observer.explain())
         await observer.final_reads()
         await observer.final_members()
+        await recovery.write_again()
         await self._last_events()
 
         self._begin("done")  # a history without this event is incomplete

@@ -10,8 +10,9 @@ import asyncio
 import os
 import socket
 import sys
+from typing import Any
 
-from harness.server.adapter import WrongAdapter, load_adapter
+from harness.server.adapter import RECOVER, WrongAdapter, load_adapter, recover
 from harness.server.channel import Channel, answer_calls, as_json
 from harness.server.clients import Clients
 
@@ -24,13 +25,20 @@ async def serve(channel: Channel) -> None:
     number, file, host = await channel.receive()
     os.chdir(file.parent)
     try:
-        clients = Clients(load_adapter(file).Client, host)
+        adapter = load_adapter(file)
+        clients = Clients(adapter.Client, host)
     except WrongAdapter as error:
         channel.send(number, "wrong", str(error))
         return
     clients.dials.watch()
     channel.send(number, "ok", as_json(dir(clients.kind), ""))
-    await answer_calls(channel, clients.invoke, file.name)
+
+    async def invoke(name: str, action: str, arguments: list[Any], timeout_s: float) -> tuple[str, Any]:
+        if action == RECOVER:
+            return await recover(adapter, host, asyncio.to_thread)
+        return await clients.invoke(name, action, arguments, timeout_s)
+
+    await answer_calls(channel, invoke, file.name)
 
 
 async def main() -> None:

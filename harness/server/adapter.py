@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib.util
 import inspect
 import sys
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
 from pathlib import Path
@@ -17,6 +17,8 @@ from harness.errors import HostError
 from harness.named import describe, root_of
 
 ERROR_CHARACTERS_MAX = 300
+RECOVER, RECOVER_SECONDS = "(recover)", 300
+"""The action that calls `recover`, and its time-out."""
 NO_CAS = "the adapter has no method cas"
 
 
@@ -142,6 +144,20 @@ def bind(client: object, action: str, arguments: list[Any]) -> Callable[[], Any]
 def _no_cas() -> None:
     """A register need not have a compare-and-set.  The verdict then names it as not tested."""
     raise Refused(NO_CAS)
+
+
+async def recover(adapter: ModuleType, host: Host, call: Callable[..., Awaitable[Any]]) -> tuple[str, Any]:
+    """Run the adapter's `recover` by `call`.  The result lists the nodes to restart; None if there is no `recover`."""
+    if not inspect.isfunction(function := getattr(adapter, "recover", None)):
+        return "ok", None
+    try:
+        nodes = await call(partial(function, host.nodes))
+        nodes = await nodes if inspect.isawaitable(nodes) else nodes
+    except Exception as error:
+        return "info", describe(error)[:ERROR_CHARACTERS_MAX]
+    if nodes is not None and not (isinstance(nodes, list | tuple) and all(isinstance(node, Host) for node in nodes)):
+        return "info", f"it returned {nodes!r:.60}, and not None or a list of the nodes to restart"
+    return "ok", sorted({node.number for node in nodes or ()})
 
 
 def outcome_of(error: BaseException) -> tuple[str, str]:

@@ -63,3 +63,28 @@ def test_nodes_that_answer_promptly_and_stay_apart_are_not_late(pause_ms, progre
         for node in range(3):
             book.digest(node, f"{node}/{poll * progress}", final=poll == 99)
     assert judged(book, OUTSIDE)[0] == validity
+
+
+@pytest.mark.parametrize(
+    ("checker", "type", "write", "new", "old"),
+    [
+        ("durability", "gset", ("add", 7), [7], []),
+        ("set_full", "gset", ("add", 7), [7], []),
+        ("counter", "gcounter", ("increment", 7), 7, 0),
+        ("register", "lwwregister", ("write", 7), 7, None),
+        ("last_writes", "ewflag", ("enable", None), True, False),
+    ],
+)
+def test_a_write_that_only_some_nodes_lack_may_be_late(checker, type, write, new, old):
+    def book(finals):
+        book = Book(header(s=type, checks=[checker]))
+        book.do(write[0], 0, "s", write[1])
+        book.phase("heal")
+        book.pass_ms(1000)
+        for node, value in enumerate(finals):
+            book.read(node, value, final=True)
+        return book
+
+    assert book([new, new, old]).judge(checker).validity == "invalid"
+    assert judged(book([new, new, old]), OUTSIDE) == ("unknown", "outside")
+    assert judged(book([old, old, old]), OUTSIDE) == ("invalid", None)

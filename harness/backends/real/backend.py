@@ -38,6 +38,7 @@ from harness.errors import HostError, RunBroken
 from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan
 from harness.plan.workloads import WORKLOADS
+from harness.server.adapter import RECOVER
 from harness.subject import Subject
 
 EVENTS_EVERY_S = 0.2
@@ -230,10 +231,23 @@ class RealBackend:
         self._run.writes[node] += writes
         answer = await self._ask(node, ask)
         self._run.outcomes[node, is_served(ask, answer)] += writes
+        if ask.action == RECOVER and answer.value is not None:
+            answer = Answer("ok", sorted({*answer.value} - await self._restart_ended()))
         if not self._stopped:
             if answer.breaks_contract:
                 self._breaks_contract(node, str(answer.error))
             done(answer)
+
+    async def _restart_ended(self) -> set[int]:
+        """Start the nodes that have ended by themselves, as an operator would.  Return them."""
+        self._look_for_crashes()
+        ended = set(self._crashed)
+        for node in sorted(ended):
+            await self._hosts.kill(node, wipe=False)
+            self._crashed.discard(node)
+            self._tell(node, "started", {})
+            await self._hosts.restart(node)
+        return ended
 
     def inject(self, planned: PlannedFault, done: FaultDone) -> None:
         self._turn(planned, in_force=True)

@@ -24,7 +24,7 @@ from harness.errors import HostError, NotReady
 from harness.plan.plan import Plan, nodes_under
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.owned_keys import OWNED_KEYS, key_names
-from harness.server.adapter import Host, WrongAdapter, arguments_of, cluster_of, name_of
+from harness.server.adapter import RECOVER, RECOVER_SECONDS, Host, WrongAdapter, arguments_of, cluster_of, name_of
 from harness.server.recipe import Recipe
 from harness.server.results import checked, has_result
 from harness.subject import Subject
@@ -265,6 +265,8 @@ class ServerHosts(LocalHosts):
 
     async def invoke(self, instance: int, op: Op) -> Answer:
         """Carry out an operation by the instance's client.  Raises WrongAdapter."""
+        if op.action == RECOVER and instance in self._clients:  # the clients outlive their server
+            return await self._clients[instance].call(HARNESS, RECOVER, [], RECOVER_SECONDS, result=True)
         if not self.runs(instance) or instance not in self._clients:
             return Answer("fail", error="the node does not run")
         arguments, name = arguments_of(op.object, op.type, op.action, op.value), op.client.partition(".")[0]

@@ -20,4 +20,4 @@ def _operations(_shares: Shares, _random: Random, values: Iterator[Element]) -> 
         yield "release", owner, None
 
 
-WORKLOAD = Workload(type="lock", operations=_operations, reads=())
+WORKLOAD = Workload(type="lock", operations=_operations, reads=(), example=([("acquire", 7)], None))

@@ -48,4 +48,11 @@ def _operations(shares: Shares, random: Random, values: Iterator[Element]) -> It
 
 
 # Equal reads do not end the wait: all nodes may still lack a write, or drop a key later.
-WORKLOAD = Workload(type=OWNED_KEYS, operations=_operations, final_reads=("read",), converges=False, removes=True)
+WORKLOAD = Workload(
+    type=OWNED_KEYS,
+    operations=_operations,
+    final_reads=("read",),
+    converges=False,
+    removes=True,
+    example=([("set", "seven")], "seven"),
+)

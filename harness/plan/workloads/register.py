@@ -25,4 +25,6 @@ def _knows(action: str, value: Any, result: Any) -> Any:
     return result if action == "read" else value[-1] if action == "cas" and isinstance(value, list) else value
 
 
-WORKLOAD = Workload(type="register", operations=_operations, final_reads=("read",), knows=_knows)
+WORKLOAD = Workload(
+    type="register", operations=_operations, final_reads=("read",), knows=_knows, example=([("write", 7)], 7)
+)

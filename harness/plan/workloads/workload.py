@@ -105,6 +105,13 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
         """The (action, value) of a write that is possible at any time."""
         return self.example[0][0]
 
+    def new_write(self, number: int) -> tuple[str, Any]:
+        """Return `a_write` with `number` as its value, if it takes any element."""
+        action, value = self.a_write
+        if action in self.writes and self.writes[action] is not ELEMENT:
+            return action, value
+        return action, str(number) if isinstance(value, str) else number
+
 
 def as_json(value: Any, source: str) -> Any:
     """Return a copy of `value` as a stored plan gives it back: a tuple is then a list.  Raises BadInput."""

@@ -1,0 +1,70 @@
+"""Which nodes serve clients: several side by side, or only the leader.
+
+A subject does not say whether its followers refuse, so the load must show it.  Nodes serve side by side if STRETCH
+operations in a row succeed, and the node changes at least CHANGES times among them.  Leaders do not change so fast
+without a failure in between.  They also serve side by side if several did so before the first fault, and none failed.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
+from typing import NamedTuple
+
+from checkers.evidence.operations import Operation
+
+STRETCH, CHANGES = 8, 4
+_UNANSWERED = ("time-out", "no answer", "no client", "no connection", "the node does not run", "start has not returned")
+_EXCEPTION = re.compile(r"([A-Z]\w*(?:Error|Exception)): |(\w+): .*\(\S+:\d+\)$")
+
+
+class Serving(NamedTuple):
+    """The nodes that served one action during the load.
+
+    `followers_refuse`: only one node served at a time, and each other one refused.
+    """
+
+    nodes: frozenset[int]
+    side_by_side: bool
+    followers_refuse: bool
+
+
+def serving(load: Sequence[Operation], action: str, core: Iterable[int], first_fault: int) -> Serving:
+    """`load` is in the order of the completions.  `first_fault` is an event number."""
+    operations = list(_releases_by_holders(load)) if action == "acquire" else [op for op in load if op.action == action]
+    served = frozenset(op.node for op in load if op.ok and op.action == action)
+    asked = [op for op in operations if op.node in served]
+    calm = [op for op in asked if op.completed_at < first_fault]
+    together = (all(op.ok for op in calm) and len({op.node for op in calm}) > 1) or any(_quick_changes(asked))
+    refusing = {op.node for op in operations if is_refusal(op)}
+    return Serving(served, together, bool(served) and not together and len(set(core) - refusing) <= 1)
+
+
+def _releases_by_holders(load: Sequence[Operation]) -> Iterator[Operation]:
+    """Any node refuses a lock that is held, so only these operations tell a follower from a node that serves."""
+    holders: dict[str, object] = {}
+    for op in load:
+        if op.action == "acquire" and op.ok:
+            holders[op.object] = op.value
+        elif op.action == "release" and holders.get(op.object) == op.value:
+            del holders[op.object]
+            yield op
+
+
+def _quick_changes(operations: Sequence[Operation]) -> Iterator[bool]:
+    stretch: list[int] = []
+    for op in operations:
+        stretch = [*stretch[1 - STRETCH :], op.node] if op.ok else []
+        yield sum(before != after for before, after in pairwise(stretch)) >= CHANGES
+
+
+def exception_of(op: Operation) -> str | None:
+    """The type of the exception that an adapter's method raised, such as "KeyError"."""
+    found = _EXCEPTION.match(op.complete.error or "")
+    return found and (found[1] or found[2])
+
+
+def is_refusal(op: Operation) -> bool:
+    """Whether the subject itself said no.  A read that timed out or raised an exception has failed, too."""
+    return op.outcome == "fail" and not (op.complete.error or "").startswith(_UNANSWERED) and not exception_of(op)

@@ -1,0 +1,112 @@
+"""The last steps of a run: a new write and a read on each core node, and what an operator would do if they fail.
+
+`checkers.service.recovery` judges them.  The steps end as soon as that checker has nothing to report.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+from itertools import count
+
+from checkers.evidence.evidence import Evidence
+from checkers.history import RECOVERY, ObjectEntry
+from checkers.service.recovery import NAME, not_recovered
+from harness.backends.backend import Answer, Op
+from harness.plan.limits import SECOND
+from harness.plan.steps import planned_fault
+from harness.plan.workloads import BUNDLED
+from harness.plan.workloads.owned_keys import OWNED_KEYS, owns
+from harness.run.nemesis import Faults, Injection
+from harness.run.observer import Observer
+from harness.run.tasks import Future, sleep
+from harness.server.adapter import RECOVER, RECOVER_SECONDS
+
+FIRST_VALUE = 900_000_000
+"""No client of the load writes such a number, and it fits into 32 bits."""
+ROUNDS_MIN = 3
+
+
+class Recovery:
+    """The steps for the plan of `observer`.  A plan without `recovery` has none."""
+
+    def __init__(self, observer: Observer, faults: Faults) -> None:
+        self._observer, self._faults = observer, faults
+        self._plan, self._backend, self._recorder = observer.plan, faults.backend, observer.recorder
+        self._values = count(FIRST_VALUE)
+        self._healed = self._backend.now()
+        self._has_operator = self._plan.recovery is not None and self._plan.recovery.operator
+
+    async def write_again(self) -> None:
+        """Try until the nodes serve, or the deadline is over.  Then ask the operator, and try once more."""
+        if self._plan.recovery is None or all(check.name != NAME for check in self._recorder.history.header.checks):
+            return
+        if not await self._served() and await self.operator():
+            await self._served()
+
+    async def _served(self) -> bool:
+        observer, backend = self._observer, self._backend
+        # The final reads may have used up the deadline, and a single request can fail by chance.
+        until = max(self._healed + observer.deadline_ns, backend.now() + observer.deadline_ns // 2)
+        firsts = {entry.type: entry for entry in reversed(self._plan.objects) if ":" not in entry.workload}
+        waiting = [(entry, reads, self._plan.core) for entry in firsts.values() for reads in (False, True)]
+        for rounds in count(1):
+            waiting = [(entry, reads, await self._try(entry, reads, nodes)) for entry, reads, nodes in waiting if nodes]
+            if not any(nodes for _, _, nodes in waiting):
+                return True
+            # Indexing the history is slow, so the checker is not asked after each round.
+            is_over = rounds >= ROUNDS_MIN and backend.now() >= until
+            if (is_over or rounds.bit_count() == 1) and not any(not_recovered(Evidence(self._recorder.history))):
+                return True
+            if is_over:
+                break
+            await sleep(backend, max(observer.poll_ns, observer.deadline_ns // 50))
+        return False
+
+    async def _try(self, entry: ObjectEntry, reads: bool, nodes: tuple[int, ...]) -> tuple[int, ...]:
+        """Send a read or a new write to each of `nodes` at once.  Return those on which it did not succeed."""
+        asked = [
+            (node, self._observer.survey([node], op, writes=not reads, role=RECOVERY))
+            for node in nodes
+            for op in self._request(entry, reads, node)
+        ]
+        return tuple([node for node, answers in asked if (await answers)[node].outcome != "ok"])
+
+    def _request(self, entry: ObjectEntry, reads: bool, node: int) -> Iterator[Op]:
+        """Yield the request, unless the type has no such request for this node."""
+        workload, name, value = BUNDLED[entry.type], entry.name, next(self._values)
+        if reads:
+            yield from (Op(name, entry.type, action) for action in workload.reads)
+        elif entry.type == OWNED_KEYS:
+            owned = [key.name for key in self._plan.objects if key.type == OWNED_KEYS and owns(node, key.name)]
+            yield from (Op(key, entry.type, *workload.new_write(value)) for key in owned[:1])
+        elif workload.reads:
+            yield Op(name, entry.type, *workload.new_write(value))
+        elif self._plan.recovery and self._plan.recovery.new_objects:  # a client of the load may still hold a lock
+            yield Op(f"{name}-{value}", entry.type, *workload.new_write(value))
+
+    async def operator(self) -> bool:
+        """Call the adapter's `recover`, at most once in a run.  Return whether there is one, and it has returned."""
+        has_operator, self._has_operator = self._has_operator, False
+        for node in self._plan.core if has_operator else ():
+            answered, until = Future[Answer](), self._backend.now() + RECOVER_SECONDS * SECOND
+            self._backend.invoke(node, Op("", "", RECOVER), answered.set)
+            self._backend.call_at(until, partial(answered.set, Answer("info", error="time-out")))
+            answer = await answered
+            if answer.outcome == "fail":  # this node has no process that could run it
+                continue
+            if answer.outcome == "ok" and answer.value is None:
+                return False
+            if answer.value:
+                await self._restart(answer.value)
+            now = self._healed = self._backend.now()
+            self._recorder.node(node, "recover", now, now, 0, {"error": answer.error} if answer.error else {})
+            return answer.outcome == "ok"
+        return False
+
+    async def _restart(self, nodes: list[int]) -> None:
+        table = {"fault": "kill", "nodes": nodes, "required": False}
+        kill = planned_fault(table, self._plan, id="recover", at_ns=self._backend.now())
+        injection = Injection(kill, self._faults, in_plan=False).begin()
+        await injection.started
+        await injection.end()
