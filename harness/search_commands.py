@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+import time
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
@@ -123,7 +124,9 @@ def timed_sweep(
 
     if dask is not None and (keep_all or not has_virtual_time(where.backend)):
         raise BadInput("--dask", "", "works only in the simulator and without --keep-all: the store stays here")
+    begun = time.monotonic()
     chosen, others = possible(paths, where)
+    seconds = max(seconds - (time.monotonic() - begun), seconds / 2)  # fitting all campaigns takes seconds
     coverage = Coverage()
     for name, reason in others:
         coverage.skip(name, where, reason)

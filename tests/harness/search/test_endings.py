@@ -1,6 +1,7 @@
 """Commands with many runs end on time, outlive a campaign whose nodes do not start, and lose no failure."""
 
 import os
+import re
 import signal
 import time
 from pathlib import Path
@@ -73,6 +74,16 @@ def test_a_campaign_whose_nodes_do_not_start_does_not_stop_the_others(command, c
     assert "tested: lonely, 1 campaign" in output and "skipped pair: could not run" in output
     assert "| RuntimeError: no room for a peer" in output
     assert main([command[0], "pair.toml", *options]) == code
+
+
+def test_a_night_has_a_red_row_for_a_campaign_whose_nodes_do_not_start(monkeypatch, capsys):
+    monkeypatch.setattr(night, "bundled", lambda: {name: Path(f"{name}.toml") for name in ("pair", "single")})
+    monkeypatch.setattr(night, "BACKENDS", {"sim": night.BACKENDS["sim"]})
+    monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
+    assert main(["nightly", "--for", "1s", "--jobs", "2", "--subject", "lonely.toml"]) == EXIT_INVALID
+    output = capsys.readouterr().out
+    assert "simulator: 1 of 2 campaigns ran" in output
+    assert re.search(r"simulator, pair: could not run: .*\| RuntimeError: no room for a peer", output)
 
 
 def hangs(campaign, seed, where, store, **_):
