@@ -82,6 +82,8 @@ class Fitting:
         types = sorted(set(self._subject.types).difference(SERVICES) or set(self._subject.types))
         if self._subject.previous and "upgrade" in map(kind_of, self.campaign.faults):
             types = sorted(set(types).intersection(previous_of(self._subject).types)) or types
+        if self.campaign.fit.gossip_only:
+            types = [name for name in types if name not in SERVICES]
         changes: dict[str, dict[str, None]] = {}
         for index, spec in enumerate(workloads):
             if spec.type in types or spec.type in self.campaign.fit.keep_types:

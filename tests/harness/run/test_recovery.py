@@ -6,9 +6,11 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+import harness
 import knhk
+from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
-from harness.run.fit import Where, plan_for
+from harness.run.fit import Where, needs, plan_for
 from harness.subject import read_subject
 from tests.harness.aio.programs_here import a_program
 from tests.harness.servers import servers_here
@@ -176,3 +178,10 @@ def test_a_run_without_progress_is_unknown(tmp_path, admit, options, reason):
 )
 def test_a_system_may_refuse_during_its_faults(tmp_path, admit, faults):
     assert run(tmp_path, admit, faults=faults).verdict.validity == "valid"
+
+
+@pytest.mark.parametrize(("type", "reasons"), [("register", ["program has no gset"]), ("orset", [])])
+def test_a_campaign_without_a_majority_is_skipped_for_linearizable_types(tmp_path, type, reasons):
+    subject = read_subject(a_program(tmp_path, "async def start(node): ...", type=type))
+    backlog = read_campaign(Path(harness.__file__).with_name("campaigns") / "network/backlog.toml")
+    assert needs(backlog, Where(subject=subject), source="backlog") == reasons
