@@ -160,3 +160,9 @@ def test_shrinking_on_real_nodes_begins_with_a_cut_after_the_anomaly(tmp_path):
     shrinker = Shrinker(run.plan, "crashes/task-failed", where=where_to("local", subject), stored=run)
     next(shrinker.steps())
     assert shrinker.runs == 1 and shrinker.plan.load_ns < 4e9 and not shrinker.plan.faults
+
+
+def test_as_completed_starts_coroutines_in_their_order(tmp_path):
+    line = "order = [await done for done in asyncio.as_completed([asyncio.sleep(0, n) for n in range(40)])]"
+    subject = a_program(tmp_path, starting_with(f"{line}; assert order == list(range(40))"))
+    assert run_alone(subject).verdict.validity == "valid"

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 from harness.backends.simulator.aio import running
 from harness.backends.simulator.aio.event_loop import UPTIME_NS
 from harness.backends.simulator.aio.fence import refuse
+from harness.backends.simulator.aio.hashes import order_coroutines
 from harness.backends.simulator.aio.sockets import Socket
 from harness.backends.simulator.aio.stack import ANY, LOOPBACK
 
@@ -44,6 +45,7 @@ def install() -> None:
     _clocks()
     _randomness()
     _names()
+    order_coroutines()
     patch(os, "_exit", lambda node, code: (node.crash(f"os._exit({code})"), sys.exit(code)))
     patch(util, "spawnv_passfds", lambda *_: refuse("starts a subprocess"))  # these may have no audit event
     patch(_thread, "start_new_thread", lambda *_: refuse("starts a thread"))

@@ -39,6 +39,17 @@ def number_instances(namespace: object, module: str) -> None:
                 number_instances(kind, module)
 
 
+def order_coroutines() -> None:
+    """`as_completed` puts coroutines into a set before it makes tasks of them, and their hash cannot be changed."""
+    as_completed = asyncio.as_completed
+
+    def in_order(fs: Any, **options: Any) -> Any:
+        is_wrong = asyncio.isfuture(fs) or asyncio.iscoroutine(fs)  # asyncio has the right error for these
+        return as_completed(fs if is_wrong else list(map(asyncio.ensure_future, dict.fromkeys(fs))), **options)
+
+    vars(asyncio)["as_completed"] = vars(asyncio.tasks)["as_completed"] = in_order
+
+
 class Future(asyncio.Future[Any]):
     __slots__ = ()
     __hash__ = _numbered
