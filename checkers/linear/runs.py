@@ -9,6 +9,7 @@ from math import inf
 from typing import Annotated, Any
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence
@@ -16,7 +17,8 @@ from checkers.evidence.operations import Operation
 from checkers.linear.decide import NAME, STEPS_MAX, linearizable
 from checkers.linear.model import ANY, Call, Model, frozen
 from checkers.linear.models import MODELS
-from checkers.verdict import CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, result
+from checkers.words import short
 
 MODEL_OF = {"register": "cas-register", "lock": "lock"}
 """The model of each bundled workload."""
@@ -45,7 +47,7 @@ def check(evidence: Evidence, options: LinearizableOptions, own: Model | None = 
     for name, operations in groups.items():
         calls = [_call(op) for op in operations if op.outcome != "fail"]
         found = linearizable(calls, own or MODELS[name](), steps_max=options.steps_max)
-        anomalies += found.anomalies
+        anomalies += [_with_refused_write(anomaly, operations) for anomaly in found.anomalies]
         unknown += found.notes
         judged += found.figures["operations"]
         succeeded = [call.action for call in calls if call.ok]
@@ -54,6 +56,26 @@ def check(evidence: Evidence, options: LinearizableOptions, own: Model | None = 
         if succeeded.count("acquire") == 1:
             unknown.append("only one acquire succeeded")
     return result(NAME, anomalies, unknown=unknown, notes=notes, figures={"operations": judged})
+
+
+def _with_refused_write(anomaly: Anomaly, operations: list[Operation]) -> Anomaly:
+    """The search never sees failed calls.  So add one whose value a cited read shows, and that no other call wrote."""
+    for read in (op for op in operations if op.number in anomaly.events and op.ok and op.action == "read"):
+        writes = [op for op in operations if op.object == read.object and _written(op) == [read.result]]
+        if writes and all(write.outcome == "fail" for write in writes):
+            write = writes[0]
+            message = (
+                f"a read shows {short(read.result)}, but node {write.node} had refused that {write.action} with "
+                f"{short(write.complete.error)}; refuse only what certainly had no effect: {anomaly.message}"
+            )
+            return replace(anomaly, message=message, events=[write.number, *anomaly.events])
+    return anomaly
+
+
+def _written(op: Operation) -> list[Any]:
+    if op.action == "cas" and isinstance(op.value, list):
+        return op.value[-1:]
+    return [op.value] if op.action == "write" else []
 
 
 def _call(op: Operation) -> Call:
