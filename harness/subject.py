@@ -267,7 +267,8 @@ def lacks(plan: Plan, subject: Subject) -> list[str]:
         reasons += sorted(
             {f"the previous version has no {entry.type}" for entry in plan.objects if not previous.has(entry)}
         )
-    wanted = {checker.offers for checker in CHECKERS.values() if {*checker.anomalies} & {*plan.expect.anomalies}}
+    finders = [[one.offers for one in CHECKERS.values() if name in one.anomalies] for name in plan.expect.anomalies]
+    wanted = {min(offers) for offers in finders if offers}  # a checker that needs nothing has ""
     return reasons + [f"{subject.name} does not offer {offer}" for offer in sorted(wanted - {"", *subject.offers})]
 
 

@@ -22,7 +22,7 @@ _EXCEPTION = re.compile(r"([A-Z]\w*(?:Error|Exception)): |(\w+): .*\(\S+:\d+\)$"
 class Serving(NamedTuple):
     """The nodes that served one action during the load.
 
-    `followers_refuse`: only one node served at a time, and each other one refused.
+    `followers_refuse`: only one node served at a time, it seldom changed, and each other one refused.
     """
 
     nodes: frozenset[int]
@@ -38,7 +38,9 @@ def serving(load: Sequence[Operation], action: str, core: Iterable[int], first_f
     calm = [op for op in asked if op.completed_at < first_fault]
     together = (all(op.ok for op in calm) and len({op.node for op in calm}) > 1) or any(_quick_changes(asked))
     refusing = {op.node for op in operations if is_refusal(op)}
-    return Serving(served, together, bool(served) and not together and len(set(core) - refusing) <= 1)
+    leaders = [op.node for op in asked if op.ok]
+    has_terms = _changes(leaders) * CHANGES < len(leaders)
+    return Serving(served, together, has_terms and not together and len(set(core) - refusing) <= 1)
 
 
 def _releases_by_holders(load: Sequence[Operation]) -> Iterator[Operation]:
@@ -56,7 +58,11 @@ def _quick_changes(operations: Sequence[Operation]) -> Iterator[bool]:
     stretch: list[int] = []
     for op in operations:
         stretch = [*stretch[1 - STRETCH :], op.node] if op.ok else []
-        yield sum(before != after for before, after in pairwise(stretch)) >= CHANGES
+        yield _changes(stretch) >= CHANGES
+
+
+def _changes(nodes: Sequence[int]) -> int:
+    return sum(before != after for before, after in pairwise(nodes))
 
 
 def exception_of(op: Operation) -> str | None:
@@ -67,4 +73,5 @@ def exception_of(op: Operation) -> str | None:
 
 def is_refusal(op: Operation) -> bool:
     """Whether the subject itself said no.  A read that timed out or raised an exception has failed, too."""
-    return op.outcome == "fail" and not (op.complete.error or "").startswith(_UNANSWERED) and not exception_of(op)
+    error = op.complete.error or "no answer"
+    return op.outcome == "fail" and not error.startswith(_UNANSWERED) and not exception_of(op)

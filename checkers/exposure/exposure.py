@@ -80,7 +80,7 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
             notes.append(f"fault {fault.entry.id} ({fault.entry.what}): {_nodes(fault.unused)} never wrote to the disk")
     answered = _answered(evidence)
     for what, least in (("writes", options.writes_min), ("reads", options.reads_min)):
-        if answered[what] < least and _is_expected(what, evidence):
+        if answered[what] < least and _is_expected(what, least, evidence):
             unknown.append(f"{answered[what]} {what} were answered under load, at least {least} are needed")
     figures: dict[str, Any] = {
         "faults": len(faults),
@@ -106,14 +106,14 @@ def _only_members(evidence: Evidence) -> bool:
     return not evidence.header.objects and any(check.name == "membership" for check in evidence.header.checks)
 
 
-def _is_expected(what: str, evidence: Evidence) -> bool:
+def _is_expected(what: str, least: int, evidence: Evidence) -> bool:
     """Whether the load has "reads", or "writes".  A user's workload may have only one of the two.
 
-    Final reads can judge a load of only writes.
+    Final reads can judge a load of only writes, unless the campaign asks for more reads.
     """
     if _only_members(evidence):
         return what == "reads"
-    if what == "writes" and not all(entry.workload for entry in evidence.header.objects):
+    if (what == "writes" or least > 1) and not all(entry.workload for entry in evidence.header.objects):
         return True
     kinds = _reads(evidence)
     sent = {kinds.get((op.object, op.action), "writes") for op in evidence.operations if op.invoke.by_client}

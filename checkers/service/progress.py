@@ -46,9 +46,10 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     slow = list(_stalls(requests.ended, _faults(evidence), load))
     begun, never = len(requests.ended) + len(requests.flying), len(requests.never_begun)
     if never > begun:
+        unanswered = [op for op in requests.ended if not op.ok and not is_refusal(op)]
+        hint = f"clients got {frequent_errors(unanswered)}" if unanswered else "lower the rate, or add clients"
         slow.append(
-            f"{never} of {never + begun} planned operations never began, because their clients were still waiting; "
-            "lower the rate, or add clients"
+            f"{never} of {never + begun} planned operations never began, because their clients still waited; {hint}"
         )
     busy = evidence.starvation(load)
     unknown: list[str | Doubt] = [busy.about(reason) if busy else reason for reason in slow]

@@ -20,6 +20,7 @@ from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.serving import Serving
+from checkers.evidence.spans import Span
 from checkers.service.errors import frequent_errors
 from checkers.verdict import Anomaly, CheckResult, Doubt, result
 from checkers.words import nodes
@@ -40,8 +41,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
             unknown, anomalies = [f"the adapter's recover failed: {error}", *(one.message for one in anomalies)], []
         else:
             notes.append("the cluster did not recover by itself: the adapter's recover was needed")
-    if evidence.too_busy:
-        unknown, anomalies = [*unknown, *(evidence.too_busy.about(anomaly.message) for anomaly in anomalies)], []
+    if busy := evidence.starvation(Span(evidence.healed, evidence.end)):
+        unknown, anomalies = [*unknown, *(busy.about(anomaly.message) for anomaly in anomalies)], []
     return result(NAME, anomalies, unknown=unknown, notes=notes)
 
 
@@ -56,12 +57,12 @@ def not_recovered(evidence: Evidence) -> Iterator[Anomaly]:
     crashed = {crash.node for crash in evidence.crashes}
     for (type, action, _), operations in tries.items():
         serving = evidence.serving(type, action)
-        stuck = unserving(serving, operations, evidence.header.core)
+        stuck = _unserving(serving, operations, evidence.header.core)
         if stuck - crashed and (serving.side_by_side or not crashed):
             yield _anomaly(evidence, action, [op for op in operations if op.node in stuck - crashed], serving)
 
 
-def unserving(serving: Serving, tries: Iterable[Operation], core: Iterable[int]) -> set[int]:
+def _unserving(serving: Serving, tries: list[Operation], core: Iterable[int]) -> set[int]:
     """The nodes that must still succeed in one of these tries."""
     tried = {op.node: False for op in tries} | {op.node: True for op in tries if op.ok}
     failing = {node for node in core if tried.get(node) is False}

@@ -400,11 +400,14 @@ def test_the_harness_judges_it_by_its_command_line_alone(campaign: str, validity
     if lacks:
         pytest.skip(", ".join(lacks))
     outcome = execute(plan, backend="local", subject=subject, directory=RunDirectory.in_store(tmp_path, campaign, 3))
+    if validity == "invalid" and outcome.verdict.load == "outside":  # the missing writes may then be late
+        notes = next(result.notes for result in outcome.verdict.results if result.checker == "durability")
+        assert "is absent from the final reads" in notes[0] and "no idle processor" in notes[0]
+        return
     assert outcome.verdict.validity == validity, outcome.verdict
     found = set(failing_anomalies(outcome.verdict))
-    lost = set() if validity == "valid" else {"durability/lost-write", "set_full/lost"}
-    assert found - {"convergence/diverged"} == lost  # a busy machine can hide only that the nodes differ
-    assert validity == "invalid" or not found
+    lost = set() if outcome.evidence.too_busy else {"durability/lost-write", "set_full/lost"}
+    assert found == ({"convergence/diverged", *lost} if validity == "invalid" else set())
     assert outcome.verdict.notes == [
         f"{checker} was not checked: naive-gset does not offer {needed}"
         for checker, needed in (("sessions", "visibility"), ("visibility", "visibility"), ("work", "work"))

@@ -150,7 +150,7 @@ def test_a_fault_that_bit_and_was_lifted_is_evidence(stages):
     ("load", "options", "said"),
     [
         ({"writes": 0}, {}, "0 writes were answered under load, at least 1 are needed"),
-        ({"reads": 0}, {}, "0 reads were answered under load, at least 1 are needed"),
+        ({"reads": 0}, {"reads_min": 2}, "0 reads were answered under load, at least 2 are needed"),
         ({"writes": 4}, {"writes_min": 5}, "4 writes were answered under load, at least 5 are needed"),
     ],
 )

@@ -101,7 +101,7 @@ def test_a_fault_without_an_effect_is_unknown():
     cluster = knhk.Cluster(nodes=2)
     with cluster.kill(0, 1), cluster.partition([0]):
         pass
-    with pytest.raises(knhk.CheckFailed, match="no visible effect"):
+    with pytest.raises(knhk.CheckFailed, match="no node sent a packet"):
         cluster.check()
     with pytest.raises(knhk.BadInput, match="has ended"):
         cluster.sleep(1)

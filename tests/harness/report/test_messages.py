@@ -59,8 +59,10 @@ def run(tmp_path, monkeypatch):
 def test_each_message_has_its_fate_and_the_run_is_the_same(run, fault, fate):
     result = run(fault)
     recorded = read_messages(result.path).messages
-    assert len(recorded) == 2 * sum(op.ok and op.writes for op in result.evidence.operations)
-    assert {message.fate for message in recorded} == {"delivered", fate}
+    operations = (*result.evidence.operations, *result.evidence.recovery)
+    assert len(recorded) == 2 * sum(op.ok and op.writes for op in operations)
+    last_writes = result.evidence.recovery[0].start_ns  # the run does not wait for their messages
+    assert {message.fate for message in recorded if message.sent < last_writes} == {"delivered", fate}
     assert all(0.49e9 <= message.sent <= 1.5e9 for message in recorded if message.fate == fate)
     assert execute(result.plan, subject=read_subject(Path("subject.toml"))).trace_hash == result.trace_hash
     page = run_page(read_run(result.path))

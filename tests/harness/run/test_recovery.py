@@ -185,3 +185,10 @@ def test_a_campaign_without_a_majority_is_skipped_for_linearizable_types(tmp_pat
     subject = read_subject(a_program(tmp_path, "async def start(node): ...", type=type))
     backlog = read_campaign(Path(harness.__file__).with_name("campaigns") / "network/backlog.toml")
     assert needs(backlog, Where(subject=subject), source="backlog") == reasons
+
+
+def test_a_refused_write_that_took_effect_is_named(tmp_path):
+    more = "async def write(self, key, value):\n    await OneCopy.write(self, key, value)\n"
+    more += "    if value % 3 == 0: raise Refused('too slow')\nSubject.write = write"
+    message = result_of(run(tmp_path, more=more), "linearizable").anomalies[0].message
+    assert "had refused that write with 'too slow'" in message

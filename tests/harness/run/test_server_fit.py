@@ -29,7 +29,8 @@ def test_a_minority_may_refuse_but_nearly_no_answers_do_not_pass():
     result = run(plan, "NeedsMajority")
     assert result.verdict.validity == "valid" and result_of(result, "membership").figures["views"] > 100
     result = run(plan, "SoonFull")
-    assert result.verdict.validity == "unknown" and "writes were answered" in result_of(result, "exposure").notes[0]
+    assert "writes were answered" in result_of(result, "exposure").notes[0]
+    assert result.verdict.validity == "invalid" and result_of(result, "recovery").anomalies[0].name == "not-recovered"
 
 
 def test_disks_are_wiped_only_if_the_server_tolerates_it():
