@@ -42,7 +42,7 @@ class PossibleCommits:
     """The number of commits that may have been made, one by each request with writes that did not certainly fail."""
 
     def __init__(self, evidence: Evidence) -> None:
-        asked = [one for one in (*evidence.operations, *evidence.unfinished) if one.writes]
+        asked = [one for one in (*evidence.operations, *evidence.unfinished, *evidence.recovery) if one.writes]
         writes = {one.invoke.op if one.invoke.request is None else one.invoke.request: one for one in asked}.values()
         self._begun = sorted(one.invoked_at for one in writes)
         self._failed = [one.completed_at for one in writes if one.complete.outcome == "fail"]

@@ -148,3 +148,11 @@ def test_traffic_that_was_not_counted_is_unknown():
     book.events.pop()
     found = book.judge("footprint", traffic_a_commit=300)
     assert found.validity == "unknown" and "[2]" in found.notes[0]
+
+
+def test_a_write_after_the_final_reads_is_a_commit_too():
+    book = worked(*ALL, commits=9)
+    assert book.judge("work", a_commit={"bytes_sent": 30}).validity == "invalid"
+    book.add(0, "last")
+    book.events[-2] = msgspec.structs.replace(book.events[-2], process="observer0.recovery")
+    assert book.judge("work", a_commit={"bytes_sent": 30}).validity == "valid"
