@@ -64,6 +64,8 @@ class Course:
     margin_s: float = 0.0
     """No run begins if less time than this is left."""
     begun: int = 0
+    busy: int = 0
+    """The batches that workers run now."""
     spent_s: float = 0.0
     longest_s: float = 0.0
     last: SeedResult | None = None
@@ -205,6 +207,7 @@ class _Loop:
             slow_s = max(3 * GRACE_S, BATCH_S + SLOWER * job.course.longest_s) if job.course.longest_s else inf
             job = job._replace(hangs_at=time.monotonic() + min(slow_s, LATE_S))
             self.running[workers.submit(job.call)] = queue, job
+            job.course.busy += queue is self._batches
         return size
 
     def _next_batch(self, left_s: float) -> Job | None:
@@ -265,6 +268,7 @@ class _Loop:
 
     def _returned(self, future: Future[Any], queue: deque[Job], job: Job) -> None:
         swept, course = self._swept, job.course
+        course.busy -= queue is self._batches
         error = BrokenExecutor("the scheduler has dropped it") if future.cancelled() else future.exception()
         if error is None:
             job.then(future.result())

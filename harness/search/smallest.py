@@ -27,7 +27,7 @@ from harness.explain.program_log import relevant_lines
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import final_lines, schedule_lines, size, targets
 from harness.explain.summary import summary_lines
-from harness.fit.fit import SIMULATOR, Where, lacking
+from harness.fit.fit import SIMULATOR, Where, fault_kinds, lacking
 from harness.plan.bundled import bundled
 from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
@@ -197,6 +197,13 @@ def smallest_size(run: Path | str | None) -> float:
     with suppress(BadInput):
         return size(read_plan(Path(run, SMALLEST, PLAN))) if run is not None else inf
     return inf
+
+
+def needed_faults(run: Path) -> frozenset[str]:
+    """Return the kinds of faults in the smallest schedule of a stored run.  There are none without such a schedule."""
+    with suppress(BadInput):
+        return frozenset().union(*fault_kinds(read_plan(run / SMALLEST / PLAN)).values())
+    return frozenset()
 
 
 def stored_lines(run: Path) -> list[str]:

@@ -10,6 +10,7 @@ The store knows which seeds have a verdict, so the next sweep into the same stor
 from __future__ import annotations
 
 import time
+from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import partial
@@ -29,11 +30,12 @@ from harness.search.loop import Course, Job, Until, Work, search
 from harness.search.results import Swept, failure_of
 from harness.search.seed import SeedResult, count_result
 from harness.search.shrink import BUDGET_S
-from harness.search.smallest import AT_ONCE_S, find_smallest, knhk
+from harness.search.smallest import AT_ONCE_S, find_smallest, knhk, needed_faults
 from harness.support.output import say
 
 SEARCHES = 3
-"""So many failures of one campaign with one anomaly are shrunk.  The later ones are only counted."""
+"""So many failures of one campaign with one anomaly are shrunk.  A later one is only counted, if it has all the faults
+that one of their smallest schedules needs.  Otherwise a bug that every power loss shows would hide all others."""
 LARGE_S = 60.0
 """A large campaign that was not named begins no run in the last LARGE_S, so that the sweep ends in time."""
 LARGE_SHARE = 4
@@ -112,11 +114,16 @@ def _next_run_s(course: Course) -> float:
 
 @dataclass
 class _Alike:
-    """Runs of one campaign with the same failure.  Those in `later` wait to be counted under `fingerprint`."""
+    """Runs of one campaign with the same failure.  Those in `later` wait until no search is `running`."""
 
     searches: int = 0
-    fingerprint: str | None = None
-    later: list[tuple[Course, SeedResult]] = field(default_factory=list)
+    running: int = 0
+    fingerprints: dict[frozenset[str], str] = field(default_factory=dict)
+    """The fingerprint of a smallest schedule, by the kinds of faults that it needs."""
+    later: deque[tuple[Course, SeedResult]] = field(default_factory=deque)
+
+    def explain(self, run: SeedResult) -> str | None:
+        return next((found for needed, found in self.fingerprints.items() if needed.issubset(run.kinds)), None)
 
 
 @dataclass
@@ -130,11 +137,13 @@ class _NewSeeds(Work):
         """Return the campaign that has had the least time for its weight.
 
         The swarms are one party and all others the other, so the swarms have their share from the first seconds on.
+        They have that share of the busy workers, too, because a run of another campaign may take minutes.
         """
         swarms = [course for course in courses if course.campaign.swarm]
         others = [course for course in courses if not course.campaign.swarm]
         ahead = sum(course.spent_s for course in swarms) < min(AHEAD_S, AHEAD_SHARE * self.seconds)
-        party = swarms if swarms and ahead else min(filter(None, (swarms, others)), key=_used)
+        crowded = sum(course.busy for course in others) > (1 - SWARM_SHARE) * sum(course.busy for course in courses)
+        party = swarms if swarms and (ahead or crowded) else min(filter(None, (swarms, others)), key=_used)
         return min(party, key=lambda course: (course.spent_s + _next_run_s(course)) / course.weight)
 
     def take(self, course: Course, run: SeedResult) -> None:
@@ -144,36 +153,44 @@ class _NewSeeds(Work):
             self._count(course, run)
         elif not run.lacking:
             alike = self.groups.setdefault((course.campaign.name, failure_of(run)), _Alike())
-            if alike.searches < SEARCHES:
+            alike.later.append((course, run))
+            self._sort(alike)
+
+    def _sort(self, alike: _Alike) -> None:
+        """Count each waiting run that a smallest schedule explains, and shrink the others one after the other."""
+        for _ in range(len(alike.later)):
+            course, run = alike.later.popleft()
+            explained = alike.explain(run)
+            if alike.searches < SEARCHES or not (explained or alike.running):
                 self._shrink(course, run, alike)
+            elif explained:
+                self._count(course, run, explained)
             else:
                 alike.later.append((course, run))
-                self._count_later(alike)
 
     def _shrink(self, course: Course, run: SeedResult, alike: _Alike) -> None:
         def then(found: tuple[str, str]) -> None:
-            alike.fingerprint, kept = found
+            failure, kept = found
+            alike.fingerprints.setdefault(needed_faults(Path(kept)).intersection(run.kinds), failure)
+            alike.running -= 1
             swept.unshrunk.remove(name)
             swept.kept_whole.pop(name, None)
-            if alike.fingerprint in swept.failures:
-                self._count(course, msgspec.structs.replace(run, kept=kept), alike.fingerprint)
+            if failure in swept.failures:
+                self._count(course, msgspec.structs.replace(run, kept=kept), failure)
             else:
-                swept.failures[alike.fingerprint] = course.campaign.name, course.where.backend
-                swept.kept[alike.fingerprint] = kept
-                say(f"{name}: {folded(alike.fingerprint)}", f"  {knhk('show', Path(kept))}")
-            self._count_later(alike)
+                swept.failures[failure] = course.campaign.name, course.where.backend
+                swept.kept[failure] = kept
+                say(f"{name}: {folded(failure)}", f"  {knhk('show', Path(kept))}")
+            self._sort(alike)
 
         swept, name = self.swept, f"{course.campaign.name} seed {run.seed}"
         alike.searches += 1
+        alike.running += 1
         swept.unshrunk.append(name)
         if run.kept is not None:
             swept.kept_whole[name] = run.kept
         call = partial(keep, course.campaign, run, course.where, self.store, swept.begun + self.seconds)
         self.shrinks.append(Job(course, [run.seed], call, then))
-
-    def _count_later(self, alike: _Alike) -> None:
-        while alike.fingerprint is not None and alike.later:
-            self._count(*alike.later.pop(), alike.fingerprint)
 
     def _count(self, course: Course, result: SeedResult, fingerprint: str = "") -> None:
         """Count a run in the store, and remove its directory if it has one.  Do nothing if the run must stay."""

@@ -75,6 +75,16 @@ def test_swarms_have_their_share_from_the_first_seconds():
     assert courses[-1].spent_s == 4 and all(course.spent_s for course in courses)
 
 
+def test_a_long_run_of_another_campaign_leaves_the_second_worker_to_the_swarms():
+    courses = [Course(campaign(name), Where(), iter(())) for name in ("halves", "kills", "swarm-gossip")]
+    _favour_swarms(courses)
+    work = _NewSeeds(courses, seconds=5)
+    courses[-1].spent_s = 100
+    assert work.choose(courses) is courses[0]
+    courses[0].busy = 1
+    assert work.choose(courses) is courses[-1]
+
+
 def with_swarm(type, **swarm):
     tables = {"name": "x", "shows": "-", "load": {"duration_s": 3}, "workloads": [{"type": type}], "swarm": swarm}
     return campaign_from(tables | {"fit": {"enabled": True, "round_s": 0.5}}, source="x")

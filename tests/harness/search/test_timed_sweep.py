@@ -14,7 +14,7 @@ from harness.plan.campaign import parse_campaign
 from harness.plan.reading import read_lines
 from harness.run.store import COUNTED, HISTORY, VERDICT, Counted, count_run
 from harness.search import loop, timed_sweep
-from harness.search.seed import run_batch
+from harness.search.seed import SeedResult, run_batch
 from harness.search.timed_sweep import Lane, Swept
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.harness.subjects.test_own_mesh import NODE
@@ -90,6 +90,28 @@ def test_of_equal_failures_one_is_kept_and_the_others_are_counted(sweep, tmp_pat
     assert {one.fingerprint for one in counted(tmp_path)} == {"tiny: valid, expected invalid"}
     assert main(["report", str(store)]) == EXIT_VALID
     assert f"Seen {len(counted(tmp_path)) + 1} times" in (store / "report" / "index.html").read_text()
+
+
+def test_a_failure_without_the_faults_of_the_known_ones_is_shrunk_too(tmp_path, monkeypatch):
+    monkeypatch.setattr(timed_sweep, "needed_faults", lambda run: frozenset([run.name]))
+    course = loop.Course(parse_campaign(TINY.encode(), source="tiny"), SIMULATOR, iter(()))
+    work = timed_sweep._NewSeeds([course], store=tmp_path / "store")
+    drawn = [["power loss", "pause"]] * 4 + [["pause", "partition"], ["partition"], ["pause", "power loss"]]
+    for seed, kinds in enumerate(drawn):
+        work.take(course, SeedResult(seed, "invalid", False, ["linearizable/not-linearizable"], 1, 1, [], kinds=kinds))
+    shrunk = []
+    while work.shrinks:
+        job = work.shrinks.popleft()
+        shrunk += job.seeds
+        needed = "power loss" if "power loss" in drawn[shrunk[-1]] else "partition"
+        job.then((f"needs {needed}", str(tmp_path / needed)))
+    assert shrunk == [0, 1, 2, 4]
+    assert [*work.swept.failures] == ["needs power loss", "needs partition"]
+    assert {run.seed: run.fingerprint for run in counted(tmp_path) if run.seed > 2} == {
+        3: "needs power loss",
+        5: "needs partition",
+        6: "needs power loss",
+    }
 
 
 def interrupts_and_cleans_up_slowly(_campaign, _result, _where, store, _until):
