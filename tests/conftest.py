@@ -18,6 +18,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from harness.plan.bundled import bundled
+from tests.skips import fail_if_unexpected
 
 # A job that a script has in the background ignores SIGINT, and so would every harness that a test starts.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -48,6 +49,14 @@ def pytest_configure() -> None:
     settings.load_profile(chosen_profile(environment=os.environ))
     gc.set_threshold(20_000)
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # numpy's threads spin at the start of each process
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport():
+    report = yield
+    if os.environ.get("CI") == "true":
+        fail_if_unexpected(report)
+    return report
 
 
 @pytest.fixture(scope="module", autouse=True)

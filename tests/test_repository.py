@@ -22,6 +22,7 @@ import yaml
 from hypothesis import settings
 from packaging.requirements import Requirement
 
+from tests import skips
 from tests.conftest import NIGHTLY_EXAMPLES, PROFILES, chosen_profile
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -275,6 +276,30 @@ def test_the_workflows_run_targets_of_the_makefile_and_a_mac() -> None:
         named = set(re.findall(r"\bmake (\w+)", str(workflow["jobs"])))
         assert named and named <= targets
     assert {"simulated", "local"} <= set(re.findall(r"\bmake (\w+)", str(workflows["ci"]["jobs"]["macos"])))
+
+
+@pytest.mark.parametrize(
+    ("reason", "root", "expected"),
+    [
+        ("no namespace can be made here: Operation not permitted", False, False),
+        ("only root can mount them", False, True),
+        ("only root can mount them", True, False),
+        ("containers: no Docker engine answers", True, True),
+    ],
+)
+def test_ci_expects_few_skips(reason, root, expected):
+    assert skips.is_expected(reason, root=root) == expected
+
+
+def test_an_unexpected_skip_becomes_a_failure():
+    report = pytest.TestReport("test", ("", 0, ""), {}, "skipped", ("file", 1, "Skipped: no namespaces"), "setup")
+    skips.fail_if_unexpected(report)
+    assert report.failed and "no namespaces" in report.longrepr
+
+
+def test_each_workflow_with_real_nodes_allows_user_namespaces():
+    for name in (".github/actions/machine/action.yml", "harness/templates/nightly.yml"):
+        assert "apparmor_restrict_unprivileged_userns=0" in (ROOT / name).read_text()
 
 
 # --- the profiles of tests/conftest.py ----------------------------------------------------------

@@ -15,24 +15,34 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with: { python-version: "3.11" }
+      - uses: ./.github/actions/machine
       - run: .ci/install
 
   test:
     runs-on: ubuntu-latest
     strategy:
-      matrix: { python: ["3.11", "3.12", "3.13"] }
+      fail-fast: false
+      matrix: { python: ["3.11", "3.12", "3.13", "3.14"] }
     steps:
       - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with: { python-version: "${{ matrix.python }}" }
-      - uses: actions/setup-go@v5
-        with: { go-version: stable }
+      - uses: ./.github/actions/machine
+        with: { python: "${{ matrix.python }}" }
       - run: make test PYTHON=python${{ matrix.python }}
 
-  # Written without having been run: no Mac was at hand.  Local processes need Linux today (/proc, timerfd), so that
-  # the second step skips every campaign, with this reason; it becomes a real one when the backend is ported.
+  # Only root can mount the disk images for power loss. One example needs Python 3.13.
+  root:
+    runs-on: ubuntu-latest
+    strategy:
+      fail-fast: false
+      matrix: { target: [test, examples ARGS=--no-skips] }
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/machine
+        with: { python: "3.13" }
+      - run: sudo git config --global safe.directory "$PWD"
+      - run: sudo --preserve-env=CI env "PATH=$PATH" make ${{ matrix.target }} PYTHON=python3.13
+
+  # Local processes need Linux (/proc, timerfd), so the second step skips every campaign, with this reason.
   macos:
     runs-on: macos-latest
     steps:
@@ -68,10 +78,7 @@ jobs:
             run: make containers
     steps:
       - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with: { python-version: "3.11" }
-      - uses: actions/setup-go@v5
-        with: { go-version: stable }
+      - uses: ./.github/actions/machine
       - if: matrix.backend == 'docker'
         run: |
           docker pull python:3.11-slim

@@ -13,10 +13,7 @@ jobs:
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with: { python-version: "3.11" }
-      - uses: actions/setup-go@v5
-        with: { go-version: stable }
+      - uses: ./.github/actions/machine
       - uses: actions/cache/restore@v4
         with:
           path: store/nights

@@ -90,6 +90,7 @@ def main(words: list[str]) -> int:
     parser.add_argument("--seed", type=int, action="append", help="may be repeated; default 1")
     parser.add_argument("--first", dest="runs", action="store_const", const=1, help="only each example's first run")
     parser.add_argument("--fetch", dest="runs", action="store_const", const=0, help="fetch, and run nothing")
+    parser.add_argument("--no-skips", action="store_true", help="exit with 1 if this machine cannot do a run")
     arguments = parser.parse_args(words)
     if unknown := [name for name in arguments.names if name not in EXAMPLES]:
         parser.error(f"there is no example {unknown[0]}; one of {', '.join(EXAMPLES)}")
@@ -99,7 +100,7 @@ def main(words: list[str]) -> int:
             counts[outcome] += 1
             print(f"{outcome:12}{line}", flush=True)
     print(f"{counts[HOLDS]} as expected, {counts[FAILED]} failed, {counts[SKIPPED]} skipped")
-    return 1 if counts[FAILED] else 0
+    return 1 if counts[FAILED] or (counts[SKIPPED] and arguments.no_skips) else 0
 
 
 if __name__ == "__main__":

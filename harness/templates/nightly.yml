@@ -23,15 +23,21 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with: { python-version: "3.11" }
-      # Also install here what your mesh needs.
+      # Real nodes need these tools, and user namespaces, which Ubuntu's AppArmor forbids by default.
+      - run: |
+          sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+          sudo apt-get update -qq
+          sudo apt-get install -y -qq iproute2 nftables e2fsprogs libfaketime strace
+      # Also install here what your system needs.
       - run: python -m pip install "${KNHK_SOURCE:?fill it in at the top of this workflow}"
       - uses: actions/cache/restore@v4
         with:
           path: ${{ env.NIGHTS }}
           key: knhk-nights-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: knhk-nights-
+      # A server's disk can lose power only under root. For that, begin with: sudo env "PATH=$PATH"
       - run: knhk nightly --for 15m
-      # A red night is kept and published, too.
+      # A red run is kept and published, too.
       - if: always()
         uses: actions/cache/save@v4
         with:

@@ -1,0 +1,19 @@
+name: machine
+description: Gives an Ubuntu runner what real nodes need.
+inputs:
+  python:
+    description: The version of Python.
+    default: "3.11"
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-python@v5
+      with: { python-version: "${{ inputs.python }}" }
+    - uses: actions/setup-go@v5
+      with: { go-version: stable, cache: false }
+    # Since Ubuntu 24.04, AppArmor allows no user namespaces by default.
+    - shell: bash
+      run: |
+        sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+        sudo apt-get update -qq
+        sudo apt-get install -y -qq iproute2 nftables e2fsprogs libfaketime strace

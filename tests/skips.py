@@ -1,0 +1,26 @@
+"""Which tests may be skipped in CI.  Any other skip fails there: a machine that lacks something would stay green."""
+
+import os
+import re
+
+EXPECTED = (
+    "only in the nightly profile",
+    "its seeds draw too few of them",
+    "its licence forbids some uses",
+    "names no folder with public histories",
+    "chromium is not installed",
+    "^containers: |^no image |[Cc]ompose",  # a stage of their own runs these tests
+)
+WITHOUT_ROOT = ("needs root|only root",)
+
+
+def is_expected(reason, *, root=None):
+    root = os.geteuid() == 0 if root is None else root
+    return any(re.search(pattern, reason) for pattern in (*EXPECTED, *(() if root else WITHOUT_ROOT)))
+
+
+def fail_if_unexpected(report):
+    if report.skipped and not hasattr(report, "wasxfail"):
+        reason = report.longrepr[2].removeprefix("Skipped: ")
+        if not is_expected(reason):
+            report.outcome, report.longrepr = "failed", f"tests/skips.py does not expect this skip in CI: {reason}"
