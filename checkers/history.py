@@ -76,6 +76,7 @@ accepted.
         started     {held}: the node's process has started. held is the number of commits that it had then, if known
         crashed, bad-exit   {error}: the process ended by itself; it did not end well when it was asked to
         recover     {error}: the adapter's `recover` has returned, or has failed with this error
+        excused, expected   {fault, why}: from now on the node may end, and is no core node; that excuse is over
         events-lost {}: some events of the node are missing in the history
         broke-contract   {error}: an answer of the node broke the node contract
         committed   {id, author, incarnation, seq, prev, deps, clock, operations, accuses}. A Byzantine node reports

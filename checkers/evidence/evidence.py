@@ -27,6 +27,7 @@ from msgspec.structs import replace
 
 from checkers.evidence.commits import Commits
 from checkers.evidence.elements import Elements
+from checkers.evidence.excuses import Excuses
 from checkers.evidence.load import NO_PROCESSOR as NO_PROCESSOR
 from checkers.evidence.load import Starved, doubt
 from checkers.evidence.operations import Operation
@@ -103,7 +104,14 @@ class Evidence:
         self._told: defaultdict[str, list[Told]] = defaultdict(list)
         self._offsets: dict[int, int] = {}
         self._serving: dict[tuple[str, str], Serving] = {}
+        self.excused = Excuses()
+        """The nodes that are excused at the end.  `header.core` does not have them."""
+        self.vouching = self.header.core
+        """The nodes whose acknowledged writes must survive: the core, with its excused nodes."""
+        self._excused_crashes: set[int] = set()
         self._read()
+        if (core := self.excused.core(self.header.core)) != self.header.core:
+            self.header = replace(self.header, core=core)
         if unplanned := [event.entry for _, event in self.faults if event.entry is not None]:
             entries = {entry.id: entry for entry in (*self.header.faults, *unplanned)}  # an event has the real nodes
             self.header = replace(self.header, faults=list(entries.values()))
@@ -166,6 +174,9 @@ class Evidence:
         self.recovery.reverse()
 
     def _tell(self, index: int, event: NodeEvent) -> None:
+        self.excused.take(event)
+        if event.name == "crashed" and event.node in self.excused:
+            self._excused_crashes.add(index)
         if event.name == "clock":
             self._offsets[event.node] = event.monotonic - event.t
         is_late = event.name in ("log", "exception")  # even the simulator records these after their time
@@ -217,7 +228,7 @@ class Evidence:
 
     @cached_property
     def crashes(self) -> list[Told]:
-        """The events "crashed", without those of nodes that refused a restart until an adapter's `recover` came."""
+        """The events "crashed", unless the node was excused, or refused a restart until an adapter's `recover` came."""
         recovered = max((call.number for call in self.told("recover") if not call.data.get("error")), default=0)
 
         def refused_restart(crash: Told) -> bool:
@@ -226,7 +237,8 @@ class Evidence:
             served = (op.invoked_at for op in self.operations if op.ok and op.object and op.node == crash.node)
             return len(earlier) > 1 and not any(earlier[-1] < number < crash.number for number in served)
 
-        return [crash for crash in self.told("crashed") if crash.number > recovered or not refused_restart(crash)]
+        crashes = (crash for crash in self.told("crashed") if crash.number not in self._excused_crashes)
+        return [crash for crash in crashes if crash.number > recovered or not refused_restart(crash)]
 
     def serving(self, type: str, action: str) -> Serving:
         """The nodes that served an action on the objects of a type during the load."""
@@ -314,7 +326,8 @@ class Evidence:
     @cached_property
     def reach(self) -> Reach:
         """The nodes that could reach each other, and when."""
-        return Reach(self.header, self.outages, {one.node: one.event.t for one in reversed(self.crashes)})
+        ends = [*self.crashes, *(end for end in self.told("crashed") if end.node in self.excused)]
+        return Reach(self.header, self.outages, {end.node: end.event.t for end in sorted(ends, reverse=True)})
 
     def objects(self, shows: Shows) -> list[str]:
         """The names of the objects whose reads the history records as `shows`: elements, number or value."""

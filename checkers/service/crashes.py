@@ -2,6 +2,7 @@
 
     `node-crashed`  a node died, and no fault of the harness killed it. The backend reports it as the event "crashed",
                     with the last output of the process.  A node may refuse a restart until the adapter's `recover`.
+                    A node may end while a fault excuses it (`checkers.evidence.excuses`).
     `bad-exit`      after the run, a node was asked to end, and did so with an error or too late
     `task-failed`   an exception ended a task of an asyncio program, and the program never awaited that task.  An
                     expected exception is only a note, and so is one in a callback or a connection handler.

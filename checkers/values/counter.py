@@ -147,7 +147,7 @@ def _final_bounds(evidence: Evidence, operations: list[Operation]) -> _Bounds:
         if one.invoke.action == "read" or one.complete.outcome == "fail":
             continue
         possible[one.invoke.action] += one.invoke.value
-        if one.ok and one.node in evidence.header.core and not evidence.wipes.may_lose(one):
+        if one.ok and one.node in evidence.vouching and not evidence.wipes.may_lose(one):
             certain[one.invoke.action] += one.invoke.value
             kept.add(one.invoked_at)
     lower = certain["increment"] - possible["decrement"]
@@ -159,7 +159,7 @@ def _final_bounds(evidence: Evidence, operations: list[Operation]) -> _Bounds:
     for op in sorted(operations, key=lambda op: op.invoked_at if op.writes else op.number, reverse=True):
         if op.invoked_at in kept:
             later[op.action] += op.value
-        elif op.ok and not (op.writes or op.final or evidence.wipes.may_lose(op)) and op.node in evidence.header.core:
+        elif op.ok and not (op.writes or op.final or evidence.wipes.may_lose(op)) and op.node in evidence.vouching:
             lower = max(lower, op.result + later["increment"] - possible["decrement"])
             upper = min(upper, op.result + possible["increment"] - later["decrement"])
     return _Bounds(lower, upper)

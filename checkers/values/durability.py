@@ -117,8 +117,7 @@ def check(evidence: Evidence, options: DurabilityOptions) -> CheckResult:
 
 def _vouched(evidence: Evidence, found: _Object, element: Element, adds: list[Operation]) -> list[Operation]:
     """The adds that core nodes acknowledged and that no remove can have removed, so they must not be lost."""
-    core = evidence.header.core
-    return [add for add in adds if add.ok and add.node in core and found.writes.protected(element, add)]
+    return [add for add in adds if add.ok and add.node in evidence.vouching and found.writes.protected(element, add)]
 
 
 def _lost(evidence: Evidence, found: _Object, element: Element, adds: list[Operation]) -> Anomaly | None:
@@ -186,7 +185,7 @@ def _shown_after(evidence: Evidence, found: _Object, element: Element, remove: O
             shown = _Shown(state.last_invoked, state.last_event)
         if shown is not None and shown.invoked > remove.complete.t:
             return remove.node, shown.event
-    for node in evidence.header.core if remove.node in evidence.header.core else ():
+    for node in evidence.header.core if remove.node in evidence.vouching else ():
         event, members = found.final.get(node, (-1, frozenset()))
         if element in members:
             return node, event

@@ -116,7 +116,7 @@ class _Set:
         self.staleness: dict[int, list[int]] = {}
         self.stalest: list[_Stale] = []
         self._operations = [one for one in evidence.on(name)[0] if one.ok]
-        self._core = evidence.header.core
+        self._core, self._vouching = evidence.header.core, evidence.vouching
         self._wipes = evidence.wipes
         self._known: dict[Element, int] = {}
         self._states: dict[int, SetState] = {}
@@ -203,7 +203,7 @@ class _Set:
             else:
                 staleness.append(0)
         self._shown_by.setdefault(node, set()).update(fresh)
-        if node in self._core:
+        if node in self._vouching:
             self._ever_shown.update(dict.fromkeys(fresh, True))
         else:
             for element in fresh:
@@ -247,7 +247,7 @@ class _Set:
     def _vouched(self, element: Element, adds: list[Operation]) -> list[Operation]:
         """The adds of which at least one must not be lost.  Empty if the element may rightly be absent."""
         acknowledged = [add for add in adds if add.ok and self.writes.protected(element, add)]
-        of_core = [add for add in acknowledged if add.node in self._core]
+        of_core = [add for add in acknowledged if add.node in self._vouching]
         shown_by_core = self._ever_shown.get(element, False) and not self.writes.removes.get(element)
         return of_core or (acknowledged or adds if shown_by_core else [])
 
@@ -257,9 +257,9 @@ class _Set:
         Each core node that acknowledged it must have been wiped since.  If there is none, one wiped core node is
         enough.
         """
-        if all(add.ok and add.node in self._core for add in vouched):
+        if all(add.ok and add.node in self._vouching for add in vouched):
             return all(map(self._wipes.may_lose, vouched))
-        return any(self._wipes.ever(node) for node in self._core)
+        return any(self._wipes.ever(node) for node in self._vouching)
 
     def by_node(self) -> dict[int, dict[str, int]]:
         """The outcomes of the elements on each node, without those that a client asked to remove.

@@ -47,6 +47,11 @@ class Observer:
     def poll_ns(self) -> int:
         return POLL_NS
 
+    @property
+    def core(self) -> tuple[int, ...]:
+        """The plan's core nodes that no fault excuses now."""
+        return tuple(self.recorder.excused.core(self.plan.core))
+
     def probes(self) -> list[Op]:
         """Return the operations to which converged nodes give equal answers."""
         return [Op(entry.name, entry.type, op.action, op.value) for entry in self.plan.objects for op in entry.compared]
@@ -102,7 +107,7 @@ class Observer:
             await sleep(self._backend, self.poll_ns)
         for op, reads in last:
             if not reads:
-                await self.survey(self.plan.core, op, final=True, writes=True)
+                await self.survey(self.core, op, final=True, writes=True)
 
     async def final_members(self) -> None:
         """Ask for the members until each core node lists the core and no node that has left, or the time is over."""
@@ -111,16 +116,16 @@ class Observer:
             return
         backend, question = self._backend, Op("", "", MEMBERS)
         agents = backend.agents()
-        live = {agents[node] for node in self.plan.core}
+        live = {agents[node] for node in self.core}
         gone = {agents[node] for node in nodes_under(Leave, self.plan.faults)}
         wait_ns = self.deadline_ns + int(check.options.get("within_s", WITHIN_S) * SECOND)
         until = backend.now() + wait_ns
         while backend.now() < until:
-            views = [answer.value or () for answer in (await self.survey(self.plan.core, question)).values()]
+            views = [answer.value or () for answer in (await self.survey(self.core, question)).values()]
             if all(live.issubset(view) and gone.isdisjoint(view) for view in views):
                 break
             await sleep(backend, wait_ns // MEMBERS_POLLS)
-        await self.survey(self.plan.core, question, final=True)
+        await self.survey(self.core, question, final=True)
 
     async def _unchanged(self) -> bool:
         """Wait until the nodes are equal.  Return whether they have the same state as before, or the time is over."""
@@ -152,7 +157,7 @@ class Observer:
         """
         backend = self._backend
         until = backend.now() + self.deadline_ns
-        answers = dict(await self.survey(self.plan.core, op, final=final))
+        answers = dict(await self.survey(self.core, op, final=final))
         while self.plan.recovery and (failed := [node for node in answers if answers[node].outcome != "ok"]):
             if len(failed) < len(answers) and self._followers_refuse(op):
                 return {node: answer for node, answer in answers.items() if node not in failed}

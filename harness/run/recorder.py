@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, TextIO
 
+from checkers.evidence.excuses import Excuses
 from checkers.history import (
     Complete,
     Event,
@@ -47,6 +48,7 @@ class Recorder:
         self._sets = SetReadEncoder()
         self._reads: dict[int, Invoke] = {}
         self.objects = {entry.name: entry for entry in header.objects}
+        self.excused = Excuses()
 
     def record(self, event: Event) -> None:
         """Append `event`.  A set that was read is given as a whole list.
@@ -100,6 +102,8 @@ class Recorder:
         if len(self._events) >= EVENTS_MAX:
             raise HistoryFull(f"a history holds at most {EVENTS_MAX} events")
         self._events.append(event)
+        if type(event) is NodeEvent:
+            self.excused.take(event)
         if self._writer is not None:
             self._write(lambda writer: writer.append(event))
 

@@ -54,7 +54,7 @@ class Recovery:
         observer, backend = self._observer, self._backend
         # The final reads may have used up the deadline, and a single request can fail by chance.
         until = max(self._healed + observer.deadline_ns, backend.now() + observer.deadline_ns // 2)
-        waiting = [(entry, step, self._plan.core) for entry, step in steps]
+        waiting = [(entry, step, self._observer.core) for entry, step in steps]
         for rounds in count(1):
             waiting = [(entry, step, await self._try(entry, step, nodes)) for entry, step, nodes in waiting if nodes]
             if not any(nodes for _, _, nodes in waiting):
@@ -109,7 +109,7 @@ class Recovery:
     async def operator(self) -> bool:
         """Call the adapter's `recover`, at most once in a run.  Return whether there is one, and it has returned."""
         has_operator, self._has_operator = self._has_operator, False
-        for node in self._plan.core if has_operator else ():
+        for node in self._observer.core if has_operator else ():
             answered, until = Future[Answer](), self._backend.now() + RECOVER_SECONDS * SECOND
             self._backend.invoke(node, Op("", "", RECOVER), answered.set)
             self._backend.call_at(until, partial(answered.set, Answer("info", error="time-out")))
