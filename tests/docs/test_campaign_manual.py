@@ -7,12 +7,16 @@ from pathlib import Path
 
 import msgspec
 
+from checkers.exposure.situations import SITUATIONS
 from faults.swarm import Swarm
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 
 MANUAL = (Path(__file__).parents[2] / "docs" / "campaigns.md").read_text()
-FIELDS = MANUAL.split("```toml\n")[1].split("```")[0]
+FIELDS = [
+    MANUAL.partition(heading)[2].split("```toml\n")[1].split("```")[0]
+    for heading in ("## Fields", "## Keys of the reference mesh")
+]
 LEAST = parse_campaign(b'name = "a"\nshows = "b"\n[[workloads]]\ntype = "orset"', source="least")
 
 
@@ -24,11 +28,26 @@ def leaves(table, place=""):
             yield place + key, value
 
 
+def fields(samples):
+    return {place: value for sample in samples for place, value in leaves(tomllib.loads(sample))}
+
+
+def test_the_page_begins_with_a_whole_campaign():
+    campaign = parse_campaign(MANUAL.split("```toml\n")[1].split("```")[0].encode(), source="docs")
+    plan = compile_campaign(campaign, 0, source="docs")
+    assert plan.operations and len(plan.faults) == 1
+
+
 def test_every_field_is_shown_with_its_default_unless_its_comment_says_otherwise():
     defaults = dict(leaves(json.loads(msgspec.json.encode(LEAST))))
-    assert dict(leaves(tomllib.loads(FIELDS))).keys() == defaults.keys()
-    shown = dict(leaves(tomllib.loads(re.sub(r"(?m)^.*#.*\b(default|required)\b.*$", "", FIELDS))))
+    assert fields(FIELDS).keys() == defaults.keys()
+    shown = fields(re.sub(r"(?m)^\w.*#.*\b(default|required)\b.*$", "", sample) for sample in FIELDS)
     assert "workloads.removes" in shown and shown == {place: defaults[place] for place in shown}
+
+
+def test_each_situation_has_a_row():
+    section = MANUAL.partition("### Situations")[2].partition("\n#")[0]
+    assert re.findall(r"^\| `(.*?)`", section, re.M) == list(SITUATIONS)
 
 
 def test_the_swarm_is_shown_with_its_defaults():

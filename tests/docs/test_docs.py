@@ -1,4 +1,4 @@
-"""What the documents show works: the example in docs/campaigns.md compiles, and every checker and campaign is named."""
+"""The manual's tables agree with the code, and its links lead somewhere."""
 
 import inspect
 import re
@@ -19,8 +19,7 @@ from harness.cli.parser import build_parser
 from harness.dev.bench.run import BENCHES
 from harness.plan import limits
 from harness.plan.bundled import bundled
-from harness.plan.campaign import OpenCampaign, Takes, parse_campaign, read_campaign
-from harness.plan.compiler import compile_campaign
+from harness.plan.campaign import OpenCampaign, Takes, read_campaign
 from harness.plan.workloads.owned_keys import Keys
 from harness.subjects.kinds import Offer
 from harness.subjects.subject import Subject, Tolerated
@@ -28,13 +27,6 @@ from harness.subjects.subject import Subject, Tolerated
 ROOT = Path(__file__).parents[2]
 PRODUCT = ("knhk_mesh", "harness", "faults", "checkers")
 SECONDS_MIN, SECONDS_MAX = 8, 120
-
-
-def test_the_example_of_every_field_compiles():
-    text = (ROOT / "docs" / "campaigns.md").read_text()
-    example = re.search(r"```toml\n(.*?)```", text, re.S).group(1)
-    plan = compile_campaign(parse_campaign(example.encode(), source="docs"), 1, source="docs")
-    assert plan.operations and plan.cluster.nodes == 4
 
 
 @pytest.mark.parametrize("name", CHECKERS)

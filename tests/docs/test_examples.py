@@ -78,7 +78,7 @@ def test_commands_have_options_campaigns_and_files_that_exist(page):
             assert find_project().campaign_file(campaign).is_file(), line
 
 
-@pytest.mark.parametrize("sample", [*blocks("checkers.md", "toml"), *blocks("campaigns.md", "toml")[1:]])
+@pytest.mark.parametrize("sample", [*blocks("checkers.md", "toml"), *blocks("campaigns.md", "toml")])
 def test_a_part_of_a_campaign_compiles(sample):
     campaign = parse_campaign(tomli_w.dumps(LEAST | tomllib.loads(sample)).encode(), source="docs")
     assert plan_for(campaign, 0, SIMULATOR, source="docs").operations
