@@ -65,7 +65,8 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
         """Return the file of a campaign, by its path or its name.  The project's names come before the bundled ones."""
         if named.is_file():
             return named
-        return self.own_campaigns().get(str(named)) or campaign_file(named)
+        own = self.own_campaigns()
+        return own.get(str(named)) or campaign_file(named, own)
 
     def backend(self, subject: Path | None) -> str:
         """Return the default backend: the simulator, unless it cannot run the project's subject.

@@ -27,6 +27,14 @@ NEEDS = {
     "alter": "alter",
 }
 """The numbers of a link fault, and the capability that a backend needs for each."""
+_SHARES = {
+    "duplicate": "duplicated frames",
+    "reorder": "reordered frames",
+    "late": "late frames",
+    "corrupt": "corrupted frames",
+    "replay": "replayed frames",
+    "alter": "altered frames",
+}
 
 
 class Link(LinksFault, frozen=True, tag="link"):
@@ -145,8 +153,15 @@ class LinkSpec(LinksSpec, frozen=True, tag="link"):
         numbers: dict[str, Any] = {name: getattr(self, name) for name in NEEDS}
         if not any(numbers.values()):
             raise FaultError("", f"changes nothing: set one of {', '.join(NEEDS)}")
-        said = ", ".join(f"{name} {value:g}" for name, value in numbers.items() if value)
+        said = ", ".join(_in_words(name, value) for name, value in numbers.items() if value)
         return Link(links=links, byzantine=bool(self.byzantine), **numbers), f"{said} on {where}"
+
+
+def _in_words(name: str, value: float) -> str:
+    """Return a number of a link fault as in "150 ms latency" or "2% late frames"."""
+    if name.endswith("_ms"):
+        return f"{value:g} ms {NEEDS[name]}"
+    return f"at most {value:g} kB/s" if name == "rate_kb_s" else f"{100 * value:g}% {_SHARES.get(name, name)}"
 
 
 def _between(pair: tuple[str, str], everywhere: Links, regions: Sequence[str]) -> Links:

@@ -75,6 +75,11 @@ def _duration(text: str) -> float:
     return seconds
 
 
+def seconds_or_duration(text: str) -> float:
+    """Return the seconds in a text such as 2m, or 120."""
+    return positive(text) if text.isdecimal() else _duration(text)
+
+
 def positive(text: str) -> int:
     try:
         number = int(text)

@@ -20,7 +20,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan
 from harness.project import find_project
 from harness.run.execution import Result, execute, meets
-from harness.run.store import HISTORY, VERDICT, RunDirectory, find, read_verdict
+from harness.run.store import HISTORY, PLAN, VERDICT, RunDirectory, find, read_verdict
 from harness.run.where import read_replay
 from harness.search.judge import Imports, expected, judge, judge_all, stored_history
 from harness.search.smallest import (
@@ -72,7 +72,7 @@ def _execute(plan: Plan, *, where: Where, store: Path, verbose: bool) -> int:
     directory = RunDirectory.in_store(store, plan.campaign, plan.seed)
     with share_of(plan.campaign) as tell:
         outcome = execute(plan, backend=where.backend, subject=where.subject, directory=directory, progress=tell)
-    say(outcome_line(outcome), *fitted_lines(plan.fitted))
+    say(outcome_line(outcome))
     _print_verdict(outcome.history, outcome.verdict, verbose=verbose)
     if outcome.trace_hash is not None:
         say(f"trace hash: {outcome.trace_hash}")
@@ -96,7 +96,8 @@ def _execute(plan: Plan, *, where: Where, store: Path, verbose: bool) -> int:
 def _print_verdict(history: History, verdict: Verdict, *, verbose: bool, all_figures: bool = False) -> None:
     if verbose or all_figures:
         head, *counters = verdict_lines(verdict, all_figures=all_figures)
-        say(head, *tested_lines(history, verdict), *counters, *exception_lines(history))
+        fitted = fitted_lines(history.header.plan.get("fitted", ()))
+        say(*fitted, head, *tested_lines(history, verdict), *counters, *exception_lines(history))
     else:
         say(*summary_lines(history, verdict))
     print_ticks(verdict)
@@ -186,11 +187,14 @@ def _check_all(store: Path, names: Sequence[str], imports: Imports, verbose: boo
 def show(path: Path, *, event: int | None) -> int:
     """Explain what a run has found, by its smallest schedule if `path` is a directory that has one.
 
-    With `event`, show the event in this line.
+    Of a store, explain the newest failure.  With `event`, show the event in this line.
     """
     from harness.explain.show import event_lines, explanation
-    from harness.report.stored import read_messages
+    from harness.report.stored import newest_failure, read_messages
 
+    if path.is_dir() and not any((path / name).is_file() for name in (HISTORY, PLAN)):
+        path = newest_failure(path)
+        say(f"the newest failure: {path}")
     whole = find(path, HISTORY)
     if event is not None:
         history = stored_history(whole)

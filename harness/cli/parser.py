@@ -25,6 +25,7 @@ from harness.cli.arguments import (
     add_subject,
     add_where,
     positive,
+    seconds_or_duration,
     seed_range,
 )
 from harness.fit.fit import Where
@@ -166,7 +167,12 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     shrink = parser.add("shrink", "search for the smallest schedule that shows what a run has found")
     shrink.add_argument("run", type=Path, help="the directory of a stored run")
     shrink.add_argument(
-        "--for", type=positive, default=60, dest="budget_s", metavar="SECONDS", help="processor time, default 60"
+        "--for",
+        type=seconds_or_duration,
+        default=60,
+        dest="budget_s",
+        metavar="TIME",
+        help="processor time, such as 90s or 5m; default 60s",
     )
     shrink.add_argument("--json", action="store_true", help="print the size of the schedule as one JSON line")
     shrink.set_defaults(call=lambda a: commands.shrink(a.run, budget_s=a.budget_s, as_json=a.json))
@@ -205,7 +211,13 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     serve.set_defaults(call=lambda a: commands.serve(a.store, address=a.address, port=a.port))
 
     show = parser.add("show", "explain what a stored run has found")
-    show.add_argument("run", type=Path, help="directory of a run, or a history.jsonl")
+    show.add_argument(
+        "run",
+        type=Path,
+        nargs="?",
+        default=project.store,
+        help="directory of a run, or a history.jsonl; default: the newest failure of the store",
+    )
     show.add_argument("--event", type=positive, metavar="LINE", help="show the event in this line, and its neighbours")
     show.set_defaults(call=lambda a: commands.show(a.run, event=a.event))
 
@@ -256,7 +268,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     nightly.add_argument("--jobs", type=positive, default=os.cpu_count() or 1, help="default: one for each processor")
     nightly.set_defaults(
         call=lambda a: search_commands.nightly(
-            seconds=a.seconds, subject=_subject(a), nights=a.nights, bugs=BUGS, jobs=a.jobs
+            seconds=a.seconds, subject=_subject(a), nights=a.nights, bugs=BUGS, jobs=a.jobs, verbose=a.verbose
         )
     )
 
@@ -325,8 +337,10 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
         command.add_argument("store", type=Path, nargs="?", default=project.store, help=STORE)
     for command in (run, replay, check, show, every, nightly, mutants, subject):
         command.add_argument("--json", action="store_true", help="print JSON lines; the text goes to stderr")
-    for command in (run, replay, check, sweep, every):
-        command.add_argument("-v", "--verbose", action="store_true", help="print the counters, notes and anomalies")
+    for command in (run, replay, check, sweep, every, nightly):
+        command.add_argument(
+            "-v", "--verbose", action="store_true", help="print all counters, notes, anomalies and skips"
+        )
     return parser
 
 

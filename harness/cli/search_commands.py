@@ -64,7 +64,7 @@ def sweep(
         results = [course.result for course in courses if course in ended or course.result.seeds]
         if results and not as_json:
             results.sort(key=lambda result: (bool(result.seeds), bool(result.unexpected), bool(result.smallest)))
-            say(*work.swept.coverage.lines(), *work.swept.untested)
+            say(*work.swept.coverage.lines(verbose=verbose), *work.swept.untested)
             for result in results:
                 say(*result.lines(verbose=verbose, explained=bool(result.smallest) or not results[-1].smallest))
     if unreadable is not None:
@@ -113,7 +113,7 @@ def timed_sweep(
     )
     for name, reason in others:
         swept.coverage.skip(name, where, reason)
-    say(*swept.coverage.lines())
+    say(*swept.coverage.lines(verbose=verbose))
     say(*swept.lines(), *(f"lost: {one}" for one in swept.lost), f"details: {knhk('report', store)}")
     for kept in sorted([*swept.kept.values(), *swept.kept_whole.values()], key=smallest_size)[: None if verbose else 1]:
         say("", *stored_lines(Path(kept)))
@@ -158,7 +158,7 @@ def campaigns(
     return code
 
 
-def nightly(*, seconds: float, subject: Path | None, nights: Path, bugs: Path, jobs: int) -> int:
+def nightly(*, seconds: float, subject: Path | None, nights: Path, bugs: Path, jobs: int, verbose: bool = False) -> int:
     """Search for failures for a time, and write a report that compares the night with earlier ones.
 
     Return 0 if the night is green.
@@ -167,7 +167,7 @@ def nightly(*, seconds: float, subject: Path | None, nights: Path, bugs: Path, j
     from harness.nightly.night_words import night_lines
 
     store, night = run_night(nights, seconds=seconds, subject=subject, bugs=bugs, jobs=jobs)
-    say(*night_lines(night, store))
+    say(*night_lines(night, store, verbose=verbose))
     say(f"the night is {'red' if night.red else 'green'}")
     record({**msgspec.structs.asdict(night), "red": night.red, "store": store})
     report(store)

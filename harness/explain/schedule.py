@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
+from itertools import groupby
 from math import inf
 
 from msgspec.structs import replace
@@ -11,12 +12,14 @@ from msgspec.structs import replace
 from checkers.service.crashes import TASK_FAILED
 from checkers.verdict import Verdict
 from checkers.words import clip, short
+from faults.kinds.custom import Custom
 from faults.kinds.kind import LinksFault
 from faults.kinds.leave import Leave
 from faults.kinds.restore import Restore
 from faults.kinds.skew import Skew
 from faults.kinds.small_frames import SmallFrames
 from faults.planned import At, PlannedFault, Trigger
+from harness.backends.support import kind_named
 from harness.explain.event_words import EventWords, between, request
 from harness.explain.figures import duration
 from harness.explain.leaders import changes, without_questions
@@ -109,23 +112,37 @@ def fingerprint(plan: Plan, verdict: Verdict) -> str:
         target += f" ({exception[0]})"
     if not 0 < size(plan) <= EVENTS_SHOWN:
         return target
-    events: list[PlannedOperation | PlannedFault] = [*without_questions(plan).operations, *plan.faults]
-    kinds = [_kind(one) for one in sorted(events, key=_time)]
-    return f"{target}: {', '.join(kinds)}"
+    return f"{target}: {', '.join(map(_kind, _steps(plan)))}"
 
 
-def folded(failure: str) -> str:
-    """Return a fingerprint for people: "add, add, add, kill" becomes "3 x add, kill"."""
-    return re.sub(r"\b([\w-]+)(?:, \1(?=,|$)){2,}", lambda run: f"{run[0].count(',') + 1} x {run[1]}", failure)
+def folded(failure: str, plans: Iterable[Plan] = ()) -> str:
+    """Return a fingerprint for people: "add, add, add, cut" becomes "3 x add, partition".
+
+    A fingerprint has "kill" also for a power loss.  The first of `plans` that has its steps tells which it was.
+    """
+    head, colon, kinds = failure.rpartition(": ")
+    same = (steps for steps in map(_steps, plans) if ", ".join(map(_kind, steps)) == kinds)
+    words = [*map(_word, next(same, []))] or ["partition" if kind == "cut" else kind for kind in kinds.split(", ")]
+    runs = [(word, len(list(run))) for word, run in groupby(words)]
+    return head + colon + ", ".join(f"{n} x {word}" if n > 2 else ", ".join([word] * n) for word, n in runs)
+
+
+def _steps(plan: Plan) -> list[PlannedOperation | PlannedFault]:
+    steps: list[PlannedOperation | PlannedFault] = [*without_questions(plan).operations, *plan.faults]
+    return sorted(steps, key=_time)
 
 
 def _kind(one: PlannedOperation | PlannedFault) -> str:
     return one.action if isinstance(one, PlannedOperation) else one.fault.__struct_config__.tag  # type: ignore[return-value]
 
 
-def _word(fault: PlannedFault) -> str:
-    """Stored fingerprints keep "cut"."""
-    return "partition" if _kind(fault) == "cut" else _kind(fault)
+def _word(step: PlannedOperation | PlannedFault) -> str:
+    """Return the kind as summaries name it, such as "partition" or "power loss".  Fingerprints keep `_kind`."""
+    if isinstance(step, PlannedOperation):
+        return step.action
+    if isinstance(step.fault, Custom):
+        return step.fault.name
+    return " + ".join(dict.fromkeys(map(kind_named, step.fault.needs()))) or _kind(step)
 
 
 def _time(one: PlannedOperation | PlannedFault) -> float:

@@ -93,19 +93,28 @@ def summary_lines(history: History, verdict: Verdict) -> list[str]:
     lines = [f"verdict: {verdict.validity}", *tested_lines(history, verdict)]
     if expected := history.header.plan.get("expect", {}).get("anomalies"):
         lines.append(f"  the campaign expects: {', '.join(expected)}")
+    lines += _applies(history, verdict)
     raised = [f"  {line}" for line in exception_lines(history)]
+    reasons = tuple(f"{name} was not checked" for name in history.header.left_out)
+    notes = [note for note in verdict.notes if not note.startswith(reasons)]
     if verdict.validity == "valid":
-        lines += [f"  note: {clip(note, MESSAGE_SHOWN)}" for note in verdict.notes]
+        lines += [f"  note: {clip(note, MESSAGE_SHOWN)}" for note in notes]
         for result in verdict.results:
             lines += [_head(result, measured(result)), *_notes(result.notes, _INDENT, 1)]
         return [*lines, *raised]
-    left_out = sorted(history.header.left_out)
-    reasons = tuple(f"{name} was not checked" for name in left_out)
-    lines += _notes([note for note in verdict.notes if not note.startswith(reasons)], "  ", NOTES_SHOWN)
-    if left_out:
-        lines.append(f"  not checked: {', '.join(left_out)}")
+    lines += _notes(notes, "  ", NOTES_SHOWN)
     lines += [_head(result, "") for result in verdict.results if result.validity == "valid"]
     return [*lines, *_unknown(verdict), *_invalid(verdict), *raised]
+
+
+def _applies(history: History, verdict: Verdict) -> list[str]:
+    """Return one line if checkers were left out, or if the campaign was fitted to the subject and the backend."""
+    left_out, changes = sorted(history.header.left_out), len(history.header.plan.get("fitted", ()))
+    parts = [f"the campaign with {counted(changes, 'change')}"] if changes else []
+    if left_out:
+        ran = len(verdict.results)
+        parts.append(f"{ran} of {ran + len(left_out)} checkers (not {', '.join(left_out)})")
+    return [f"  applies: {', and '.join(parts)}; --verbose says why"] if parts else []
 
 
 def tested_lines(history: History, verdict: Verdict | None = None) -> list[str]:

@@ -169,8 +169,9 @@ class Fitting:
                 f"no budget for availability: {subject.name} may refuse during and after faults", checks=checks
             )
         if self.notes and campaign.expect.validity == "valid":
-            claims = " and ".join(dict.fromkeys(spec.type for spec in campaign.workloads)) or CHECK
-            shows = f"{subject.name} keeps the claims of {claims} under the load and faults of {campaign.name}."
+            claims = " and ".join(dict.fromkeys(_claim(spec.type) for spec in campaign.workloads))
+            claims = claims or "the nodes agree on their members"
+            shows = f"In {subject.name}, {claims}, under the load and faults of {campaign.name}."
             self.campaign = replace(self.campaign, shows=shows, fit=replace(campaign.fit, shows=shows))
 
     def _fit_timeout(self) -> None:
@@ -305,6 +306,18 @@ class Fitting:
             budgets = ", ".join(f"{name} {value:g}" for name, value in options.items())
             note = f"half as many requests must succeed, because faults stop nodes (availability: {budgets})"
             self._change(note, checks=tuple(checks))
+
+
+def _claim(type: str) -> str:
+    """Return what the checkers demand of a type, as a clause."""
+    workload = workload_named(type)
+    if workload.linearizable:
+        return f"each {type} is linearizable"
+    if workload.owned:
+        return "all nodes learn the last write of each key's owner"
+    if workload.writes:
+        return f"each {type} converges to the result of its acknowledged writes"
+    return f"each {type} passes its checker" + (" and converges" if workload.converges else "")
 
 
 def _without(check: CheckSpec, names: Collection[str]) -> CheckSpec:

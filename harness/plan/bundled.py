@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from difflib import get_close_matches
 from pathlib import Path
 
 from harness.support.errors import BadInput
@@ -30,15 +32,17 @@ def in_topic(path: Path) -> Path | None:
     return None if found is None or path.exists() else found
 
 
-def campaign_file(named: Path) -> Path:
+def campaign_file(named: Path, others: Iterable[str] = ()) -> Path:
     """Return the file of the campaign that a user has named: by the name of a bundled campaign, or by a path.
 
     `named` is a path if it has a suffix or a folder, or if there is such a file.  A bundled campaign's path may
-    lack the topic.  Raises BadInput for the name of no bundled campaign.
+    lack the topic.  Raises BadInput for the name of no bundled campaign; its message may propose one of `others`.
     """
     if named.suffix or named.parent != Path() or named.is_file():
         return in_topic(named) or named
     known = bundled() | large()
     if named.name not in known:
-        raise BadInput(str(named), "", f"is no file, and no campaign has that name; one of {', '.join(known)}")
+        close = get_close_matches(named.name, [*others, *known])
+        hint = f"did you mean {' or '.join(close)}?" if close else "`knhk list` has the names"
+        raise BadInput(str(named), "", f"is no file, and no campaign has that name; {hint}")
     return known[named.name]

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
+from harness.explain.schedule import folded
 from harness.nightly.night import Part
 from harness.report.html import SIGNS, Markup, asset, command, data, joined, lines, page, table, tag, validity
 from harness.report.nights import Compared, by_urgency, sign
@@ -62,7 +63,7 @@ def _parts(night: Compared) -> Iterator[Markup]:
         yield tag("details", tag("summary", f"Skipped campaigns, for {count(len(skipped), 'reason')}"), reasons)
     if night.gone:
         yield tag("h2", "Not seen tonight")
-        yield tag("ul", *(tag("li", f"{name}: ", tag("strong", when)) for name, when in night.gone.items()))
+        yield tag("ul", *(tag("li", f"{folded(name)}: ", tag("strong", when)) for name, when in night.gone.items()))
 
 
 def _part(part: Part) -> list[str]:

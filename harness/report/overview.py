@@ -12,6 +12,7 @@ import msgspec
 from checkers.history import SubjectEntry
 from checkers.service.assertions import add_sometimes, never_satisfied, sometimes_of
 from checkers.verdict import Validity
+from harness.explain.schedule import folded
 from harness.explain.untested import untested
 from harness.plan.reading import read_lines
 from harness.report.nights import Compared, by_urgency, compared, sign
@@ -254,7 +255,7 @@ def markdown(overview: Overview) -> str:
     ]
     lines += [f"- unreadable: {_literal(one)}" for one in overview.unreadable]
     if night is not None:
-        lines += [f"- not seen tonight: {_literal(name)}: {when}" for name, when in night.gone.items()]
+        lines += [f"- not seen tonight: {_literal(folded(name))}: {when}" for name, when in night.gone.items()]
         lines += ["", "| trend | tonight | median before |", "|---|--:|--:|"]
         lines += [f"| {one.name} | {number(one.values[-1])} | {number(one.before)} |" for one in night.trends]
     if rows := untested_rows(overview):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import UTC, datetime
 from filecmp import cmp
 from pathlib import Path
@@ -25,7 +26,7 @@ from harness.run.store import HISTORY, LATEST, MESSAGES, PLAN, RETRIED, VERDICT,
 from harness.search.judge import stored_history
 from harness.search.smallest import SMALLEST, UNFINISHED, knhk
 from harness.subjects.subject import REFERENCE
-from harness.support.errors import BadInput
+from harness.support.errors import BadInput, require
 
 NOT_RECORDED = SubjectEntry("not recorded")
 """Stands for the subject of a run whose files do not name it."""
@@ -112,6 +113,24 @@ def unknown_notes(verdict: Verdict) -> list[str]:
 def run_directories(store: Path) -> list[Path]:
     """The directories of all runs in a store."""
     return [plan.parent for plan in sorted(store.glob(f"*/*/{PLAN}")) if not _is_alias(plan.parent)]
+
+
+def newest_failure(store: Path) -> Path:
+    """The newest run below `store` with an unexpected verdict, also of a nightly run.  Raises BadInput.
+
+    An unknown run is chosen only if there is no other failure.
+    """
+    runs = [path.parent for path in store.rglob(VERDICT) if path.parent.name not in (SMALLEST, LATEST)]
+    unknown = []
+    for run in sorted(runs, key=lambda run: run.name, reverse=True):
+        with suppress(BadInput):
+            verdict = _verdict(run / VERDICT)
+            if not (run / RETRIED).exists() and not meets(read_plan(run / PLAN).expect, verdict):
+                if verdict.validity != "unknown":
+                    return run
+                unknown.append(run)
+    require(bool(unknown), str(store), "", "has no failed run; name the directory of a run")
+    return unknown[0]
 
 
 def _is_alias(run: Path) -> bool:

@@ -5,6 +5,7 @@ A kind of fault counts as tested only if such a fault took effect in a run whose
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable
 
@@ -18,6 +19,8 @@ from harness.search.seed import SeedResult
 
 NAMES_SHOWN = 4
 EXCEPTIONS_MAX = 200
+SKIPS_SHOWN = 3
+NO_EFFECT = "no run showed their effect"
 
 
 class Coverage(msgspec.Struct):
@@ -71,8 +74,10 @@ class Coverage(msgspec.Struct):
         add_sometimes(self.sometimes, other.sometimes)
         self._allow(other.impossible)
 
-    def lines(self) -> list[str]:
-        """Return the summary.  The first line begins with "tested: "."""
+    def lines(self, *, verbose: bool = True) -> list[str]:
+        """Return the summary.  The first line begins with "tested: ".  Without `verbose`, many skips are counted."""
+        if not verbose:
+            return brief(self.lines())
         places = [
             f"{_count(len(runs), 'campaign')} in {_count(sum(runs.values()), 'run')} on {backend}"
             for backend, runs in self.runs.items()
@@ -85,7 +90,7 @@ class Coverage(msgspec.Struct):
             else "tested: nothing"
         ]
         lines.append(f"faults that took effect: {', '.join(sorted(self.kinds)) or 'none'}")
-        untested = {kind: why or "no run showed their effect" for kind, why in self.impossible.items()}
+        untested = {kind: why or NO_EFFECT for kind, why in self.impossible.items()}
         for reason, kinds in _by_reason(untested, but=self.kinds).items():
             lines.append(f"faults not tested: {', '.join(kinds)}: {reason}")
         if self.fitted:
@@ -113,6 +118,27 @@ class Coverage(msgspec.Struct):
     def _allow(self, impossible: dict[str, str | None]) -> None:
         for kind, reason in impossible.items():
             self.impossible[kind] = reason and self.impossible.get(kind, reason)
+
+
+def brief(lines: Iterable[str]) -> list[str]:
+    """Fold the reasons in the lines of a summary: one line for impossible faults, and one for skipped campaigns.
+
+    It takes lines, because a nightly run keeps its summary as text.  The report of a store has the reasons.
+    """
+    lines = list(lines)
+    faults = [line for line in lines if line.startswith("faults not tested: ") and not line.endswith(NO_EFFECT)]
+    skips = [line for line in lines if line.startswith("skipped ")]
+    folds: dict[str, list[str]] = {}
+    if len(faults) > 1:
+        kinds = sorted(kind for line in faults for kind in line.split(": ")[1].split(", "))
+        folds |= {line: [] for line in faults} | {faults[0]: [f"faults not possible here: {', '.join(kinds)}"]}
+    if len(skips) > SKIPS_SHOWN:
+        names = [line.partition(": ")[0] for line in skips]
+        more = sum(int(found[1]) for name in names if (found := re.search(r" and (\d+) more$", name)))
+        campaigns = _count(more + sum(len(name.split(", ")) for name in names), "campaign")
+        count = f"skipped: {campaigns}, for {_count(len(skips), 'reason')}; --verbose and the report list them"
+        folds |= {line: [] for line in skips} | {skips[0]: [count]}
+    return [short for line in lines for short in folds.get(line, [line])]
 
 
 def _by_reason(reasons: dict[str, str], *, but: Iterable[str]) -> dict[str, list[str]]:

@@ -68,7 +68,7 @@ class SweepResult(msgspec.Struct):
             head += f"; {reached_line(self.situations)}"
         if self.skipped:
             head += f"; {len(self.skipped)} seeds skipped: {next(iter(self.skipped.values()))}"
-        if self.fitted and not self.unexpected:  # a failure lists its own
+        if verbose and self.fitted and not self.unexpected:  # a failure lists its own
             head += f"; fitted: {'; '.join(self.fitted)}"
         shown = self.shown if explained else None
         if verbose:

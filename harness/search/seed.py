@@ -213,7 +213,9 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         anomalies=failing_anomalies(verdict),
         virtual_s=outcome.virtual_s,
         wall_s=outcome.wall_s,
-        lines=[] if outcome.as_expected else _explain(outcome, verdict_lines(verdict), kept),
+        lines=[]
+        if outcome.as_expected
+        else _explain(outcome, [*fitted_lines(outcome.plan.fitted), *verdict_lines(verdict)], kept),
         summary=[] if outcome.as_expected else _explain(outcome, summary_lines(outcome.history, verdict), kept),
         kept=kept,
         faults=(sum(count > 0 for count in hits.values()), len(hits)),
@@ -261,5 +263,5 @@ def _make_directory(store: Path | None, plan: Plan) -> tuple[RunDirectory | None
 
 
 def _explain(outcome: Result, verdict: list[str], kept: str | None) -> list[str]:
-    lines = [outcome_line(outcome), *fitted_lines(outcome.plan.fitted), *verdict]
+    lines = [outcome_line(outcome), *verdict]
     return [*lines, f"run: {kept}"] if kept else lines

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from math import inf
 from pathlib import Path
@@ -197,6 +197,13 @@ def smallest_size(run: Path | str | None) -> float:
     with suppress(BadInput):
         return size(read_plan(Path(run, SMALLEST, PLAN))) if run is not None else inf
     return inf
+
+
+def shown_plans(runs: Iterable[Path]) -> Iterator[Plan]:
+    """Yield the plan that the fingerprint of each stored run was made of: its smallest schedule, or else its own."""
+    for run in runs:
+        with suppress(BadInput):
+            yield read_plan((run / SMALLEST if (run / SMALLEST / PLAN).is_file() else run) / PLAN)
 
 
 def needed_faults(run: Path) -> frozenset[str]:

@@ -30,7 +30,7 @@ from harness.search.loop import Course, Job, Until, Work, search
 from harness.search.results import Swept, failure_of
 from harness.search.seed import SeedResult, count_result
 from harness.search.shrink import BUDGET_S
-from harness.search.smallest import AT_ONCE_S, find_smallest, knhk, needed_faults
+from harness.search.smallest import AT_ONCE_S, find_smallest, knhk, needed_faults, shown_plans
 from harness.support.output import say
 
 SEARCHES = 3
@@ -180,7 +180,7 @@ class _NewSeeds(Work):
             else:
                 swept.failures[failure] = course.campaign.name, course.where.backend
                 swept.kept[failure] = kept
-                say(f"{name}: {folded(failure)}", f"  {knhk('show', Path(kept))}")
+                say(f"{name}: {folded(failure, shown_plans([Path(kept)]))}", f"  {knhk('show', Path(kept))}")
             self._sort(alike)
 
         swept, name = self.swept, f"{course.campaign.name} seed {run.seed}"

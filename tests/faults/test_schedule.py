@@ -46,7 +46,7 @@ def compiled(*specs: FaultSpec, seed: int = 7, nodes: int = 5) -> list[PlannedFa
         (
             'fault="link"\nbetween=["us","ap"]\nloss=0.5',
             Link(links=((2, 4), (3, 4), (4, 2), (4, 3)), loss=0.5),
-            "loss 0.5 on us and ap",
+            "50% loss on us and ap",
         ),
         ('fault="pause"\nnodes=[3,1]', Pause(nodes=(1, 3)), "pause node 1, 3"),
         ('fault="kill"\nnodes=[0]\ndisk="torn"', Kill(nodes=(0,), disk="torn"), "kill node 0 with a torn write"),

@@ -100,7 +100,7 @@ def test_commands_use_the_settings_from_a_subdirectory(mesh, knhk, monkeypatch):
     tested, faults, *others = printed.splitlines()
     assert (code, tested) == (0, "tested: my-mesh, 1 campaign in 2 runs on sim")
     assert faults == "faults that took effect: power loss"
-    assert any(line.startswith("faults not tested: byzantine: my-mesh") for line in others)
+    assert any(line.startswith("faults not possible here: byzantine") for line in others)
     assert [run.subject.identity for run in read_lines(Path("../store", COUNTED), Counted)] == [
         ("my-mesh", "subject.toml")
     ] * 2

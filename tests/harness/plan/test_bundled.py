@@ -27,8 +27,8 @@ def test_a_file_comes_before_a_bundled_campaign_and_a_directory_does_not(tmp_pat
     assert campaign_file(Path("kills")) == Path("kills")
 
 
-def test_a_name_that_is_not_there_is_told_with_those_that_are():
-    with pytest.raises(BadInput, match=r"^halfs: is no file, and no campaign has that name; one of .*, halves, "):
+def test_a_name_that_is_not_there_is_told_with_the_nearest():
+    with pytest.raises(BadInput, match=r"^halfs: is no file, and no campaign has that name; did you mean halves\?$"):
         campaign_file(Path("halfs"))
 
 

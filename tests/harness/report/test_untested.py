@@ -45,7 +45,7 @@ def test_the_notes_of_the_checkers_are_recognised():
 @pytest.mark.parametrize("command", [("run",), ("sweep", "--seeds", "0-1")], ids=["stored", "counted"])
 def test_the_report_names_the_checkers_that_the_terminal_names(command, tmp_path, capsys):
     (campaign := tmp_path / "small.toml").write_text(SMALL)
-    assert main(["run", str(campaign), *SUBJECT, "--store", str(tmp_path / "other")]) == 0
+    assert main(["run", str(campaign), *SUBJECT, "--store", str(tmp_path / "other"), "--verbose"]) == 0
     notes = re.findall(r"note: (\w+ was not checked: .*)", capsys.readouterr().out)
     assert notes and main([*command, str(campaign), *SUBJECT, "--store", str(tmp_path / "store")]) == 0
     index = write_report(tmp_path / "store")

@@ -86,7 +86,7 @@ def test_the_mesh_in_the_document_is_one(capsys, tmp_path, own):
 def test_the_example_is_valid(capsys, tmp_path, campaign):
     code, said = run(capsys, tmp_path, campaign, EXAMPLE / "subject.toml")
     assert code == 0 and "verdict: valid" in said
-    assert "visibility was not checked: gossip-log does not offer visibility" in said
+    assert re.search(r"applies: .* checkers \(not .*visibility", said)
 
 
 def test_the_bug_in_the_example_is_found(capsys, tmp_path):
