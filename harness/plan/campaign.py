@@ -205,7 +205,7 @@ class Fit(_Table, frozen=True):
 
     A campaign that is `only` for "gossip" asks what no majority can give, and is skipped for a subject that needs one.
     One that is `only` for "majority" is skipped for all others.  `round_s` is the subject's round for which the
-    campaign's times were written.
+    campaign's times were written.  A timed sweep runs the `first` campaigns before the other bundled ones.
     """
 
     enabled: bool = False
@@ -215,6 +215,7 @@ class Fit(_Table, frozen=True):
     expect: Expect = Expect()
     only: Literal["", "gossip", "majority"] = ""
     round_s: Annotated[float, limits.ROUND_S] = 1.0
+    first: bool = False
 
 
 class Campaign(_Table, frozen=True):

@@ -90,9 +90,14 @@ def sweep_for(
     return swept
 
 
-def _rank(campaign: Campaign) -> tuple[bool, bool]:
-    """A short sweep reaches only the first campaigns: the user's, and then those that aim at the leader."""
-    return campaign.fit.enabled, not any(getattr(spec, "leader", False) for spec in campaign.faults)
+def _rank(campaign: Campaign) -> tuple[bool, bool, bool]:
+    """A short sweep reaches only a few campaigns: the user's, the `first` ones, then those that aim at the leader."""
+    aimed = any(getattr(spec, "leader", False) for spec in campaign.faults)
+    return campaign.fit.enabled, not campaign.fit.first, not (campaign.fit.first or aimed)
+
+
+def _is_due(course: Course) -> bool:
+    return course.campaign.fit.first and not course.begun and not has_virtual_time(course.where.backend)
 
 
 def _favour_swarms(courses: Sequence[Course]) -> None:
@@ -138,12 +143,15 @@ class _NewSeeds(Work):
 
         The swarms are one party and all others the other, so the swarms have their share from the first seconds on.
         They have that share of the busy workers, too, because a run of another campaign may take minutes.
+        On real nodes that share would leave a short sweep too little for the `first` campaigns, so these do not wait.
         """
         swarms = [course for course in courses if course.campaign.swarm]
         others = [course for course in courses if not course.campaign.swarm]
         ahead = sum(course.spent_s for course in swarms) < min(AHEAD_S, AHEAD_SHARE * self.seconds)
         crowded = sum(course.busy for course in others) > (1 - SWARM_SHARE) * sum(course.busy for course in courses)
         party = swarms if swarms and (ahead or crowded) else min(filter(None, (swarms, others)), key=_used)
+        if any(map(_is_due, others)) and not (swarms and ahead):
+            party = others
         return min(party, key=lambda course: (course.spent_s + _next_run_s(course)) / course.weight)
 
     def take(self, course: Course, run: SeedResult) -> None:

@@ -11,7 +11,7 @@ from harness.fit.fit import Where, needs, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.search.loop import Course, Until, Work, search
-from harness.search.timed_sweep import _favour_swarms, _NewSeeds
+from harness.search.timed_sweep import _favour_swarms, _NewSeeds, _rank
 from harness.subjects.subject import read_subject
 
 EXAMPLES = Path(__file__).parents[3] / "docs" / "examples"
@@ -83,6 +83,18 @@ def test_a_long_run_of_another_campaign_leaves_the_second_worker_to_the_swarms()
     assert work.choose(courses) is courses[0]
     courses[0].busy = 1
     assert work.choose(courses) is courses[-1]
+
+
+def test_ten_minutes_of_one_real_cluster_reach_the_campaigns_that_find_most():
+    campaigns = sorted(map(campaign, bundled().keys() - {"swarm-gossip"}), key=lambda one: (_rank(one), one.name))
+    courses = [Course(one, Where("local"), iter(())) for one in campaigns]
+    _favour_swarms(courses)
+    work, order = _NewSeeds(courses, seconds=600), []
+    for _ in range(10):
+        course = work.choose(courses)
+        course.spent_s, course.begun = course.spent_s + 60, course.begun + 1
+        order.append(course.campaign.name)
+    assert order == ["swarm-consensus", "lagging-follower", "long-splits", "outages", *["swarm-consensus"] * 6]
 
 
 def with_swarm(type, **swarm):
