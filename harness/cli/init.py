@@ -1,4 +1,4 @@
-"""The command `init`: gives a project its settings, a small mesh, a campaign and a nightly workflow.
+"""The command `init`: gives a project its settings, an example, a campaign and a nightly workflow.
 
 It creates only missing files.  Its one change to an existing file is a table at the end of pyproject.toml.
 """
@@ -110,7 +110,7 @@ def _table_in(content: bytes, path: Path) -> _Table | None:
 def _add_example(directory: Path, table: _Table, template: str) -> str | None:
     """Write a campaign, and a subject with its program, unless the project has such.  Return a new program."""
     if not table.subject:
-        say("no example mesh: [tool.knhk] names no subject")
+        say("no example: [tool.knhk] names no subject")
         return None
     if table.folders and all(path.name == CAMPAIGN for path in (directory / table.folders[0]).glob("*.toml")):
         _create(directory, Path(table.folders[0], CAMPAIGN), read_bytes(TEMPLATES / CAMPAIGN))
@@ -118,7 +118,7 @@ def _add_example(directory: Path, table: _Table, template: str) -> str | None:
     subject, example = Path(table.subject), read_bytes(TEMPLATES / description)
     _create(directory, subject, example)
     if not (directory / subject).is_file() or read_bytes(directory / subject) != example:
-        say("no example mesh: the project has its own subject")
+        say("no example: the project has its own subject")
         return None
     new = [_create(directory, subject.with_name(name), read_bytes(TEMPLATES / files[name])) for name in files]
     return next(iter(files)) if all(new) else None

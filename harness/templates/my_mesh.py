@@ -1,6 +1,6 @@
-"""A small mesh of grow-only sets.  Each author has a log of adds, and peers send each other the adds that they lack.
+"""Replicated grow-only sets.  Each author has a log of adds, and peers send each other the adds that they lack.
 
-A node does no I/O: the harness calls it, and carries out the effects that it yields (`pydoc harness.node`).
+A node does no I/O: the harness calls it, and carries out the effects that it yields (`pydoc knhk.node`).
 
 To see a failure, set ACKNOWLEDGE_EARLY to True and run `pytest`.
 """
@@ -10,9 +10,9 @@ from collections import defaultdict
 from collections.abc import Iterator
 from itertools import islice
 
-from harness.node import Answer, Config, Effect, Instant, Persist, Request, Send, SetTimer
+from knhk.node import Answer, Config, Effect, Instant, Persist, Request, Send, SetTimer
 
-ACKNOWLEDGE_EARLY = False  # True is a bug: a power cut then loses acknowledged writes
+ACKNOWLEDGE_EARLY = False  # True is a bug: a power loss then loses acknowledged writes
 FRAME_BYTES = 48_000
 FRAMES_PER_EXCHANGE = 8
 

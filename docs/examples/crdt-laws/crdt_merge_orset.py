@@ -2,7 +2,7 @@
 
 from crdt_merge.core import ORSet
 
-from checkers.laws import Replica, laws
+from knhk import Replica, laws
 
 
 class Set(Replica):

@@ -2,7 +2,7 @@
 
 from crdts import PNCounter, ScalarClock
 
-from checkers.laws import Replica, laws
+from knhk import Replica, laws
 
 
 class Counter(Replica):

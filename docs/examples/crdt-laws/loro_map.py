@@ -2,7 +2,7 @@
 
 import loro
 
-from checkers.laws import Replica, laws
+from knhk import Replica, laws
 
 
 class LoroMap(Replica):

@@ -2,7 +2,7 @@
 
 from py3crdt.orset import ORSet
 
-from checkers.laws import Replica, laws
+from knhk import Replica, laws
 
 
 class Set(Replica):

@@ -5,7 +5,7 @@ pycrdt 0.14.0 to 0.14.13 loses a write of the map when updates arrive out of ord
 
 import pycrdt
 
-from checkers.laws import Replica, laws
+from knhk import Replica, laws
 
 
 class YMap(Replica):

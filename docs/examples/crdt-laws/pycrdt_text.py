@@ -2,7 +2,7 @@
 
 import pycrdt
 
-from checkers.laws import Replica, laws
+from knhk import Replica, laws
 
 
 class YText(Replica):
