@@ -34,7 +34,9 @@ not_in_nav: |
 nav:
   - Overview: index.md
   - Concepts: concepts.md
-  - Tutorial: tutorial.md
+  - Tutorials:
+      - A server: tutorial.md
+      - An asyncio program: tutorial-asyncio.md
   - Findings: findings.md
   - Comparison: comparison.md
   - Guides:

@@ -20,10 +20,10 @@ from tests.harness.namespaces.servers_here import needs_namespaces
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
 LEAST = {"name": "a", "shows": "b", "workloads": [{"type": "gset"}]}
-MYMESH = """
+MYSETS = """
 from async_set import AsyncSet, Journal
 
-class Mesh(AsyncSet):
+class Sets(AsyncSet):
     def __init__(self, listen, seeds, path):
         super().__init__(Journal(path / "journal"), listen[0], [ip for ip, _ in seeds], secret=b"")
 
@@ -100,9 +100,9 @@ def test_the_samples_of_subjects_and_settings_are_read(tmp_path, monkeypatch):
 
 def test_the_adapter_of_an_asyncio_program(tmp_path):
     (tmp_path / "async_set.py").write_text((DOCS / "examples/async-set/async_set.py").read_text())
-    (tmp_path / "mymesh.py").write_text(MYMESH)
+    (tmp_path / "mysets.py").write_text(MYSETS)
     (tmp_path / "adapter.py").write_text(blocks("asyncio.md", "python")[0])
-    (tmp_path / "subject.toml").write_text('name = "mymesh"\nadapter = "adapter.py"\ntypes = ["gset"]')
+    (tmp_path / "subject.toml").write_text('name = "mysets"\nadapter = "adapter.py"\ntypes = ["gset"]')
     assert knhk.run("halves", seed=1, subject=tmp_path / "subject.toml", store=tmp_path).verdict.validity == "valid"
 
 
@@ -120,3 +120,10 @@ def test_the_adapter_of_a_server(tmp_path, monkeypatch, capsys):
     # The stand-in for mydb has one file for all nodes.  The probes before that of the data's place must pass.
     assert main(["check-subject", "subject.toml"]) == 64
     assert re.search(r"ok  refusals\nNO  place of the data\n.*outside node\.data", capsys.readouterr().out)
+
+
+def test_templates_and_examples_import_only_knhk_and_say_partition():
+    files = [*(ROOT / "harness/templates").iterdir(), *DOCS.glob("examples/*/**/*")]
+    old = re.compile(r'^\s*(from|import) (harness|checkers|faults|knhk_mesh)\b|fault = "cut"', re.M)
+    texts = {path: path.read_text(encoding="utf-8") for path in files if path.suffix in (".py", ".txt", ".toml")}
+    assert texts and [path for path, text in texts.items() if old.search(text)] == []
