@@ -321,7 +321,8 @@ class Evidence:
     def wipes(self) -> Wipes:
         """The nodes that lost their disks, and when."""
         kills = {entry.id: entry.nodes for entry in self.header.faults if entry.fault in ("kill", "restore")}
-        return Wipes(kills, self.outages, self._copied)
+        damage = self.header.plan.get("damage")
+        return Wipes(kills, self.outages, self._copied, by_damage=bool(damage and not damage.get("majority")))
 
     @cached_property
     def reach(self) -> Reach:

@@ -3,7 +3,8 @@
 A wipe happened at some time between the fault's `injected` event and the event that reports the wipe.  A read in
 between may show the state from before or from after.
 
-A restore is a wipe that spares everything from before its copy.
+A restore is a wipe that spares everything from before its copy.  Damaged files count as a wipe, unless the subject
+needs a majority: then no acknowledged write was only on one node.
 """
 
 from __future__ import annotations
@@ -14,6 +15,8 @@ from typing import NamedTuple
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER, Condition
 from checkers.history import FaultEvent
+
+DAMAGES = ("bit-flip", "truncated", "lost-file")
 
 
 class Wipe(NamedTuple):
@@ -41,7 +44,10 @@ class Wipes:
         kills: Mapping[str, tuple[int, ...]],
         faults: Iterable[tuple[int, FaultEvent]],
         copied: Mapping[str, int] = {},
+        *,
+        by_damage: bool = False,
     ) -> None:
+        self._losses = ("wipe", *(DAMAGES if by_damage else ()))
         self._copied = copied
         self.told: list[Wipe] = []
         self.pending = Condition()
@@ -64,7 +70,7 @@ class Wipes:
                 times = self._injected[event.fault], event.t, self._copied[event.fault]
                 self.told += [Wipe(index, node, *times) for node in self._kills[event.fault]]
                 return
-        if event.evidence.get("disk") != "wipe":
+        if event.evidence.get("disk") not in self._losses:
             return
         named = [int(node) for node in str(event.evidence.get("nodes", "")).split(",") if node]
         since = self._injected.get(event.fault, event.t)

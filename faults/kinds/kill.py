@@ -1,7 +1,8 @@
 """Kill: nodes die and start again.  `disk` says what is left of their disk.
 
 The fault took effect if a running node died.  On real nodes, it must have stopped answering and started again as a new
-process, after a wipe with an empty disk.  A power loss also needs a disk to which the subject writes.
+process, after a wipe with an empty disk.  A power loss also needs a disk to which the subject writes, and
+damage needs a file with content.
 """
 
 from __future__ import annotations
@@ -12,16 +13,26 @@ from typing import Literal, get_args
 
 from faults.kinds.kind import NodesFault, NodesSpec
 
-DiskFate = Literal["keep", "lose-unsynced", "torn", "wipe"]
+DiskFate = Literal["keep", "lose-unsynced", "torn", "wipe", "bit-flip", "truncated", "lost-file"]
 POWER_LOSSES = ("lose-unsynced", "torn")
-_WORDS = {"keep": "", "lose-unsynced": " by power loss", "torn": " with a torn write", "wipe": " with a disk wipe"}
+DAMAGES = ("bit-flip", "truncated", "lost-file")
+_WORDS = {
+    "keep": "",
+    "lose-unsynced": " by power loss",
+    "torn": " with a torn write",
+    "wipe": " with a disk wipe",
+    "bit-flip": " with flipped bits in a file",
+    "truncated": " with a truncated file",
+    "lost-file": " with a lost file",
+}
 
 
 class Kill(NodesFault, frozen=True, tag="kill"):
     """The fault's nodes die at once.  When it is lifted, they start again with what is left of their journal.
 
     `disk` says what that is: everything (`keep`), only what was synced (`lose-unsynced`), also a last record that is
-    cut off (`torn`), or nothing (`wipe`).
+    cut off (`torn`), or nothing (`wipe`).  The `DAMAGES` hit one of the subject's `data_files` on each node, and excuse
+    that node for the rest of the run.
     """
 
     disk: DiskFate = "keep"

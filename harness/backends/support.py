@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from faults.kinds.cut import Cut
+from faults.kinds.kill import DAMAGES
 from faults.kinds.link import Link
 from faults.planned import all_capabilities
 from harness.subjects.subject import Subject, no_previous
 
 Support = Mapping[str, str | None]
 """Each capability, such as "cut" or "kill-wipe", with the reason against it.  A possible one has None."""
+DAMAGE = tuple(f"kill-{how}" for how in DAMAGES)
 _KINDS = {
     "cut": "partition",
     "filter": "packet filter",
@@ -23,6 +25,7 @@ _KINDS = {
     "kill-lose-unsynced": "power loss",
     "kill-torn": "torn write",
     "kill-wipe": "wipe",
+    **dict.fromkeys(DAMAGE, "file damage"),
     "small-frames": "small frames",
 }
 
@@ -50,6 +53,8 @@ def support_of(backend: str, subject: Subject, has: Collection[str], against: Su
         "toxic": None if subject.ports else f"toxics need an adapter with [ports], which {name} does not have",
         "upgrade": None if subject.previous else no_previous(subject),
     } | {key: reason for key, reason in against.items() if reason}
+    if not subject.data_files:
+        against |= dict.fromkeys(DAMAGE, f"{name} names no data_files, which {{faults}} need")
     if not subject.networked:
         against |= dict.fromkeys(_OF_LINKS, f"{name} has networked = false")
     absent = f"the {backend} backend has no {{faults}}" + (f" for {name}" if subject.kind.own_clients else "")

@@ -183,6 +183,8 @@ class EventWords:
     def _told(self, name: str, data: dict[str, Any]) -> str:
         if name == "started":
             return f"starts with {data['held']} commits on its disk" if "held" in data else "starts"
+        if name == "excused":
+            return f"need not run or recover: {clip(data['why'], 400)}"
         if name == "storm":
             return f"is in a storm of {data['of']}, which ends the run"
         if name == "invariant-failed":

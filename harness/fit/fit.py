@@ -31,7 +31,7 @@ from harness.plan.claim import wiped_by
 from harness.plan.compiler import compile_campaign, with_link_limit
 from harness.plan.limits import MILLISECOND
 from harness.plan.members import CHECK
-from harness.plan.plan import Plan, link_limit, strategy_seats
+from harness.plan.plan import Damage, Plan, link_limit, strategy_seats
 from harness.subjects.subject import REFERENCE, Subject, not_tolerated, why_no_roster
 from harness.support.errors import BadInput
 from harness.support.named import is_reference
@@ -72,6 +72,8 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
     plan = with_membership(plan, subject, interval_ns=int(campaign.load.digest_interval_ms * MILLISECOND))
     plan = with_invariants(with_plain_kills(plan, subject), subject)
+    if subject.data_files:
+        plan = replace(plan, damage=Damage(files=subject.data_files, majority=subject.needs_majority))
     plan = with_durable_keys(with_last_writes(plan, subject), subject)
     return with_server_checks(plan) if subject.kind.own_clients else plan
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from faults.kinds import FaultSpec, kind_of
 from faults.kinds.byzantine import ByzantineSpec
-from faults.kinds.kill import KillSpec
+from faults.kinds.kill import POWER_LOSSES, KillSpec
 from faults.kinds.link import LinkSpec
 from faults.kinds.twins import TwinsSpec
 from faults.streams import stream
@@ -262,7 +262,7 @@ class Fitting:
         if spec.after is not None and spec.after.after not in self._subject.kind.triggers:
             self.notes.append(f"a trigger after persist instead of accept, which {self._subject.name} does not report")
             spec = replace(spec, after=replace(spec.after, after="persist"))
-        if isinstance(spec, KillSpec) and f"kill-{spec.disk}" not in self._capabilities:
+        if isinstance(spec, KillSpec) and spec.disk in POWER_LOSSES and f"kill-{spec.disk}" not in self._capabilities:
             if "kill-lose-unsynced" in self._capabilities:
                 self.notes.append("a power loss without a torn write, which needs the disks of the sim backend")
                 return replace(spec, disk="lose-unsynced")

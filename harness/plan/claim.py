@@ -12,7 +12,7 @@ from checkers.compose import CHECKERS, read_options
 from faults.kinds.disconnect import Disconnect
 from faults.kinds.disk import Disk
 from faults.kinds.join import Join
-from faults.kinds.kill import Kill
+from faults.kinds.kill import DAMAGES, Kill
 from faults.kinds.kind import LinksFault, NodesFault
 from faults.kinds.leave import Leave
 from faults.kinds.restore import Restore
@@ -39,6 +39,7 @@ def check_faults_fit(plan: Plan, source: str) -> None:
     """Raise BadInput if the faults do not fit the cluster, or each other."""
     _check_cluster(plan, source)
     _check_kills(plan, source)
+    _check_damage(plan, source)
     _check_twins(plan, source)
     _check_aimed(plan, source)
 
@@ -84,6 +85,15 @@ def _check_kills(plan: Plan, source: str) -> None:
         hurt = set(fault_nodes(one)).intersection(liars) if stops else set()
         said = f"{one.id} kills the Byzantine node {min(hurt, default=0)}: its count of actions would be lost"
         require(not hurt, source, "faults", said)
+
+
+def _check_damage(plan: Plan, source: str) -> None:
+    """Refuse damage beyond a minority.  Each fault at the leader may hit other nodes."""
+    kills = [planned for planned in plan.faults if isinstance(planned.fault, Kill) and planned.fault.disk in DAMAGES]
+    count = len(nodes_under(Kill, (kill for kill in kills if not kill.leader)))
+    count += sum(len(fault_nodes(kill)) for kill in kills if kill.leader)
+    said = f"may damage files of {count} of {plan.cluster.nodes} nodes; only damage to a minority can be judged"
+    require(2 * count < plan.cluster.nodes, source, "faults", said)
 
 
 def _check_twins(plan: Plan, source: str) -> None:

@@ -115,6 +115,15 @@ class Recovery(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """Whether each other kind of write that succeeded during the load follows the new write."""
 
 
+class Damage(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """What a kill can damage, and what may be lost by that."""
+
+    files: tuple[str, ...]
+    """The subject's `data_files`."""
+    majority: bool
+    """Whether a majority has each acknowledged write.  If not, a write may be lost with the files of its node."""
+
+
 class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
     """Everything that a backend and the runner need for one run.
 
@@ -148,6 +157,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     machines: Machines = Machines()
     recovery: Recovery | None = None
     """A script has none."""
+    damage: Damage | None = None
     work: WorkBudget | None = None
     """What a simulated run may cause before it ends as a storm.  None is no limit."""
     invariants: tuple[str, ...] = ()

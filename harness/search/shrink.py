@@ -22,7 +22,7 @@ import msgspec
 
 from checkers.history import Deadline
 from checkers.verdict import Anomaly, Verdict
-from faults.kinds.kill import Kill, KillSpec
+from faults.kinds.kill import DAMAGES, Kill, KillSpec
 from faults.kinds.pause import Pause, PauseSpec
 from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.aio.proxy import processor_time
@@ -45,7 +45,7 @@ T = TypeVar("T")
 BUDGET_S = 60.0
 """Of processor time, so that a busy machine does not change the result."""
 CITED_MAX = 4
-MILDER = {"lose-unsynced": ("keep",), "torn": ("keep", "lose-unsynced")}
+MILDER = {"lose-unsynced": ("keep",), "torn": ("keep", "lose-unsynced"), **dict.fromkeys(DAMAGES, ("keep",))}
 STUCK = 8
 """With more steps left after a round, the timing of the cited operations is changed, too."""
 LONG_PLAN = 200

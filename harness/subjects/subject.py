@@ -66,6 +66,7 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     expected_exceptions: tuple[str, ...] = ()
     owned_keys: Keys = Keys()
     durable: bool = True
+    data_files: tuple[str, ...] = ()
     invariants: tuple[str, ...] = ()
     networked: bool = True
     majority: bool | None = None
@@ -171,6 +172,9 @@ def read_subject(path: Path | None) -> Subject:
     for index, name in enumerate(subject.invariants):
         fits = is_reference(name) and all(map(str.isidentifier, name.replace(":", ".", 1).split(".")))
         require(fits, path.name, f"invariants[{index}]", f'"{name}" is not of the form "my_module:function"')
+    for index, pattern in enumerate(subject.data_files):
+        inside = bool(Path(pattern).parts) and {"/", "//", ".."}.isdisjoint(Path(pattern).parts)
+        require(inside, path.name, f"data_files[{index}]", 'must lie in the data directory, such as "wal/*.log"')
     file = path.resolve()
     subject = msgspec.structs.replace(subject, directory=file.parent, file=file)
     if subject.adapter:

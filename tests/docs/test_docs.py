@@ -112,7 +112,7 @@ def test_the_campaigns_cover_the_sizes_and_the_faults():
     kinds = {type(fault).__name__ for campaign in campaigns for fault in campaign.faults}
     assert kinds == {kind.spec.__name__ for kind in KINDS.values()}
     fates = {fault.disk for campaign in campaigns for fault in campaign.faults if hasattr(fault, "disk")}
-    assert fates == {"keep", "lose-unsynced", "torn", "wipe"}
+    assert fates == {"keep", "lose-unsynced", "torn", "wipe", "bit-flip", "truncated", "lost-file"}
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES)

@@ -40,6 +40,8 @@ class DiskImage:
     def __init__(self, root: Path, data: Path) -> None:
         self.file = root.with_suffix(".img")
         self._root, self._data = root, data
+        self.data = root / "data"
+        """The node's directory, as a path in the image."""
         self._filler = root / "filler"
 
     def format(self) -> None:
@@ -55,9 +57,9 @@ class DiskImage:
     def _mount(self) -> None:
         self._root.mkdir()
         _run("mount", "-n", "-text4", "-o", OPTIONS, self.file, self._root)
-        for directory in (self._root / "data", self._data):
+        for directory in (self.data, self._data):
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-        mounts.bind(self._root / "data", self._data)
+        mounts.bind(self.data, self._data)
 
     def _unmount(self) -> None:
         with self._opened() as root:

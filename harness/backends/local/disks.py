@@ -10,7 +10,7 @@ import tarfile
 import tempfile
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from pathlib import Path
+from pathlib import Path, PurePath
 from typing import IO
 
 import psutil
@@ -20,6 +20,7 @@ from faults.kinds.kill import Kill
 from harness.backends.local.disk_image import disk_images
 from harness.backends.real.disk_copy import DATA_BYTES_MAX
 from harness.plan.plan import Plan
+from harness.support import confined
 from harness.support.errors import HostError
 
 POWER_LOSS = "kill-lose-unsynced"
@@ -60,7 +61,8 @@ def pack(data: Path, archive: IO[bytes]) -> None:
 
     with tarfile.open(fileobj=archive, mode="w") as tar:
         if data.exists():
-            tar.add(data, arcname=data.name, filter=add_sparse)
+            for path in (PurePath(), *confined.entries(data.parent, PurePath(data.name))):
+                tar.add(data / path, arcname=data.name / path, recursive=False, filter=add_sparse)
 
 
 def _pieces(path: Path) -> Iterator[tuple[int, bytes]]:

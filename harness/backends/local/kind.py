@@ -7,7 +7,7 @@ from pathlib import Path
 
 from harness.backends.backend import Backend
 from harness.backends.kind import BackendKind, Cleaned, Finding
-from harness.backends.support import Support
+from harness.backends.support import DAMAGE, Support
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 
@@ -23,7 +23,8 @@ def _support(plan: Plan, subject: Subject) -> Support:
     from harness.backends.local.disks import POWER_LOSS, why_no_power_loss
     from harness.backends.real.capabilities import real_support
 
-    return real_support("local", plan, subject, ("trigger", POWER_LOSS), {POWER_LOSS: why_no_power_loss()})
+    more = ("trigger", POWER_LOSS, *(() if subject.kind.hosted else DAMAGE))
+    return real_support("local", plan, subject, more, {POWER_LOSS: why_no_power_loss()})
 
 
 def _cannot(plan: Plan, subject: Subject) -> list[str]:

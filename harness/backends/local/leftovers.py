@@ -11,16 +11,15 @@ by `clean --all`.
 from __future__ import annotations
 
 import os
-import shutil
 import signal
 import tempfile
 import time
-from contextlib import suppress
 from pathlib import Path
 
 from harness.backends.kind import Cleaned
 from harness.backends.local.mounts import detach
 from harness.backends.local.processes import OWNER, owner_mark, owner_of, started_at, with_variable
+from harness.support import confined
 
 PREFIX = "knhk-run-"
 GONE_WAIT_S = 5.0
@@ -110,16 +109,10 @@ def _end(pids: list[int], done: Cleaned) -> None:
 
 
 def _remove(directory: Path, done: Cleaned) -> None:
-    problem = ""
-
-    def note(_call: object, path: str, info: tuple[object, BaseException, object]) -> None:
-        nonlocal problem
-        problem = problem or f"{path}: {getattr(info[1], 'strerror', None) or info[1]}"
-
     detach(directory)
-    with suppress(FileNotFoundError):
-        shutil.rmtree(directory, onerror=note)
-    if directory.exists():
-        done.stays.append(f"directory {directory} ({problem})")
+    try:
+        confined.remove(directory)
+    except OSError as error:
+        done.stays.append(f"directory {directory} ({error.filename}: {error.strerror})")
     else:
         done.removed.append(f"directory {directory}")

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import shutil
 import signal
 from collections import defaultdict
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
-from pathlib import Path
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path, PurePath
 from typing import IO
 
+from harness.backends.damage import damage
 from harness.backends.disk_watch import DiskWatch
 from harness.backends.local import disks, mounts
 from harness.backends.local.assertions import AssertionFiles, Event
@@ -23,6 +23,7 @@ from harness.backends.real.machines import Machines
 from harness.backends.real.shortage import Shortage, too_few_files
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
+from harness.support import confined
 from harness.support.errors import HostError, RunBroken
 
 STOP_SECONDS = 10.0
@@ -150,8 +151,8 @@ class LocalMachines(Machines):
         data = self.home(node) / DATA
         if image := self._disk_images.get(node):
             await asyncio.to_thread(image.format if wipe else image.free)
-        elif wipe and data.exists():
-            await asyncio.to_thread(shutil.rmtree, data)
+        elif wipe:
+            await asyncio.to_thread(confined.remove, data)
 
     async def lose_power(self, node: int) -> bool:
         if node not in self._disk_images:
@@ -161,6 +162,13 @@ class LocalMachines(Machines):
             await asyncio.to_thread(watch.before_power_loss)
         return await asyncio.to_thread(self._disk_images[node].lose_power)
 
+    def _own_data(self, node: int) -> Path:
+        """Return a path of the node's data directory at which no mount of the harness lies."""
+        return self._disk_images[node].data if node in self._disk_images else self.home(node) / DATA
+
+    async def damage(self, node: int, how: str, fault: str) -> str:
+        return await asyncio.to_thread(damage, self._own_data(node), how, self.plan, fault, node)
+
     async def terminate(self, node: int) -> str | None:
         self.killed.add(node)
         process = self.processes[node]
@@ -168,7 +176,7 @@ class LocalMachines(Machines):
         return f"exit {code} after SIGTERM: {process.last_words()}" if code and self._contract else None
 
     def _read_disk(self, instance: int, archive: IO[bytes]) -> None:
-        disks.pack(self.home(instance) / DATA, archive)
+        disks.pack(self._own_data(instance), archive)
 
     def _write_disk(self, instance: int, archive: IO[bytes]) -> None:
         disks.unpack(archive, self.home(instance))
@@ -256,12 +264,16 @@ class LocalMachines(Machines):
 
     def _keep(self, directory: Path, artifacts: Path) -> None:
         """Copy logs and databases to `artifacts`, but no keys and tokens."""
-        for folder in map(self.folder, self.subjects):
+        for instance in self.subjects:
+            folder = self.folder(instance)
             for log in self.logs:
                 keep_file(directory / folder / log, artifacts / folder / log)
             if self._contract:  # servers preallocate large files
-                for path in sorted((directory / folder / DATA).rglob("*")):
-                    keep_file(path, artifacts / path.relative_to(directory))
+                image = self._disk_images.get(instance)
+                data = image.data if image else directory / folder / DATA
+                with suppress(OSError):  # the node has no data directory, or has replaced it by a link
+                    for path in confined.files(data.parent, PurePath(data.name)):
+                        keep_file(data / path, artifacts / folder / DATA / path)
         if self._contract:
             keep_file(directory / "relay.log", artifacts / "relay.log")
             for node in range(self._cluster.nodes):

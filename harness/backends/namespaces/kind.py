@@ -8,7 +8,7 @@ from pathlib import Path
 
 from harness.backends.backend import Backend
 from harness.backends.kind import BackendKind, Finding
-from harness.backends.support import Support, other_protocol, support_of
+from harness.backends.support import DAMAGE, Support, other_protocol, support_of
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject, lacks
 
@@ -41,7 +41,7 @@ def switch_support(backend: str, subject: Subject, *, no_skew: str | None) -> Su
         "byzantine": other_protocol(subject),
         "trigger": f"{subject.name} is {subject.kind.noun}, and does not report the steps that {{faults}} wait for",
     }
-    return support_of(backend, subject, {*handled(HANDLERS), POWER_LOSS, "late"}, against)
+    return support_of(backend, subject, {*handled(HANDLERS), POWER_LOSS, *DAMAGE, "late"}, against)
 
 
 def _support(plan: Plan, subject: Subject) -> Support:

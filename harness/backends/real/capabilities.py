@@ -9,7 +9,7 @@ from faults.kinds.upgrade import Upgrade
 from harness.backends.real.handlers import HANDLERS
 from harness.backends.real.links import CAPABILITIES as LINK_CAPABILITIES
 from harness.backends.real.links import is_shaped
-from harness.backends.support import Support, possible, support_of
+from harness.backends.support import DAMAGE, Support, possible, support_of
 from harness.node import FRAME_BYTES_MAX
 from harness.plan.network import ordinary_link
 from harness.plan.plan import Plan, link_limit, nodes_under
@@ -19,7 +19,7 @@ NODES_MAX = 16
 """Real nodes share the cores of one machine, so there cannot be many."""
 OFFERS_OF_ALL_VERSIONS = ("events", "visibility", "stable")
 """If the subject offers these, checkers expect them of every node."""
-OF_SOME_HOSTS = ("filter", "disconnect", "late", "kill-lose-unsynced", "kill-torn")
+OF_SOME_HOSTS = ("filter", "disconnect", "late", "kill-lose-unsynced", "kill-torn", *DAMAGE)
 """These need more than all real nodes have."""
 
 

@@ -14,6 +14,7 @@ from contextlib import suppress
 from functools import partial
 from typing import cast
 
+from checkers.evidence.excuses import EXCUSED
 from faults.fault import Proof
 from faults.grudges import Links
 from faults.kinds.byzantine import Byzantine
@@ -21,7 +22,7 @@ from faults.kinds.cut import Cut
 from faults.kinds.disconnect import Disconnect
 from faults.kinds.disk import Disk
 from faults.kinds.join import Join
-from faults.kinds.kill import Kill
+from faults.kinds.kill import DAMAGES, Kill
 from faults.kinds.kind import BaseFault
 from faults.kinds.leave import Leave
 from faults.kinds.link import Link
@@ -32,6 +33,7 @@ from faults.kinds.small_frames import SmallFrames
 from faults.kinds.stranger import Stranger
 from faults.kinds.twins import Twins
 from faults.kinds.upgrade import Upgrade
+from harness.backends.damage import proof_of
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.churn import OnJoins, OnLeaves, OnStrangers, OnUpgrades
 from harness.backends.real.contract import ContractControl
@@ -157,30 +159,36 @@ class OnKills(Handler):
 
     Each node must stop answering and come back as a new process, after a wipe with an empty disk.  After a power
     loss, which only some machines have, an unsynced test write must be gone.  They watch whether the subject uses
-    the disk.
+    the disk.  Damage must have changed a file.
     """
 
     def __init__(self, means: Means) -> None:
         super().__init__(means)
-        self._lost_power: dict[str, list[int]] = {}
+        self._disks_hit: dict[str, list[int]] = {}
 
     async def inject(self, name: str, fault: Kill) -> Proof:
-        lost_power = self._lost_power[name] = []
+        hit = self._disks_hit[name] = []
+        changes: dict[int, str] = {}
 
         async def kill(node: int) -> None:
             if fault.disk == "lose-unsynced":
                 await self.network.silence(node)
             await self.states.kill(name, node, wipe=fault.disk == "wipe")
             if fault.disk == "lose-unsynced" and self.states.dead(node) and await self.machines.lose_power(node):
-                lost_power.append(node)
+                hit.append(node)
+            if fault.disk in DAMAGES and self.states.dead(node):
+                changes[node] = await self.machines.damage(node, fault.disk, name)
+                if changes[node]:
+                    hit.append(node)
+                    self.run.tell(node, EXCUSED, {"fault": name, "why": changes[node]})
 
         await self.states.each(fault.nodes, kill)
-        return {"killed": len(fault.nodes)}
+        return {"killed": len(fault.nodes), **proof_of(changes)}
 
     async def lift(self, name: str, fault: Kill) -> Proof:
         await self._let_go(name, fault)
-        lost_power = self._lost_power.pop(name)
-        bit = sum(map(self.states.was_dead, lost_power if fault.disk == "lose-unsynced" else fault.nodes))
+        hit = self._disks_hit.pop(name)
+        bit = sum(map(self.states.was_dead, fault.nodes if fault.disk in ("keep", "wipe") else hit))
         return {**seen_on(fault.nodes, bit), "disk": fault.disk}
 
     async def take_back(self, name: str, fault: Kill) -> None:

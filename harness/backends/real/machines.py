@@ -115,6 +115,10 @@ class Machines(ABC):
         """Drop all that the dead node has not synced.  Return whether an unsynced test write was lost."""
         raise HostError("these nodes have no disks of their own")
 
+    async def damage(self, node: int, how: str, fault: str) -> str:
+        """Damage a file of the dead node.  Return what `harness.backends.damage.damage` returns."""
+        raise HostError("the files of these nodes are out of reach")
+
     async def fill_disk(self, node: int, *, full: bool) -> bool:
         """Take all free space of the node's disk, or give it back, as a kill does.  Return False if impossible."""
         return False

@@ -88,6 +88,7 @@ class SimulatorBackend:
             strangers=self._strangers,
             twins=self._twins,
             versions=versions,
+            plan=plan,
         )
         self._triggers: dict[tuple[int, str], list[tuple[int, Callable[[], None]]]] = {}
         self._reached: dict[tuple[int, str], int] = {}

@@ -19,6 +19,7 @@ from zlib import crc32
 
 import msgspec
 
+from harness.plan.plan import Plan
 from knhk_mesh.effects import Record
 
 SYNC_NS_MIN, SYNC_NS_MAX = 300_000, 2_000_000
@@ -61,6 +62,10 @@ class Disk:
     def written(self) -> bool:
         """Return whether the node has ever written to this disk."""
         return self._written
+
+    def damage(self, how: str, plan: Plan, fault: str, node: int) -> str:
+        """Damage a file, and return what changed.  A journal has no files."""
+        return ""
 
     def copy(self) -> list[bytes]:
         return list(self._blocks)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from checkers.evidence.excuses import EXCUSED
 from faults.byzantine import STRATEGIES, Liar
 from faults.fault import Proof
 from faults.grudges import Links
@@ -17,7 +18,7 @@ from faults.kinds.cut import Cut
 from faults.kinds.disconnect import Disconnect
 from faults.kinds.disk import Disk
 from faults.kinds.join import Join
-from faults.kinds.kill import POWER_LOSSES, Kill
+from faults.kinds.kill import DAMAGES, POWER_LOSSES, Kill
 from faults.kinds.kind import BaseFault
 from faults.kinds.leave import Leave
 from faults.kinds.link import Link
@@ -29,12 +30,14 @@ from faults.kinds.stranger import Stranger
 from faults.kinds.twins import Twins
 from faults.kinds.upgrade import Upgrade, Version
 from faults.planned import PlannedFault
+from harness.backends.damage import proof_of
 from harness.backends.simulator.host import Host
 from harness.backends.simulator.lifecycle import Lifecycle
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.network import SimulatedNetwork
 from harness.backends.simulator.strangers import Strangers
 from harness.backends.simulator.twins import SimulatedTwins
+from harness.plan.plan import Plan
 
 STROBE_FLIPS_MAX = 100_000
 
@@ -64,13 +67,14 @@ class SimulatedFaults(Lifecycle):
         strangers: Strangers,
         twins: SimulatedTwins,
         versions: list[Version],
+        plan: Plan,
     ) -> None:
         super().__init__(hosts, loop, strangers, versions)
-        self._network = network
+        self._plan, self._network = plan, network
         self._settle = settle
         self._twins = twins
         self._counted: dict[str, dict[int, int]] = {}  # fault -> node -> what was counted when it began
-        self._skips: dict[str, Proof] = {}
+        self._remarks: dict[str, Proof] = {}
         self._flips: dict[str, int] = {}
         self._unskewed: dict[str, tuple[Skew, set[int]]] = {}  # fault -> its nodes that have not yet run under it
         self._injected_at = -1
@@ -134,17 +138,28 @@ class SimulatedFaults(Lifecycle):
         alive = [node for node in kill.nodes if self._hosts[node].node is not None]
         if kill.disk in POWER_LOSSES:
             self.lost_power.update(kill.nodes)
-            self._skips[fault] = self._skipped("a kill instead of a power loss", kill.nodes)
-        lost = {node: self._hosts[node].kill(kill.disk) for node in kill.nodes}
+            self._remarks[fault] = self._skipped("a kill instead of a power loss", kill.nodes)
+        lost = {node: self._hosts[node].kill("keep" if kill.disk in DAMAGES else kill.disk) for node in kill.nodes}
+        if kill.disk in DAMAGES:
+            changes = {node: self._damage(fault, kill.disk, node) for node in kill.nodes if self._hosts[node].killed}
+            self._remarks[fault] = proof_of(changes)
+            alive = [node for node in changes if changes[node]]
         self._counted[fault] = {node: lost[node] for node in alive}
         for node in kill.nodes:
             self._holders.setdefault(node, set()).add(fault)
+
+    def _damage(self, fault: str, how: str, node: int) -> str:
+        host = self._hosts[node]
+        if change := host.disk.damage(how, self._plan, fault, node):
+            host.lost_disk = True
+            host.tell(EXCUSED, {"fault": fault, "why": change})
+        return change
 
     def restart(self, fault: str, kill: Kill) -> Proof:
         killed = self._counted.pop(fault)
         self._release(fault, kill.nodes)
         names = ",".join(map(str, kill.nodes))
-        bit = {"bites": len(killed), "bit": len(killed), "of": len(kill.nodes), **self._skips.pop(fault, {})}
+        bit = {"bites": len(killed), "bit": len(killed), "of": len(kill.nodes), **self._remarks.pop(fault, {})}
         return {**bit, "disk": kill.disk, "nodes": names, "records_lost": sum(killed.values())}
 
     def start_twins(self, fault: str, twins: Twins) -> None:

@@ -12,7 +12,7 @@ from harness.backends.simulator.backend import SimulatorBackend
 from harness.backends.simulator.faults import CAPABILITIES
 from harness.backends.simulator.invariants import KEY, Invariants
 from harness.backends.simulator.python_mesh import PythonMesh
-from harness.backends.support import Support, other_protocol, support_of
+from harness.backends.support import DAMAGE, Support, other_protocol, support_of
 from harness.plan.plan import Plan
 from harness.subjects.sans_io.watchdog.interrupt import Hung, guarded
 from harness.subjects.subject import REFERENCE, Subject, class_of, lacks, previous_of
@@ -40,6 +40,7 @@ def _has_previous(subject: Subject) -> bool:
 def _support(plan: Plan, subject: Subject) -> Support:
     has = {*CAPABILITIES} - ({"upgrade"} if not _has_previous(subject) else set())
     subject = subject.simulated()
+    has.update(DAMAGE if subject.kind.own_clients else ())  # the journal of a class is ours, and has no files
     against = {} if "byzantine" in subject.kind.offers else {"byzantine": other_protocol(subject)}
     return support_of("sim", subject, has, against)
 

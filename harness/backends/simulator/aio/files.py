@@ -7,7 +7,6 @@ undo a change of names.  So the disk loses power no earlier than the latest such
 from __future__ import annotations
 
 import os
-import shutil
 import stat
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -15,11 +14,14 @@ from random import Random
 from typing import Any, NamedTuple
 
 from faults.kinds.kill import POWER_LOSSES
+from harness.backends.damage import damage
 from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.handles import Handles
 from harness.backends.simulator.aio.unsynced import Unsynced
 from harness.backends.simulator.disk import SYNC_NS_MAX, SYNC_NS_MIN, Disk
+from harness.plan.plan import Plan
+from harness.support import confined
 
 BYTES_MAX = 1 << 30
 in_use = False
@@ -113,6 +115,11 @@ class Files(Disk):
                     path.chmod(mode)
                     yield unsynced.lose(file.fileno(), now, tear)
 
+    def damage(self, how: str, plan: Plan, fault: str, node: int) -> str:
+        for unsynced in self.inodes.values():  # a later power loss could not undo writes to a changed file
+            unsynced.changes.clear()
+        return damage(self.path, how, plan, fault, node)
+
     def copy(self) -> list[Any]:
         found, entries = self._walk(), []
         if sum(status.st_size for _, status in found) > BYTES_MAX:
@@ -142,7 +149,7 @@ class Files(Disk):
         return empty
 
     def _fill(self, entries: list[Entry]) -> None:
-        shutil.rmtree(self.root)
+        confined.remove(self.root)
         self.path.mkdir(parents=True)
         self.inodes.clear()
         for name, mode, modified, content in entries:
