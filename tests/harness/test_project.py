@@ -67,7 +67,7 @@ def test_a_bug_is_found_at_night_kept_and_fixed(mesh, knhk, monkeypatch):
     assert knhk("pytest")[0] == 0
     mesh(HASTY)
     code, printed = knhk(*nightly)
-    assert code == 1 and "failure in small on sim: durability/lost-write: add, kill" in printed
+    assert code == 1 and "failure in small on sim: durability/lost-write: add, power loss" in printed
     assert printed.splitlines()[-4].startswith("repeat it: knhk replay store/nights/")
     assert knhk("keep") == (0, "kept: corpus/small-lost-write.json\n")
     code, printed = knhk("pytest", "corpus")
