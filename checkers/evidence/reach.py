@@ -37,7 +37,7 @@ from checkers.history import FaultEntry, FaultEvent, Header
 
 DOWN = ("kill", "join", "leave", "upgrade", "stranger")
 """Kinds of faults during which a node has no process."""
-_MAY_STOP = ("restore", "disk")
+_MAY_STOP = ("member", "restore", "disk")
 _STILL = (*DOWN, *_MAY_STOP, "pause")
 _ALONE = (*_STILL, "disconnect")
 HARMLESS = ("skew", "byzantine", "custom", "small-frames")

@@ -51,6 +51,7 @@ def support_of(backend: str, subject: Subject, has: Collection[str], against: Su
     against = {
         "small-frames": subject.kind.no_small_frames.replace("{name}", name),
         "toxic": None if subject.ports else f"toxics need an adapter with [ports], which {name} does not have",
+        "member": None if "member-changes" in subject.offers else f"{name} has no add_member and remove_member",
         "upgrade": None if subject.previous else no_previous(subject),
     } | {key: reason for key, reason in against.items() if reason}
     if not subject.data_files:

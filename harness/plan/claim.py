@@ -15,6 +15,7 @@ from faults.kinds.join import Join
 from faults.kinds.kill import DAMAGES, Kill
 from faults.kinds.kind import LinksFault, NodesFault
 from faults.kinds.leave import Leave
+from faults.kinds.member import Member
 from faults.kinds.restore import Restore
 from faults.kinds.stranger import Stranger
 from faults.kinds.twins import Twins
@@ -24,7 +25,7 @@ from harness.plan.plan import Plan, fault_nodes, nodes_under, seats_of, strategy
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference
 
-STOPS = (Kill, Join, Leave, Restore, Upgrade, Disk, Stranger)
+STOPS = (Kill, Member, Join, Leave, Restore, Upgrade, Disk, Stranger)
 
 
 def check_claim(plan: Plan, source: str) -> None:

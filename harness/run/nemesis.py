@@ -8,10 +8,14 @@ from inspect import CORO_CREATED, getcoroutinestate, isawaitable
 from random import Random
 from typing import Any, TypeVar, cast
 
+from msgspec.structs import replace
+
 from checkers.history import FaultEvent
 from faults.fault import Fault, Proof
 from faults.kinds.custom import Custom
+from faults.kinds.kind import BaseFault
 from faults.kinds.leave import Leave
+from faults.kinds.member import Member
 from faults.kinds.twins import Twins
 from faults.planned import At, PlannedFault, Trigger
 from faults.streams import stream
@@ -23,8 +27,10 @@ from harness.plan.steps import planned_fault, planned_operation
 from harness.run.clients import Clients
 from harness.run.header import fault_entry
 from harness.run.leader import SEARCH_NS, aimed, find_leader
+from harness.run.members import MemberChange
 from harness.run.recorder import Recorder
 from harness.run.tasks import Future, sleep, spawn
+from harness.support.errors import NotDone as NotDone
 from harness.support.errors import OperationFailed, Unsupported
 from harness.support.named import describe
 
@@ -37,20 +43,14 @@ Refusal = Callable[[PlannedFault], list[str]]
 """Returns the reasons why the subject or the backend rules out a fault."""
 
 
-class NotDone(Exception):
-    """A fault could not be started or ended.  The message is one line."""
-
-    def __init__(self, problem: str, proof: Proof | None = None) -> None:
-        super().__init__(problem)
-        self.proof = proof or {}
-
-
 class Faults:
     """The faults of one run.  Make it before the backend starts, because triggers must be known by then."""
 
     def __init__(self, plan: Plan, backend: Backend, recorder: Recorder, clients: Clients, refusal: Refusal) -> None:
         self.plan, self.backend, self.recorder, self.clients, self.refusal = plan, backend, recorder, clients, refusal
         self.healed_at: int | None = None
+        self.removed: set[int] = set()
+        """The nodes that are no members now."""
         self._injected: list[Injection] = []
         for planned in plan.faults:
             if isinstance(planned.start, Trigger):
@@ -113,16 +113,20 @@ class Injection:
         self._calls: list[Coroutine[Any, Any, Any]] = []
 
     def begin(self) -> Injection:
-        fault = self.planned.fault
-        spawn(
-            self._aim() if self.planned.leader else self._live(fault_of(fault) if isinstance(fault, Custom) else fault)
-        )
+        spawn(self._aim() if self.planned.leader else self._live(self._actor()))
         return self
 
     def end(self) -> Future[int]:
         """End the fault, if it has not ended.  Return the number of its effects."""
         self._due.set()
         return self._hits
+
+    def _actor(self) -> Fault | MemberChange:
+        """Return the object that starts and stops the fault."""
+        fault = self.planned.fault
+        if isinstance(fault, Member):
+            return MemberChange(fault, self, self._faults)
+        return fault_of(fault) if isinstance(fault, Custom) else fault
 
     async def _aim(self) -> None:
         within_ns = max(SEARCH_NS, self._faults.plan.cluster.deadline_ns)
@@ -132,14 +136,14 @@ class Injection:
             self._skip(NotDone(found, {"needs": needs}), entry=fault_entry(self.planned))
         else:
             self.planned, self._in_plan = aimed(self.planned, found, len(self.nodes)), False
-            await self._live(self.planned.fault)
+            await self._live(self._actor())
 
     def _skip(self, error: NotDone, **more: Any) -> None:
         self._record("skipped", error.proof, f"could not be put in force: {error}", **more)
         self.started.set(str(error))
         self._hits.set(0)
 
-    async def _live(self, fault: Fault) -> None:
+    async def _live(self, fault: Fault | MemberChange) -> None:
         planned, backend = self.planned, self._backend
         # Recorded before the fault begins, so that every effect of the fault comes after this event.
         if self._in_plan:
@@ -199,19 +203,21 @@ class Injection:
         event = FaultEvent(fault=self.planned.id, stage=stage, t=self._backend.now(), evidence=proof, note=note, **more)
         self._faults.recorder.record(event)
 
-    async def apply(self) -> Proof:
-        proof = await self._by_backend(self._backend.inject)
+    async def apply(self, fault: BaseFault | None = None) -> Proof:
+        proof = await self._by_backend(self._backend.inject, fault)
         if isinstance(self.planned.fault, Twins):
             self._faults.clients.twins.begin(self.planned.fault.nodes)
         return proof
 
-    async def undo(self) -> Proof:
+    async def undo(self, fault: BaseFault | None = None) -> Proof:
         writes = self._faults.clients.twins.end() if isinstance(self.planned.fault, Twins) else {}
-        return await self._by_backend(self._backend.lift) | writes
+        return await self._by_backend(self._backend.lift, fault) | writes
 
-    async def _by_backend(self, action: Callable[[PlannedFault, FaultDone], None]) -> Proof:
+    async def _by_backend(self, action: Callable[[PlannedFault, FaultDone], None], fault: BaseFault | None) -> Proof:
+        """`fault` stands in for the planned one, and is due now."""
         done: Future[tuple[Proof, str | None]] = Future()
-        action(self.planned, lambda proof, problem: done.set((proof, problem)))
+        planned = self.planned if fault is None else replace(self.planned, fault=fault, start=At(self._backend.now()))
+        action(planned, lambda proof, problem: done.set((proof, problem)))
         proof, problem = await done
         if problem is not None:
             raise NotDone(problem, proof)

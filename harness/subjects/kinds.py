@@ -12,7 +12,7 @@ from harness.plan.limits import FRAME_BYTES
 
 Offer = Literal[
     "events", "visibility", "clock", "peers", "ticks", "failpoints", "stable", "byzantine", "telemetry", "work",
-    "discovery", "members", "leader",
+    "discovery", "members", "leader", "member-changes",
 ]  # fmt: skip
 NO_SMALL_FRAMES = f"knhk_mesh needs frames of at least {FRAME_BYTES.ge} bytes"
 
@@ -65,7 +65,7 @@ SERVER = SubjectKind(
     "server",
     "an unmodified program",
     "the adapter",
-    offers=("discovery", "members", "leader", "clock"),
+    offers=("discovery", "members", "leader", "member-changes", "clock"),
     takes=("objects", "integers"),
     triggers=(),
     round_s=1.0,

@@ -32,10 +32,12 @@ from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, search_in
 from harness.support.places import ROOT
 
-Tolerated = Literal["strangers", "small-frames", "lost-disks", "byzantine"]
+Tolerated = Literal["strangers", "small-frames", "lost-disks", "byzantine", "rejoins"]
 CONFIG = "{config}"
 NODE_PROCESS = "harness.subjects.sans_io.node_process"
 _START = re.compile(rb"^async +def +start\b|^from \S+ import .*\bstart\b", re.MULTILINE)
+_CHANGES = re.compile(rb"^\s+(?:async +)?def +(add|remove)_member\(\s*self,[^,)]+,?\s*\)", re.MULTILINE)
+"""An action of a workload has a further argument, for its object."""
 
 
 class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -200,6 +202,8 @@ def _as_server(subject: Subject) -> Subject:
     require({*takes}.isdisjoint(("batches", "digests")), source, "takes", "an adapter takes no batches and no digests")
     require(subject.types != tuple(WORKLOADS), source, "types", 'must list what the client has, such as ["register"]')
     source_code = read_bytes(subject.adapter_file)  # the harness's own process must not import an asyncio program
+    if len({*_CHANGES.findall(source_code)}) == 2 and "member-changes" not in subject.offers:
+        subject = msgspec.structs.replace(subject, offers=(*subject.offers, "member-changes"))
     return msgspec.structs.replace(
         subject, takes=takes, is_asyncio=subject.is_asyncio or bool(_START.search(source_code))
     )

@@ -71,3 +71,11 @@ def require(holds: bool, source: str, place: str, problem: str) -> None:
     """Raise BadInput unless `holds` is true."""
     if not holds:
         raise BadInput(source, place, problem)
+
+
+class NotDone(Exception):
+    """A fault could not be started or ended.  The message is one line, and `proof` what was observed."""
+
+    def __init__(self, problem: str, proof: dict[str, int | float | str] | None = None) -> None:
+        super().__init__(problem)
+        self.proof = proof or {}

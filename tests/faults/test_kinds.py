@@ -123,7 +123,8 @@ def test_a_kind_has_one_name_and_a_handler_on_each_backend(name: str) -> None:
     kind = KINDS[name]
     assert kind.spec.__struct_config__.tag == kind.fault.__struct_config__.tag == name
     assert kind.fault in SERVERS
-    assert (kind.fault in SIMULATED) == (kind.fault in REAL) == (name != "toxic"), "only servers have named ports"
+    assert (kind.fault in SIMULATED) == (kind.fault in REAL) or name == "member", "only an adapter changes members"
+    assert (kind.fault in SIMULATED) == (name != "toxic"), "only servers have named ports"
 
 
 @pytest.mark.parametrize(("fault", "needed"), FAULTS)

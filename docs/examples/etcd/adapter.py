@@ -9,9 +9,10 @@ from knhk import Refused
 
 def command(node):
     peer, client = f"http://{node.ip}:2380", f"http://{node.ip}:2379"
-    members = ",".join(f"{member.name}=http://{member.ip}:2380" for member in node.nodes)
+    members = ",".join(f"{member.name}=http://{member.ip}:2380" for member in node.members)
     return f"""etcd --name {node.name} --data-dir etcd --snapshot-count 200 --election-timeout 500
         --initial-cluster {members} --initial-cluster-token {node.cluster}
+        --initial-cluster-state {"existing" if node.joins else "new"} --strict-reconfig-check=false
         --listen-peer-urls {peer} --initial-advertise-peer-urls {peer}
         --listen-client-urls {client} --advertise-client-urls {client}"""
 
@@ -49,3 +50,16 @@ class Client:
     def leader(self):
         names = {member["ID"]: member.get("name") for member in self.post("cluster/member/list")["members"]}
         return names.get(self.post("maintenance/status").get("leader"))
+
+    def ids_of(self, node):
+        self.post("kv/range", key=encoded("any"))  # the list of members is only as new as the last read
+        members = self.post("cluster/member/list")["members"]
+        return [member["ID"] for member in members if member["peerURLs"] == [f"http://{node.ip}:2380"]]
+
+    def add_member(self, node):
+        if not self.ids_of(node):
+            self.post("cluster/member/add", peerURLs=[f"http://{node.ip}:2380"])
+
+    def remove_member(self, node):
+        for id in self.ids_of(node):
+            self.post("cluster/member/remove", ID=id)

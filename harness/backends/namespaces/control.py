@@ -7,6 +7,7 @@ import secrets
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -23,7 +24,7 @@ from harness.backends.real.answers import NoAnswer
 from harness.backends.real.configuration import DATA
 from harness.backends.real.hosts import ASK_SECONDS, NodeControl, for_all
 from harness.plan.plan import nodes_under
-from harness.subjects.adapter.adapter import RECOVER, RECOVER_SECONDS, WrongAdapter, arguments_of, name_of
+from harness.subjects.adapter.adapter import READY, RECOVER, RECOVER_SECONDS, Host, WrongAdapter, arguments_of, name_of
 from harness.subjects.adapter.recipe import Recipe
 from harness.subjects.adapter.results import checked, has_result
 from harness.subjects.subject import Subject, first_reads
@@ -50,7 +51,9 @@ class AdapterControl(NodeControl):
         plan = machines.plan
         self.network_name = f"run-{secrets.token_hex(8)}"
         self._machines, self._nodes, self._launch = machines, plan.cluster.nodes, launch or self._launch_here
-        self._host, self._place = partial(host_of, machines), network.place
+        self._place = network.place
+        self.joined: dict[int, tuple[int, ...]] = {}
+        """For each node that was added to the running cluster, the members at that time."""
         self._timeout_s = plan.operation_timeout_ns / 1e9
         self._reads = [Op(*read, client=HARNESS) for read in first_reads(plan, subject)]
         self._scripted = plan.is_open
@@ -63,6 +66,10 @@ class AdapterControl(NodeControl):
 
     def agents(self) -> list[str]:
         return list(map(name_of, range(self._nodes)))
+
+    def _host(self, instance: int) -> Host:
+        host = host_of(self._machines, instance)
+        return replace(host, _joined=self.joined[instance]) if instance in self.joined else host
 
     def _recipe(self, instance: int) -> Recipe:
         file = self._machines.subjects[instance].adapter_file
@@ -224,7 +231,9 @@ class AdapterControl(NodeControl):
             return await self._clients[instance].call(HARNESS, RECOVER, [], RECOVER_SECONDS, result=True)
         if not self._machines.runs(instance) or instance not in self._clients:
             return Answer("fail", error="the node does not run")
-        arguments, name = arguments_of(op), op.client.partition(".")[0]
+        if op.action == READY:
+            return Answer("ok", await self._why_not_ready(instance) is None)
+        arguments, name = arguments_of(op, None if op.object else self._host(instance)), op.client.partition(".")[0]
         wanted = has_result(op)
         answer = await self._clients[instance].call(name, op.action, arguments, self._timeout_s, result=wanted)
         if answer.outcome != "ok":

@@ -1,4 +1,4 @@
-"""The handlers of the faults that the switch carries out.  Its own counts are their proof."""
+"""The handlers of the faults that the switch carries out, whose counts are their proof, and of changes of members."""
 
 from __future__ import annotations
 
@@ -8,11 +8,14 @@ from typing import cast
 from faults.fault import Proof
 from faults.kinds.cut import Cut
 from faults.kinds.link import Link
+from faults.kinds.member import Member
 from faults.kinds.small_frames import SmallFrames
 from faults.kinds.toxic import PortToxic
+from harness.backends.namespaces.control import AdapterControl
 from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.namespaces.toxics import OnToxics
 from harness.backends.real import handlers
+from harness.backends.real.churn import Holds
 from harness.backends.real.frame_limit import OnSmallFrames
 from harness.backends.real.handler import Handler
 
@@ -33,10 +36,30 @@ class OnSmallDatagrams(OnSmallFrames):
         self._counts["switch"] = await asyncio.to_thread(cast(SwitchNetwork, self.network).call, "too_large")
 
 
+class OnMembers(Holds):
+    """Stops a removed node, which may have ended by itself, and starts it as a joiner.  The nemesis does the rest."""
+
+    async def inject(self, name: str, fault: Member) -> Proof:
+        async def stop(node: int) -> None:
+            await self.states.kill(name, node, wipe=False)
+            if not self.states.dead(node):
+                await self.states.hold_ended(name, node)
+            await self.states.kill(name, node, wipe=fault.back == "wiped")
+
+        await self.states.each(fault.nodes, stop)
+        return {}
+
+    async def lift(self, name: str, fault: Member) -> Proof:
+        cast(AdapterControl, self.control).joined |= dict.fromkeys(fault.nodes, fault.members)
+        await self.take_back(name, fault)
+        return {}
+
+
 HANDLERS: handlers.Handlers = {
     **handlers.HANDLERS,
     Cut: OnPackets,
     Link: OnPackets,
+    Member: OnMembers,
     PortToxic: OnToxics,
     SmallFrames: OnSmallDatagrams,
 }

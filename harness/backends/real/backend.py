@@ -103,7 +103,7 @@ class RealBackend:
             hosts,
             transport=plan.cluster.transport,
             before_kill=self._last_words,
-            before_restart=lambda node: self._tell(node, "started", {}),
+            before_restart=self._starts,
             broke=lambda what: self._fail(RunBroken(what)),
             run=self._run,
             handlers=handlers,
@@ -213,14 +213,17 @@ class RealBackend:
                 self._breaks_contract(node, str(answer.error))
             done(answer)
 
+    def _starts(self, node: int) -> None:
+        self._crashed.discard(node)
+        self._tell(node, "started", {})
+
     async def _restart_ended(self) -> set[int]:
         """Start the nodes that have ended by themselves, as an operator would.  Return them."""
         self._look_for_crashes()
         ended = set(self._crashed)
         for node in sorted(ended):
             await self._machines.kill(node, wipe=False)
-            self._crashed.discard(node)
-            self._tell(node, "started", {})
+            self._starts(node)
             await self._hosts.restart(node)
         return ended
 

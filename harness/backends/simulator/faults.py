@@ -22,6 +22,7 @@ from faults.kinds.kill import DAMAGES, POWER_LOSSES, Kill
 from faults.kinds.kind import BaseFault
 from faults.kinds.leave import Leave
 from faults.kinds.link import Link
+from faults.kinds.member import Member
 from faults.kinds.pause import Pause
 from faults.kinds.restore import Restore
 from faults.kinds.skew import Skew
@@ -44,7 +45,7 @@ STROBE_FLIPS_MAX = 100_000
 CAPABILITIES = (
     "cut", "filter", "disconnect", "latency", "jitter", "loss", "duplicate", "reorder", "rate", "replay", "alter",
     "late", "pause", "kill-keep", "kill-lose-unsynced", "kill-torn", "kill-wipe",
-    "skew-offset", "skew-step", "skew-strobe", "trigger",
+    "skew-offset", "skew-step", "skew-strobe", "trigger", "member",
     "join", "leave", "restore", "upgrade", "disk-full", "disk-io", "stranger", "twins", "small-frames",
     *(f"byzantine-{strategy}" for strategy in STRATEGIES),
 )  # fmt: skip
@@ -245,6 +246,7 @@ HANDLERS: dict[type[BaseFault], Handler] = {
     Twins: Handler(SimulatedFaults.start_twins, SimulatedFaults.stop_twins),
     Join: Handler(Lifecycle.stop, Lifecycle.join),
     Leave: Handler(Lifecycle.stop, Lifecycle.stay_away),
+    Member: Handler(Lifecycle.stop_member, Lifecycle.start_member),
     Restore: Handler(Lifecycle.back_up, Lifecycle.restore),
     Upgrade: Handler(Lifecycle.stop, Lifecycle.upgrade),
     Disk: Handler(Lifecycle.break_disks, Lifecycle.repair_disks),

@@ -99,6 +99,7 @@ class Host:
         self.watch: Callable[[str], None] | None = None
         self.after_step: Callable[[Host], None] | None = None
         self.lost_disk = False  # whether its disk was ever wiped or restored
+        self.joined: tuple[int, ...] = ()  # the members when it was last added to them
         self.on_disk_exit: Callable[[], None] = lambda: None
         self._failed: list[int] = []  # tokens of failed writes that the node does not know of yet
         self._make_node = make_node

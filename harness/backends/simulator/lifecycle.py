@@ -10,6 +10,7 @@ from faults.kinds.disk import Disk
 from faults.kinds.join import Join
 from faults.kinds.kind import NodesFault
 from faults.kinds.leave import Leave
+from faults.kinds.member import Member
 from faults.kinds.restore import Restore
 from faults.kinds.stranger import Stranger
 from faults.kinds.upgrade import Upgrade, Version
@@ -57,6 +58,19 @@ class Lifecycle:
 
     def stay_away(self, fault: str, leave: Leave) -> Proof:
         return _proof([self._hosts[node].node is None for node in leave.nodes])
+
+    def stop_member(self, fault: str, member: Member) -> None:
+        self.stop(fault, member)
+        for node in member.nodes:
+            if member.back == "wiped":
+                self._hosts[node].kill("wipe")
+            self._hosts[node].killed = True  # also if it has ended by itself
+
+    def start_member(self, fault: str, member: Member) -> Proof:
+        for node in member.nodes:
+            self._hosts[node].joined = member.members
+        self._release(fault, member.nodes)
+        return {}
 
     def back_up(self, fault: str, restore: Restore) -> None:
         self._copies[fault] = {node: self._hosts[node].disk.copy() for node in restore.nodes}

@@ -22,6 +22,9 @@ if TYPE_CHECKING:
 ERROR_CHARACTERS_MAX = 300
 RECOVER, RECOVER_SECONDS = "(recover)", 300
 """The action that calls `recover`, and its time-out."""
+ADD_MEMBER, REMOVE_MEMBER = "add_member", "remove_member"
+READY = "(ready)"
+"""The action that asks whether a node is ready, as at the start of a run."""
 NO_CAS = "the adapter has no method cas"
 
 
@@ -54,6 +57,17 @@ class Host:
     options: Mapping[str, Any] = field(default_factory=dict, compare=False)
     """The table `[options]` of the subject's file."""
     _all: tuple[Host, ...] = field(default=(), compare=False, repr=False)
+    _joined: tuple[int, ...] = field(default=(), compare=False, repr=False)
+
+    @property
+    def joins(self) -> bool:
+        """Whether `add_member` has added this node to the running cluster.  It must then found no cluster."""
+        return bool(self._joined)
+
+    @property
+    def members(self) -> list[Host]:
+        """The members when this node was last added, with this one.  Until then, all nodes."""
+        return [node for node in self.nodes if node.number in self._joined or not self._joined]
 
     @property
     def nodes(self) -> list[Host]:
@@ -121,8 +135,10 @@ def _compiled(file: Path, source: bytes) -> CodeType:
     return compile(source, file, "exec", dont_inherit=True)
 
 
-def arguments_of(op: Op) -> list[Any]:
+def arguments_of(op: Op, host: Host | None = None) -> list[Any]:
     """Return the arguments of an action's method: the object's name and the value, each if there is one."""
+    if host is not None and not op.object and op.action in (ADD_MEMBER, REMOVE_MEMBER):
+        return [node for node in host.nodes if node.number == op.value]
     values = [] if op.value is None else op.value if op.spread else [op.value]
     return [op.object, *values] if op.object else values
 

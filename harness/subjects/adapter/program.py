@@ -9,7 +9,7 @@ from functools import partial
 from types import ModuleType
 from typing import Any
 
-from harness.subjects.adapter.adapter import RECOVER, Host, WrongAdapter, bind, outcome_of, recover
+from harness.subjects.adapter.adapter import READY, RECOVER, Host, WrongAdapter, bind, outcome_of, recover
 from harness.subjects.adapter.recipe import Functions
 
 NOT_STARTED = "start has not returned"
@@ -48,6 +48,8 @@ class Program:
             return await self._recover()
         if self.actions is None:
             return "fail", NOT_STARTED
+        if action == READY and not self.has(action := "ready"):
+            return "ok", None
         call = bind(self.actions, action, arguments)
         try:
             result = call()

@@ -93,7 +93,7 @@ class Calls:
         life = self.life
         if self._patient:
             await self._started.wait()
-        outcome, result = await self._call(op.action, arguments_of(op))
+        outcome, result = await self._call(op.action, arguments_of(op, life.place))
         answer, raw = Answer(outcome, error=result), b""
         if outcome == "ok":
             try:

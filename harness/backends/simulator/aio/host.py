@@ -149,7 +149,7 @@ class AsyncioMesh(Mesh):
     def make_node(self, number: int, random: Random, host: Any, *, foreign: bool = False) -> Any:
         subject = self._subjects[self.versions[number]]
         place = replace(self._cluster(deepcopy(subject.options), foreign=foreign)[number], data=host.disk.path)
-        host.life = AsyncioNode(host, place, random, self._agents)
+        host.life = AsyncioNode(host, replace(place, _joined=() if foreign else host.joined), random, self._agents)
         return Calls(host.life, subject, patient=foreign)
 
     def stranger(self, number: int) -> tuple[bytes, MakeNode]:

@@ -1,0 +1,48 @@
+"""Member: a node is removed from the voters of the running cluster, and added again when the fault is lifted.
+
+`harness.run.members` makes the requests.  The fault took effect if the cluster has confirmed the removal.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from random import Random
+from typing import Literal
+
+from faults.kinds.kind import FaultError, NodesFault, NodesSpec, require
+
+Back = Literal["wiped", "kept", "never"]
+_WORDS = {"wiped": ", then add it with a wiped disk", "kept": ", then add it with its disk", "never": " for good"}
+
+
+class Member(NodesFault, frozen=True, tag="member"):
+    """`back` says how the node returns.  The nemesis fills in `members` when a backend starts the node as a joiner."""
+
+    back: Back = "wiped"
+    members: tuple[int, ...] = ()
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        require(len(self.nodes) == 1, "nodes: exactly one; let several faults overlap")
+
+    @classmethod
+    def capabilities(cls) -> tuple[str, ...]:
+        return ("member",)
+
+    def needs(self) -> list[str]:
+        return ["member"]
+
+    def tolerance(self) -> str:
+        return "rejoins" if self.back == "kept" else ""
+
+
+class MemberSpec(NodesSpec, frozen=True, tag="member"):
+    """One node is no member for `duration_s`."""
+
+    back: Back = "wiped"
+
+    def draw(self, regions: Sequence[str], random: Random) -> tuple[Member, str]:
+        if len(regions) < 3:
+            raise FaultError("", "needs three nodes or more, because only a minority is removed")
+        nodes, where = self.draw_nodes(len(regions), random)
+        return Member(nodes=nodes, back=self.back), f"remove {where} from the members{_WORDS[self.back]}"
