@@ -86,7 +86,9 @@ def test_a_long_run_of_another_campaign_leaves_the_second_worker_to_the_swarms()
 
 
 def test_ten_minutes_of_one_real_cluster_reach_the_campaigns_that_find_most():
-    campaigns = sorted(map(campaign, bundled().keys() - {"swarm-gossip", "swarm-members"}), key=lambda one: (_rank(one), one.name))
+    campaigns = sorted(
+        map(campaign, bundled().keys() - {"swarm-gossip", "swarm-members"}), key=lambda one: (_rank(one), one.name)
+    )
     courses = [Course(one, Where("local"), iter(())) for one in campaigns]
     _favour_swarms(courses)
     work, order = _NewSeeds(courses, seconds=600), []
