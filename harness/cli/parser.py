@@ -8,7 +8,6 @@ with the file and the place.
 from __future__ import annotations
 
 import argparse
-import os
 import sys
 import traceback
 from collections.abc import Sequence
@@ -232,9 +231,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     add_campaign(sweep, "campaigns", nargs="*", help="names or TOML files; default: the project's and the bundled")
     sweep.add_argument("--seeds", type=seed_range, default=None, help="a seed or a range; default 0-19")
     add_for(sweep, None, "run new seeds for this time instead, such as 90s, 15m or 6h")
-    sweep.add_argument(
-        "--jobs", type=positive, default=None, help="number of processes; default 1, with --for all processors"
-    )
+    sweep.add_argument("--jobs", type=positive, default=None, help="runs at once; default 1, with --for as many as fit")
     sweep.add_argument(
         "--until-caught",
         action="store_true",
@@ -265,10 +262,17 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     add_for(nightly, 900.0, "how long, such as 90s, 15m or 6h; default 15m")
     add_subject(nightly)
     nightly.add_argument("--nights", type=Path, default=project.store / "nights", help="default STORE/nights")
-    nightly.add_argument("--jobs", type=positive, default=os.cpu_count() or 1, help="default: one for each processor")
+    nightly.add_argument("--jobs", type=positive, default=None, help="runs at once; default: as many as fit")
+    nightly.add_argument("--dask", metavar="ADDRESS", help="use the cluster of this dask scheduler")
     nightly.set_defaults(
         call=lambda a: search_commands.nightly(
-            seconds=a.seconds, subject=_subject(a), nights=a.nights, bugs=BUGS, jobs=a.jobs, verbose=a.verbose
+            seconds=a.seconds,
+            subject=_subject(a),
+            nights=a.nights,
+            bugs=BUGS,
+            jobs=a.jobs,
+            dask=a.dask,
+            verbose=a.verbose,
         )
     )
 

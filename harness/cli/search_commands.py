@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 import time
 from collections.abc import Sequence
@@ -20,8 +19,7 @@ from harness.search.loop import Course, Until, Work, search
 from harness.search.results import SweepResult, distinct
 from harness.search.smallest import AT_ONCE_S, knhk, smallest_size, stored_lines
 from harness.search.sweep import explain
-from harness.search.timed_sweep import Lane, sweep_for
-from harness.search.workers import CORES_A_RUN
+from harness.search.timed_sweep import Lane, fitting, sweep_for
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput
 from harness.support.output import json_output, record, say
@@ -97,13 +95,11 @@ def timed_sweep(
     verbose: bool = False,
 ) -> int:
     """Run new seeds of the campaigns until the time is over, and print the distinct failures."""
-    if dask is not None and (keep_all or not has_virtual_time(where.backend)):
-        raise BadInput("--dask", "", "works only in the simulator and without --keep-all: the store stays here")
+    if dask is not None and keep_all and has_virtual_time(where.backend):
+        raise BadInput("--dask", "", "does not go with --keep-all in the simulator: the store stays here")
     begun = time.monotonic()
-    chosen, others = possible(paths, where)
+    chosen, others = fitting(paths, where, dask)
     seconds = max(seconds - (time.monotonic() - begun), seconds / 2)  # fitting all campaigns takes seconds
-    cores = os.cpu_count() or 1
-    jobs = jobs or (cores if has_virtual_time(where.backend) else max(1, cores // CORES_A_RUN))
     swept = sweep_for(
         seconds,
         Lane(chosen, jobs, dask=dask, with_large=with_large),
@@ -158,7 +154,16 @@ def campaigns(
     return code
 
 
-def nightly(*, seconds: float, subject: Path | None, nights: Path, bugs: Path, jobs: int, verbose: bool = False) -> int:
+def nightly(
+    *,
+    seconds: float,
+    subject: Path | None,
+    nights: Path,
+    bugs: Path,
+    jobs: int | None,
+    dask: str | None = None,
+    verbose: bool = False,
+) -> int:
     """Search for failures for a time, and write a report that compares the night with earlier ones.
 
     Return 0 if the night is green.
@@ -166,7 +171,7 @@ def nightly(*, seconds: float, subject: Path | None, nights: Path, bugs: Path, j
     from harness.nightly.night import run_night
     from harness.nightly.night_words import night_lines
 
-    store, night = run_night(nights, seconds=seconds, subject=subject, bugs=bugs, jobs=jobs)
+    store, night = run_night(nights, seconds=seconds, subject=subject, bugs=bugs, jobs=jobs, dask=dask)
     say(*night_lines(night, store, verbose=verbose))
     say(f"the night is {'red' if night.red else 'green'}")
     record({**msgspec.structs.asdict(night), "red": night.red, "store": store})

@@ -2,7 +2,7 @@
 
 A night must also find a canary, which is a known bug.  Otherwise a night without failures would prove nothing.
 
-Real nodes run first, and alone.  Beside other work they are late, even if that work has the lowest priority.
+Real nodes run before the simulator.  Beside it they are late, even if it has the lowest priority.
 
 Each night has its own store, beside those of earlier nights, and one line in nights.jsonl.  The report compares the
 lines.
@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 import time
+from concurrent.futures import BrokenExecutor
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -26,7 +27,7 @@ from harness.dev.mutants import hunt
 from harness.diagnose import canary
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import fingerprint
-from harness.fit.fit import Where, possible
+from harness.fit.fit import Where
 from harness.nightly.night_laws import begin_laws, end_laws
 from harness.plan.bundled import bundled, campaign_file
 from harness.plan.campaign import Campaign
@@ -40,10 +41,11 @@ from harness.run.store import COUNTED, LATEST, PLAN, Counted, RunDirectory
 from harness.run.where import where_to
 from harness.search.corpus import CORPUS, caveat, entry_files, read_entry, relapse, where_of
 from harness.search.coverage import Coverage
+from harness.search.pool import Pool, end_pools
 from harness.search.results import NOT_STARTED, Swept
 from harness.search.smallest import SMALLEST, UNFINISHED
-from harness.search.timed_sweep import Lane, sweep_for
-from harness.search.workers import CORES_A_RUN
+from harness.search.timed_sweep import Lane, fitting, sweep_for
+from harness.search.workers import CLEAN_UP_S
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_VALID, BadInput
 from harness.support.output import say
@@ -55,6 +57,8 @@ STORES_KEPT = 7
 """So many stores of earlier nights are kept.  The lines of all nights stay."""
 CANARY = "reads_from_a_cache"
 CANARY_SEEDS = 20
+CANARY_S = 120.0
+"""The canary takes a few seconds.  After this time it has failed."""
 REAL = ("baseline", "halves", "kills", "ticks", "telemetry")
 """The campaigns that run the reference mesh also on real nodes.  Any other mesh runs all campaigns there."""
 REAL_SHARE = 0.25
@@ -113,7 +117,9 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
         return bool(self.failures) or any(part.ok is False for part in self.parts)
 
 
-def run_night(nights: Path, *, seconds: float, subject: Path | None, bugs: Path, jobs: int) -> tuple[Path, Night]:
+def run_night(
+    nights: Path, *, seconds: float, subject: Path | None, bugs: Path, jobs: int | None, dask: str | None = None
+) -> tuple[Path, Night]:
     """Search for failures for `seconds`, and add the result to nights.jsonl.  Return the night's store and the result.
 
     `subject` is the file of the mesh, or None for the reference mesh.  Old stores are removed.  Raises BadInput.
@@ -125,7 +131,7 @@ def run_night(nights: Path, *, seconds: float, subject: Path | None, bugs: Path,
     earlier = [
         one for one in read_lines(nights / NIGHTS, Night) if one.subject == mesh and one.subject_file in (None, file)
     ]
-    real, simulated, left_out = _lanes(project, subject, jobs, coverage, seconds * REAL_SHARE)
+    real, simulated, left_out = _lanes(project, subject, jobs, coverage, seconds * REAL_SHARE, dask)
     store = nights / _name()
     try:
         store.mkdir(parents=True)
@@ -145,6 +151,7 @@ def run_night(nights: Path, *, seconds: float, subject: Path | None, bugs: Path,
             for campaign, lines in sweeps[name].errors.items():
                 parts.append(Part(f"{name}, {campaign}", False, f"{NOT_STARTED}: {' '.join(map(str.strip, lines))}"))
                 coverage.skipped[campaign] = NOT_STARTED
+            coverage.skipped |= sweeps[name].coverage.skipped if dask else {}
             coverage.merge(sweeps[name].coverage)
 
     sweep("real nodes", real, REAL_SHARE if simulated.campaigns else 1.0)
@@ -200,7 +207,7 @@ def _name() -> str:
 
 
 def _lanes(
-    project: Project, subject: Path | None, jobs: int, coverage: Coverage, real_s: float
+    project: Project, subject: Path | None, jobs: int | None, coverage: Coverage, real_s: float, dask: str | None = None
 ) -> tuple[Lane, Lane, list[Part]]:
     """Return the campaigns that a night sweeps: one lane for real nodes, and one for the simulator.
 
@@ -215,23 +222,36 @@ def _lanes(
     left_out = []
     for backend, kind in BACKENDS.items():
         where = where_to(backend, subject)
-        problem = kind.missing(where.subject)
+        problem = kind.missing(where.subject) if dask is None or kind.virtual_time else None
         if problem is not None:
             left_out.append(Part(backend, None, f"left out: {problem.removeprefix(f'{backend}: ')}"))
             continue
-        fitting, others = possible(everything if kind.virtual_time else some, where)
-        (simulated if kind.virtual_time else real).extend(fitting)
-        if others and not fitting:
+        found, others = fitting(everything if kind.virtual_time else some, where, dask)
+        (simulated if kind.virtual_time else real).extend(found)
+        if others and not found:
             left_out.append(Part(backend, None, f"left out: {min((reason for _, reason in others), key=len)}"))
         for name, reason in others:
             coverage.skip(name, where, reason)
     for campaign, _ in (*real, *simulated):  # shown only if the campaign gets no run
         coverage.skipped[campaign.name] = "no run ended before the time was over"
     real.sort(key=lambda pair: max(pair[0].load_s, real_s))
-    return Lane(real, max(1, jobs // CORES_A_RUN)), Lane(simulated, jobs, with_large=True), left_out
+    return Lane(real, jobs, dask=dask), Lane(simulated, jobs, dask=dask, with_large=True), left_out
 
 
 def _canary(bugs: Path) -> Part:
+    """Run the canary in a process that can be ended."""
+    pool = Pool(1)
+    try:
+        return pool.submit(_find_canary, bugs).result(CANARY_S)
+    except TimeoutError:
+        return Part("canary", False, f"the self-test did not end in {CANARY_S:g} s")
+    except BrokenExecutor:
+        return Part("canary", False, "the process of the self-test died")
+    finally:
+        end_pools([pool], CLEAN_UP_S)
+
+
+def _find_canary(bugs: Path) -> Part:
     """Check that a known bug is found.  It is planted in the reference mesh or, without a checkout, in a small mesh."""
     if (bugs / LAUNCHER).is_file():
         hunted = hunt(bugs, CANARY, CANARY_SEEDS)
@@ -304,6 +324,8 @@ def _untested(last: Night, store: Path) -> dict[str, tuple[str, str]]:
 
 
 def _sweep_part(name: str, swept: Swept) -> Part:
+    if not (swept.campaigns or swept.lost or swept.seeds or swept.interrupted) and swept.coverage.skipped:
+        return Part(name, None, "left out: no dask worker can run any campaign")
     ran = swept.campaigns - swept.not_run - len(swept.errors)
     said = "; ".join([f"{ran} of {swept.campaigns} campaigns ran", *swept.lines()])
     if swept.interrupted:

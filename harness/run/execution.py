@@ -99,13 +99,15 @@ def retry_reason(outcome: Result) -> RetryReason | None:
     return None
 
 
-def until_decided(run: Callable[[], Result], retried: Callable[[Retried], None] | None = None) -> Result:
-    """Call `run`, which uses real nodes, until there is no `retry_reason`, but at most TRIES times.
+def until_decided(
+    run: Callable[[], Result], retried: Callable[[Retried], None] | None = None, tries: range = range(1, TRIES + 1)
+) -> Result:
+    """Call `run`, which uses real nodes, until there is no `retry_reason`, but at most once for each of `tries`.
 
     `retried` is told of each try that another one follows.
     """
     outcome = run()
-    for number in range(1, TRIES):
+    for number in tries[:-1]:
         reason = retry_reason(outcome)
         if reason is None:
             break

@@ -41,10 +41,11 @@ _RUN = re.compile(r"\d{8}T\d{6}\.\d{6}Z-(\d+)")
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
 
 
-RetryReason = Literal["outside-load", "anomaly-not-shown"]
+RetryReason = Literal["outside-load", "anomaly-not-shown", "neighbours"]
 RETRY_WORDS: dict[RetryReason, str] = {
     "outside-load": "load from outside the run made the nodes late",
     "anomaly-not-shown": "the expected anomaly did not show",
+    "neighbours": "other runs on the machine may have made the nodes late",
 }
 
 
@@ -76,7 +77,7 @@ class RunDirectory:
         stamp = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%fZ")
         new = cls(store / safe_name(campaign) / f"{stamp}-{seed}")
         try:
-            new._point_latest()
+            point_latest(new.path)
         except OSError as error:
             new._lacks(LATEST, error.strerror)
         return new
@@ -140,14 +141,22 @@ class RunDirectory:
     def _lacks(self, name: str, why: str | None) -> None:
         self.unstored = self.unstored or f"{self.path / name}: cannot be written: {why}"
 
-    def _point_latest(self) -> None:
-        link = self.path.parent / LATEST
-        if link.exists() and not link.is_symlink():
-            return  # not our link: a CI artifact has a copy of the run here
-        fresh = self.path.parent / f".{LATEST}.{os.getpid()}"
-        fresh.unlink(missing_ok=True)
-        fresh.symlink_to(self.path.name)
-        fresh.replace(link)
+
+def point_latest(run: Path) -> None:
+    """Let the link `latest` beside `run` point at it.  Raises OSError."""
+    link = run.parent / LATEST
+    if link.exists() and not link.is_symlink():
+        return  # not our link: a CI artifact has a copy of the run here
+    fresh = run.parent / f".{LATEST}.{os.getpid()}"
+    fresh.unlink(missing_ok=True)
+    fresh.symlink_to(run.name)
+    fresh.replace(link)
+
+
+def mark_retried(run: Path, retried: Retried) -> None:
+    """Note in a stored run that another try followed.  Without the note, the report shows the try as a run."""
+    with suppress(OSError):
+        (run / RETRIED).write_bytes(msgspec.json.encode(retried) + b"\n")
 
 
 def safe_name(campaign: str) -> str:

@@ -109,6 +109,11 @@ class Coverage(msgspec.Struct):
             if len(self.exceptions) < EXCEPTIONS_MAX:
                 self.exceptions.setdefault(cause, traceback)
 
+    def allow(self, backend: str, impossible: dict[str, str | None]) -> None:
+        """Note the kinds of faults that a dask worker can inject.  This machine is then not asked about `backend`."""
+        self.runs.setdefault(backend, {})
+        self._allow(impossible)
+
     def _use(self, where: Where) -> None:
         self.subjects.add(where.subject.name)
         if where.backend not in self.runs:

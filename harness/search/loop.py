@@ -7,23 +7,24 @@ time is abandoned, and its seeds have no verdict.
 
 from __future__ import annotations
 
+import os
 import time
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator
 from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, wait
 from contextlib import ExitStack
-from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
 from math import inf
-from pathlib import Path
-from typing import Any, ClassVar, Literal, NamedTuple, Self
+from typing import Any
 
 from harness.backends.registry import has_virtual_time
-from harness.fit.fit import Where, needs, transports_for
-from harness.plan.campaign import Campaign, OpenCampaign, read_campaign
-from harness.search.results import NOT_STARTED, SweepResult, Swept, count_situations
+from harness.search.results import NOT_STARTED, count_situations
 from harness.search.seed import SeedResult, remove_unfinished, run_batch
+from harness.search.work import Course as Course
+from harness.search.work import Job as Job
+from harness.search.work import Until as Until
+from harness.search.work import Work as Work
 from harness.search.workers import GRACE_S, REAL_GRACE_S, Inline, Processes, Workers, dask_cluster, has_result
 from harness.support.errors import BadInput
 from harness.support.output import say
@@ -40,108 +41,19 @@ SLOWER = 20
 """So does a batch that has run for three graces, and SLOWER times as long as any earlier run of its campaign."""
 
 
-class Until(NamedTuple):
-    """When a search ends before its seeds do.  No batch begins after `seconds`.
-
-    The first unexpected verdict that is not unknown ends what `failure_ends` names.  Running batches still come back.
-    """
-
-    seconds: float = inf
-    failure_ends: Literal["nothing", "campaign", "search"] = "nothing"
-
-
-@dataclass(eq=False)
-class Course:
-    """One campaign during a search.  Of its seeds, `left` are still to begin, and `begun` have been given out."""
-
-    campaign: Campaign
-    where: Where
-    seeds: Iterator[int]
-    left: float = inf
-    path: Path = Path()
-    weight: float = 1.0
-    """The campaign's share of a timed sweep."""
-    margin_s: float = 0.0
-    """No run begins if less time than this is left."""
-    begun: int = 0
-    busy: int = 0
-    """The batches that workers run now."""
-    spent_s: float = 0.0
-    longest_s: float = 0.0
-    last: SeedResult | None = None
-    error: BadInput | None = None
-    abandoned: bool = False
-
-    def __post_init__(self) -> None:
-        self.result = SweepResult(self.campaign.name, self.campaign.shows, 0, 0.0, 0.0, [])
-
-    @classmethod
-    def of(cls, path: Path, where: Where, seeds: Sequence[int]) -> Self:
-        """Return the course of a campaign's file.  It has no seeds if the campaign cannot run.  Raises BadInput."""
-        campaign = read_campaign(path)
-        needed = needs(campaign, where, seed=seeds[0], source=path.name)
-        redrawn = isinstance(campaign, OpenCampaign) and where.transport in (None, *transports_for(campaign, where))
-        course = cls(campaign, where, iter(seeds), len(seeds) if not needed or (redrawn and seeds[1:]) else 0, path)
-        course.result.lacking = needed
-        return course
-
-
-class Job(NamedTuple):
-    """A batch of `seeds`, or the shrinking of one.  A worker runs `call`, and `then` gets the result."""
-
-    course: Course
-    seeds: list[int]
-    call: Callable[[], Any]
-    then: Callable[[Any], None]
-    tries: int = 1
-    hangs_at: float = inf
-
-    @property
-    def name(self) -> str:
-        first, *others = self.seeds
-        return f"{self.course.campaign.name}, " + (f"seeds {first} to {others[-1]}" if others else f"seed {first}")
-
-
-@dataclass
-class Work:
-    """Campaigns that run one after the other in `jobs` processes, or on the workers of the scheduler at `dask`.
-
-    With `inline`, this process runs them.  `shrinks` go first, so that failures do not pile up.
-    """
-
-    courses: Sequence[Course]
-    jobs: int = 1
-    store: Path | None = None
-    swept: Swept = field(default_factory=Swept)
-    inline: bool = False
-    keep_all: bool = False
-    dask: str | None = None
-    gives_way: bool = False
-    shrinks: deque[Job] = field(default_factory=deque)
-    endless: ClassVar[bool] = False
-    """Endless work outlives every error of a job, and `take` counts its runs in the store."""
-
-    def choose(self, courses: Sequence[Course]) -> Course:
-        """Return the campaign whose seeds come next."""
-        return courses[0]
-
-    def take(self, course: Course, run: SeedResult) -> None:
-        """Keep of a run what the command will print."""
-        if run.lacking:
-            course.result.skipped[run.seed] = "; ".join(run.lacking)
-        elif not run.as_expected:
-            course.result.unexpected.append(run)
-            course.result.unexpected.sort(key=lambda run: run.seed)
-        course.result.retried += run.retried
-
-
 def search(work: Work, until: Until) -> Iterator[Course]:
     """Do the work, and yield each campaign as soon as its last run has ended, or was abandoned."""
     swept = work.swept
     for course in work.courses:
         if course.result.lacking:
             swept.coverage.skip(course.campaign.name, course.where, "; ".join(course.result.lacking))
-    loop = _Loop(work, until)
+    real = not all(has_virtual_time(course.where.backend) for course in work.courses)
+    if real and (work.jobs != 1 or work.dask is not None):
+        from harness.search.clusters import ClusterLoop
+
+        loop: Loop = ClusterLoop(work, until, real=True)
+    else:
+        loop = Loop(work, until, real=real)
     try:
         with loop.stack:
             yield from loop.run()
@@ -151,16 +63,18 @@ def search(work: Work, until: Until) -> Iterator[Course]:
                 remove_unfinished(work.store, job.course.campaign.name, job.seeds)
         swept.ended = time.monotonic()
         for course in work.courses:
-            swept.campaigns += 1
-            swept.not_run += not course.begun
+            swept.campaigns += bool(course.begun) or not course.unable
+            swept.not_run += not (course.begun or course.unable)
             swept.situations.update(course.result.situations)
             swept.unreached += course.result.unreached
 
 
-class _Loop:
-    def __init__(self, work: Work, until: Until) -> None:
+class Loop:
+    """Keeps a number of workers busy."""
+
+    def __init__(self, work: Work, until: Until, *, real: bool) -> None:
         self._work, self._until, self._swept = work, until, work.swept
-        self._real = not all(has_virtual_time(course.where.backend) for course in work.courses)
+        self._real, self._jobs = real, work.jobs or os.cpu_count() or 1
         self._batches: deque[Job] = deque()
         self.running: dict[Future[Any], tuple[deque[Job], Job]] = {}
         """Each job, with the queue in which it would wait again."""
@@ -169,16 +83,16 @@ class _Loop:
     def run(self) -> Iterator[Course]:
         work, running, seconds = self._work, self.running, self._until.seconds
         # Failures are shrunk on this machine, which has the store.
-        near: Workers = Inline() if work.inline else Processes(self.stack, work.jobs, gives_way=work.gives_way)
+        processes = self._jobs if work.dask is None else 1
+        near: Workers = Inline() if work.inline else Processes(self.stack, processes, gives_way=work.gives_way)
         far = near if work.dask is None else self.stack.enter_context(dask_cluster(work.dask))
         self._swept.begun, left_s = time.monotonic(), seconds
         courses, seeds = list(work.courses), sum(course.left for course in work.courses)
         with state_of("sweep") as tell:
             while left_s > -(REAL_GRACE_S if self._real else GRACE_S):
-                self._fill(near, work.shrinks, left_s=0)
-                size = self._fill(far, self._batches, left_s)
+                served = self._begin_jobs(near, far, left_s)
                 if not running:
-                    if size or left_s <= 0:
+                    if served or left_s <= 0:
                         break
                     time.sleep(min(1.0, left_s))  # the cluster has no worker yet
                 for future in wait(running, timeout=1.0, return_when=FIRST_COMPLETED).done:
@@ -196,30 +110,40 @@ class _Loop:
         self._take_last_results()
         yield from courses
 
+    def _begin_jobs(self, near: Workers, far: Workers, left_s: float) -> bool:
+        """Begin the jobs that can begin now.  Return false if the search must wait for workers."""
+        self._fill(near, self._work.shrinks, left_s=0)
+        return self._fill(far, self._batches, left_s) > 0
+
     def _fill(self, workers: Workers, queue: deque[Job], left_s: float) -> int:
         """Give each idle worker a job of `queue`, or a new batch if time is left.  Return the number of workers."""
         size = workers.size
         shared = self._work.dask is None
         for _ in range(size - sum(shared or home is queue for home, _ in self.running.values())):
-            job = queue.popleft() if queue else self._next_batch(left_s)
-            if job is None:
+            if queue:
+                job = queue.popleft()
+            elif courses := self._open(left_s):
+                job = self._next_batch(self._work.choose(courses), left_s)
+            else:
                 break
-            slow_s = max(3 * GRACE_S, BATCH_S + SLOWER * job.course.longest_s) if job.course.longest_s else inf
-            job = job._replace(hangs_at=time.monotonic() + min(slow_s, LATE_S))
-            self.running[workers.submit(job.call)] = queue, job
-            job.course.busy += queue is self._batches
+            self._track(workers.submit(job.call), queue, job)
         return size
 
-    def _next_batch(self, left_s: float) -> Job | None:
-        work = self._work
-        courses = [course for course in work.courses if course.left and left_s > course.margin_s]
-        if not courses:
-            return None
-        course = work.choose(courses)
+    def _track(self, future: Future[Any], queue: deque[Job], job: Job) -> None:
+        slow_s = max(3 * GRACE_S, BATCH_S + SLOWER * job.course.longest_s) if job.course.longest_s else inf
+        self.running[future] = queue, job._replace(hangs_at=time.monotonic() + min(slow_s, LATE_S))
+        job.course.busy += queue is self._batches
+
+    def _open(self, left_s: float) -> list[Course]:
+        """Return the campaigns that may begin a new batch."""
+        return [course for course in self._work.courses if course.left and left_s > course.margin_s]
+
+    def _next_batch(self, course: Course, left_s: float) -> Job:
+        work, courses = self._work, self._open(left_s)
         share = course.weight / max(other.weight for other in courses)  # a whole batch would outlast a short sweep
         each_s = course.spent_s / course.begun if course.begun else BATCH_S
-        size = min(BATCH_MAX, min(BATCH_S * share, left_s) / max(each_s, 0.001), course.left / work.jobs)
-        seeds = list(islice(course.seeds, 1 if work.inline else max(1, int(size))))
+        size = min(BATCH_MAX, min(BATCH_S * share, left_s) / max(each_s, 0.001), course.left / self._jobs)
+        seeds = list(islice(course.seeds, 1 if work.inline or self._real else max(1, int(size))))
         course.spent_s += each_s * len(seeds)  # an estimate, so that another campaign is next
         course.begun += len(seeds)
         course.left -= len(seeds)
@@ -250,6 +174,7 @@ class _Loop:
         if run.lacking:
             swept.skipped += not run.idle
             swept.idle += run.idle
+            swept.coverage.retries += [earlier.reason for earlier in run.retried]
             return
         course.last, course.longest_s = run, max(course.longest_s, run.wall_s)
         for total in (swept, result):

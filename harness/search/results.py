@@ -114,6 +114,8 @@ class Swept:
     """The seeds of swarms under which too few operations succeeded."""
     faults: int = 0
     repeated: int = 0
+    at_once: int = 0
+    """The greatest number of real clusters that shared a machine."""
     kept: dict[str, str] = field(default_factory=dict)
     kept_whole: dict[str, str] = field(default_factory=dict)
     abandoned: list[str] = field(default_factory=list)
@@ -160,6 +162,8 @@ class Swept:
     def lines(self) -> list[str]:
         lines = [self.state(), *(f"failed, but not shrunk to the end: {one}" for one in self.unshrunk)]
         lines += [f"abandoned, because the time was over: {one}" for one in self.abandoned]
+        if self.at_once > 1:
+            lines.append(f"clusters at once on one machine: up to {self.at_once}")
         if self.not_run:
             lines.append(f"campaigns for which the time was too short: {self.not_run}")
         if self.skipped:

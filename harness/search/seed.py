@@ -20,7 +20,7 @@ from harness.explain.untested import untested
 from harness.fit.fit import Where, fault_kinds, lacking, plan_for
 from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
-from harness.run.execution import Result, execute, store_outcome, until_decided
+from harness.run.execution import TRIES, Result, execute, retry_reason, store_outcome, until_decided
 from harness.run.header import subject_entry
 from harness.run.store import (
     RETRY_WORDS,
@@ -33,6 +33,7 @@ from harness.run.store import (
     remove_run,
     safe_name,
 )
+from harness.search.neighbours import needs_try_alone
 from harness.search.smallest import SMALLEST
 from harness.support.errors import BadInput
 
@@ -90,15 +91,30 @@ class SeedResult(msgspec.Struct, frozen=True):
     """Whether the run satisfied each assertion that some run should satisfy."""
     idle: bool = False
     """Whether a swarm has left the clients too little time.  Such a seed is skipped, too."""
+    in_doubt: bool = False
+    """Whether this try must be followed by one alone, if it had neighbours.  Only a `shared` try says so."""
+    retry: RetryReason | None = None
+    """Why another try must follow this `shared` one, even if it had no neighbours."""
 
 
 def run_seed(
-    campaign: Campaign, seed: int, where: Where, store: Path | None, *, keep_all: bool = False, count: bool = True
+    campaign: Campaign,
+    seed: int,
+    where: Where,
+    store: Path | None,
+    *,
+    keep_all: bool = False,
+    count: bool = True,
+    shared: bool = False,
+    earlier: Sequence[Try] = (),
 ) -> SeedResult:
     """Run one seed of a campaign.  If there is a `store`, store or count the run there.
 
     A simulated run is stored only if its verdict is unexpected, or with `keep_all`.  Otherwise it is counted, if
     `count` is true.  A real run cannot be repeated, so each of its tries is stored.
+
+    A `shared` run may have neighbours on its machine.  It gets one try, and the caller decides about another one,
+    which it tells of the `earlier` try.
     """
     plan = plan_for(campaign, seed, where, source=campaign.name)
     if needed := lacking(plan, where.backend, where.subject)[0]:
@@ -106,7 +122,7 @@ def run_seed(
     repeats = has_virtual_time(where.backend)
     directory: RunDirectory | None = None
     unstored: str | None = None
-    tries: list[Try] = []
+    tries = list(earlier)
 
     def run() -> Result:
         nonlocal directory, unstored
@@ -120,24 +136,30 @@ def run_seed(
                 remove_run(directory.path)
             raise
 
-    def retried(earlier: Retried) -> None:
+    def retried(last: Retried) -> None:
         if directory is not None:
-            directory.mark_retried(earlier)
-        tries.append(Try(earlier.number, earlier.reason, str(directory.path) if directory else None))
+            directory.mark_retried(last)
+        tries.append(Try(last.number, last.reason, kept()))
 
-    outcome = run() if repeats else until_decided(run, retried)
+    def kept() -> str | None:
+        return str(directory.path) if directory else None
+
+    numbers = range(len(earlier) + 1, TRIES + 1 + sum(one.reason == "neighbours" for one in earlier))
+    outcome = run() if repeats or shared else until_decided(run, retried, numbers)
+    retry = retry_reason(outcome) if shared else None
     if campaign.swarm and _is_idle(outcome.verdict):
-        return SeedResult(seed, "unknown", False, [], 0.0, outcome.wall_s, [], lacking=[IDLE], idle=True)
+        idle = SeedResult(seed, "unknown", False, [], 0.0, outcome.wall_s, [], kept(), lacking=[IDLE], idle=True)
+        return msgspec.structs.replace(idle, retried=tries, in_doubt=retry is not None, retry=retry)
     if repeats and not keep_all and not outcome.as_expected:
         directory, unstored = _make_directory(store, plan)
         if directory is not None:
             store_outcome(outcome, directory)
-    result = seed_result(outcome, str(directory.path) if directory else None, tries)
+    result = seed_result(outcome, kept(), tries)
     if directory is not None:
         unstored = directory.unstored
     elif count and store is not None and outcome.as_expected:
         unstored = unstored or count_result(store, campaign.name, where, result)
-    return msgspec.structs.replace(result, unstored=unstored)
+    return msgspec.structs.replace(result, unstored=unstored, in_doubt=shared and needs_try_alone(outcome), retry=retry)
 
 
 def _is_idle(verdict: Verdict) -> bool:
@@ -157,6 +179,8 @@ def run_batch(
     keep_all: bool,
     count: bool = True,
     stop_early: bool = False,
+    shared: bool = False,
+    earlier: Sequence[Try] = (),
 ) -> list[SeedResult]:
     """Run several seeds, one after the other.  The search loop calls this function in its workers.
 
@@ -166,7 +190,9 @@ def run_batch(
     results: list[SeedResult] = []
     for seed in seeds:
         try:
-            results.append(run_seed(campaign, seed, where, store, keep_all=keep_all, count=count))
+            results.append(
+                run_seed(campaign, seed, where, store, keep_all=keep_all, count=count, shared=shared, earlier=earlier)
+            )
         except (BadInput, KeyboardInterrupt):
             if not (stop_early and results):
                 raise

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count, filterfalse
@@ -23,9 +23,10 @@ from harness.backends.registry import has_virtual_time
 from harness.explain.schedule import fingerprint, folded
 from harness.fit.fit import Where, plan_for, possible
 from harness.plan.bundled import large
-from harness.plan.campaign import Campaign
+from harness.plan.campaign import Campaign, read_campaign
+from harness.plan.stored_plan import read_plan
 from harness.run.execution import execute
-from harness.run.store import RunDirectory, read_verdict, remove_run, seeds_run
+from harness.run.store import PLAN, RunDirectory, read_verdict, remove_run, seeds_run
 from harness.search.loop import Course, Job, Until, Work, search
 from harness.search.results import Swept, failure_of
 from harness.search.seed import SeedResult, count_result
@@ -45,6 +46,8 @@ SWARM_SHARE = 0.8
 """The share of the time for swarms, which find most bugs."""
 AHEAD_S, AHEAD_SHARE = 30.0, 0.5
 """Swarms get so much of their time first, because one slow run of another campaign can outlast a short sweep."""
+LONG_S = 60.0
+"""On real nodes, a campaign with a longer load has its first turn after all others."""
 FIRST_RUN_S, FIRST_LARGE_RUN_S = 0.2, 10.0
 """What a simulated run is expected to take, until its campaign has had one."""
 
@@ -53,11 +56,11 @@ FIRST_RUN_S, FIRST_LARGE_RUN_S = 0.2, 10.0
 class Lane:
     """The campaigns of a timed sweep, and its workers: `jobs` processes, or those of the scheduler at `dask`.
 
-    `with_large` adds the large campaigns in the simulator.
+    With `jobs` None, the machine decides.  `with_large` adds the large campaigns in the simulator.
     """
 
     campaigns: Sequence[tuple[Campaign, Where]]
-    jobs: int = 1
+    jobs: int | None = 1
     gives_way: bool = False
     dask: str | None = None
     with_large: bool = False
@@ -76,18 +79,27 @@ def sweep_for(
     try:
         courses = [course(*pair) for pair in sorted(lane.campaigns, key=lambda pair: _rank(pair[0]))]
         if courses and lane.with_large and seconds > LARGE_S and has_virtual_time((where := courses[0].where).backend):
-            fitting, others = possible(large().values(), where)
-            courses += [course(*pair, LARGE_SHARE, LARGE_S) for pair in fitting]
+            found, others = possible(large().values(), where)
+            courses += [course(*pair, LARGE_SHARE, LARGE_S) for pair in found]
             for name, reason in others:
                 swept.coverage.skip(name, where, reason)
         _favour_swarms(courses)
-        jobs, gives_way = (lane.jobs, lane.gives_way) if lane.dask is None else (1, True)
-        work = _NewSeeds(courses, jobs, store, swept, keep_all=keep_all, dask=lane.dask, gives_way=gives_way)
+        gives_way = lane.gives_way or lane.dask is not None
+        work = _NewSeeds(courses, lane.jobs, store, swept, keep_all=keep_all, dask=lane.dask, gives_way=gives_way)
         work.seconds = seconds
         list(search(work, Until(seconds, "search" if until_caught else "nothing")))
     except KeyboardInterrupt:
         swept.interrupted = True
     return swept
+
+
+def fitting(
+    paths: Iterable[Path], where: Where, dask: str | None
+) -> tuple[list[tuple[Campaign, Where]], list[tuple[str, str]]]:
+    """Return what `possible` does.  For real nodes on dask, return all campaigns, because the workers decide."""
+    if dask is None or has_virtual_time(where.backend):
+        return possible(paths, where)
+    return [(read_campaign(path), where) for path in paths], []
 
 
 def _rank(campaign: Campaign) -> tuple[bool, bool, bool]:
@@ -113,7 +125,8 @@ def _used(courses: Sequence[Course]) -> float:
 
 def _next_run_s(course: Course) -> float:
     if not has_virtual_time(course.where.backend):
-        return 0.0  # real runs differ little, so their campaigns keep their order
+        # Real runs differ little, so their campaigns keep their order.  A first batch counts for BATCH_S.
+        return 1.0 if course.campaign.load_s > LONG_S else 0.0
     return course.longest_s or (FIRST_LARGE_RUN_S if course.margin_s else FIRST_RUN_S)
 
 
@@ -215,8 +228,9 @@ def keep(campaign: Campaign, result: SeedResult, where: Where, store: Path, unti
 
     The search takes a share of the time before `until`, so that a short sweep can still find other failures.
     """
-    plan = plan_for(campaign, result.seed, where, source=campaign.name)
     path = Path(result.kept) if result.kept is not None else None
+    # A dask worker has fitted the plan to its own machine.
+    plan = read_plan(path / PLAN) if path else plan_for(campaign, result.seed, where, source=campaign.name)
     if path is None:
         directory = RunDirectory.in_store(store, campaign.name, result.seed)
         path = directory.path

@@ -89,7 +89,7 @@ class Cluster:
     """The workers of a dask scheduler.  If a worker dies, the scheduler gives its work to another."""
 
     def __init__(self, client: Any) -> None:
-        self._client = client
+        self.client = client
         self._gone = False
         self._executor = client.get_executor(pure=False)
 
@@ -98,9 +98,9 @@ class Cluster:
         """The number of threads that the workers have now.  Workers may come and go, and the scheduler may go."""
         if not self._gone:
             try:
-                return sum(map(int, self._client.nthreads(callback_timeout=CONNECT_S).values()))
+                return sum(map(int, self.client.nthreads(callback_timeout=CONNECT_S).values()))
             except (OSError, RuntimeError, AttributeError):  # the last is that of a client that has closed itself
-                self._gone = self._client.status != "running"
+                self._gone = self.client.status != "running"
         return 0
 
     def submit(self, call: Callable[..., Any], /, *arguments: Any) -> Future[Any]:

@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 from pathlib import Path
 from shutil import copy, rmtree
 
@@ -199,3 +200,10 @@ def test_known_bugs_that_do_not_fit_into_the_time_are_named(monkeypatch):
     part = night._corpus(night.Project(), None, until=30.0)
     assert sign(part) == "◐" and part.said.startswith("1 tried, and none is back; left out for lack of time: ")
     assert not night._corpus(night.Project(), None, until=3600.0).partial
+
+
+def test_a_canary_that_hangs_is_ended_and_red(tmp_path, monkeypatch):
+    monkeypatch.setattr(night, "CANARY_S", 0.2)
+    monkeypatch.setattr(canary, "found", lambda: time.sleep(60))
+    part = night._canary(tmp_path)
+    assert part.ok is False and "did not end in 0.2 s" in part.said

@@ -1,0 +1,46 @@
+"""The machines on which a search runs real nodes: this one, or those of dask workers (`remote`)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future
+from typing import Any, Protocol
+
+from harness.search.room import Room, read_machine
+from harness.search.workers import Workers
+
+CampaignOn = tuple[str, str]
+"""The name of a campaign, and a backend."""
+
+
+class Machine(Protocol):
+    room: Room
+
+    def can(self, what: CampaignOn) -> bool:
+        """Return whether this machine can run the campaign, and has an idle worker for it."""
+
+    def submit(self, what: CampaignOn, call: Callable[..., Any]) -> Future[Any]:
+        """Run `call`, which is a `run_batch` with all its arguments."""
+
+
+class Machines(Protocol):
+    def look(self) -> Sequence[Machine]:
+        """Measure the machines that are there now, and return them."""
+
+
+class ThisMachine:
+    """This machine, with `fixed` clusters at once, or as many as it has room for."""
+
+    def __init__(self, workers: Workers, fixed: int | None) -> None:
+        self.room = Room(fixed)
+        self._workers = workers
+
+    def look(self) -> Sequence[Machine]:
+        self.room.note(read_machine())
+        return [self]
+
+    def can(self, what: CampaignOn) -> bool:
+        return True
+
+    def submit(self, what: CampaignOn, call: Callable[..., Any]) -> Future[Any]:
+        return self._workers.submit(call)
