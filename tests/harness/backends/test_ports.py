@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+from multiprocessing import get_context
 from pathlib import Path
 
 import pytest
@@ -63,3 +64,10 @@ def test_a_toxiproxy_that_runs_without_its_port_is_found_out(tmp_path: Path) -> 
                 asyncio.run(cluster.network._start_relay(tmp_path, taken.getsockname()[1]))
         finally:
             asyncio.run(cluster.stop(None))
+
+
+def test_two_processes_never_get_the_same_port() -> None:
+    ours = ports.free_ports(200)
+    with get_context("fork").Pool(1) as pool:
+        theirs = pool.apply(ports.free_ports, (200,))
+    assert max(ours) < min(theirs) or max(theirs) < min(ours)
