@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import inspect
 import os
 import shlex
@@ -11,6 +12,7 @@ from types import ModuleType
 from typing import Any
 
 from harness.subjects.adapter.adapter import Host, WrongAdapter, load_adapter
+from harness.support import confined
 from harness.support.named import describe
 
 
@@ -38,14 +40,14 @@ class Functions:
             wanted = Path(os.path.normpath(host.data / name))
             if host.data not in wanted.parents or not isinstance(content, str | bytes):
                 raise WrongAdapter(f"{self._name}: files: {name} must lie in node.data, and have a string or bytes")
-            path = data / wanted.relative_to(host.data)
-            if not path.exists():
-                path.parent.mkdir(parents=True, exist_ok=True)
-                with (partial := path.with_name(f".{path.name}.part")).open("wb") as file:
-                    file.write(content.encode() if isinstance(content, str) else content)
-                    file.flush()
-                    os.fsync(file.fileno())  # a power loss must take only what the program wrote
-                partial.replace(path)
+            path = wanted.relative_to(host.data)
+            try:
+                if not (data / path).exists():  # `create` syncs: a power loss must take only what the program wrote
+                    confined.create(data, path, content.encode() if isinstance(content, str) else content)
+            except OSError as error:
+                if error.errno not in (errno.ENOTDIR, errno.ELOOP, errno.EXDEV):
+                    raise
+                raise WrongAdapter(f"{self._name}: files: {name} lies behind a link, a mount or a file") from None
 
 
 class Recipe(Functions):

@@ -12,6 +12,8 @@ import pytest
 
 from harness.backends.damage import damage
 from harness.backends.local import disks, leftovers, mounts
+from harness.subjects.adapter.adapter import WrongAdapter
+from harness.subjects.adapter.recipe import Functions
 from harness.support import confined
 
 
@@ -55,6 +57,15 @@ def test_no_link_is_followed(tmp_path, link):
     (data / "other").unlink()
     try_everything(data, outside)
     assert not data.parent.exists()
+
+
+def test_an_adapters_file_behind_a_link_is_refused(tmp_path):
+    data, outside = a_run(tmp_path)
+    (data / "etc").symlink_to(outside)
+    adapter = SimpleNamespace(__file__="adapter.py", files=lambda node: {"etc/conf": "new"})
+    with pytest.raises(WrongAdapter, match="etc/conf lies behind a link"):
+        Functions(adapter).write_files(SimpleNamespace(data=data), data)
+    assert not (outside / "conf").exists()
 
 
 def test_a_data_directory_that_is_a_link_is_not_entered(tmp_path):
