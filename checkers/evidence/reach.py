@@ -16,7 +16,7 @@ undone.  A fault that was never lifted excludes "surely connected" for ever.  No
 back.  Slow and lossy links do not cut a node off; an argument says whether they count as connected.  Byzantine nodes
 count when an answer is possible, and do not count when an answer is required.
 
-A node that has left never comes back.  A node with disk errors may or may not run.  A node with a twin is never surely
+A node that has left never comes back.  A node with a bad disk may or may not run.  A node with a twin is never surely
 stopped or cut off, because a fault may hit only one of its instances.
 
 Complexity: O(n^2) for each change of the faults.  Cannot see: losses without a fault, and a machine that is too busy.
@@ -37,7 +37,7 @@ from checkers.history import FaultEntry, FaultEvent, Header
 
 DOWN = ("kill", "join", "leave", "upgrade", "stranger")
 """Kinds of faults during which a node has no process."""
-_MAY_STOP = ("member", "restore", "disk")
+_MAY_STOP = ("slow-disk", "member", "restore", "disk")
 _STILL = (*DOWN, *_MAY_STOP, "pause")
 _ALONE = (*_STILL, "disconnect")
 HARMLESS = ("skew", "byzantine", "custom", "small-frames")

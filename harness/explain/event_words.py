@@ -30,6 +30,7 @@ COMMIT_ID_BYTES = 32
 _EFFECTS = {
     "dropped": ("frame", "dropped"),
     "deferred": ("step", "delayed"),
+    "syncs": ("sync", "delayed"),
     "records_lost": ("record", "lost from the disk"),
 }
 _ABOUT_PEERS = {

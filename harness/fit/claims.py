@@ -13,15 +13,16 @@ from msgspec.structs import replace
 from checkers.history import CheckEntry
 from checkers.service import invariants
 from faults.kinds import kind_of
+from faults.kinds.disk import Disk
 from faults.kinds.kill import POWER_LOSSES, Kill
 from harness.plan.campaign import Campaign
 from harness.plan.custom import workload_of
 from harness.plan.members import CHECK, MEMBERS, asks_members, plan_members
-from harness.plan.plan import Plan, byzantine_seats
+from harness.plan.plan import Plan, byzantine_seats, nodes_under
 from harness.plan.workloads.workload import Workload
 from harness.subjects.subject import Subject
 
-MAY_MISS = ("cut", "link", "disk")
+MAY_MISS = ("cut", "link", "disk", "slow-disk")
 
 
 def why_unsuited(campaign: Campaign, subject: Subject) -> str:
@@ -104,6 +105,8 @@ def with_server_checks(plan: Plan) -> Plan:
             percents[option] += workload.answered_percent
     least = {option: ceil(percent / 100) for option, percent in percents.items()}
     plan = replace(plan, recovery=plan.recovery and replace(plan.recovery, operator=True))
+    if nodes_under(Disk, plan.faults):
+        plan = replace(plan, machines=replace(plan.machines, restart_after_disk_errors=True))
     return _with_defaults(plan, "exposure", clients_dial=True, **least)
 
 

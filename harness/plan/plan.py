@@ -97,6 +97,8 @@ class Machines(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """The seed draws which simulated disks are slow.  The others sync within 2 ms, so a slow one is far behind them."""
     any_wake_order: bool = False
     """After a pause, a simulated class serves its timers, its disk, its clients and each peer in a drawn order."""
+    restart_after_disk_errors: bool = False
+    """A node restarts when its disk works again, as by an operator.  A correct server may stay read-only until then."""
 
 
 MACHINES = Machines(flush_setup=True, must_write=True, silent_power_loss=True, own_macs=True, slow_syncs=True)

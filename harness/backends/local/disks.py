@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 import resource
 import subprocess
 import tarfile
@@ -18,17 +19,25 @@ import psutil
 from faults.kinds.disk import Disk
 from faults.kinds.kill import Kill
 from harness.backends.local.disk_image import disk_images
+from harness.backends.local.slow_syncs import why_no_slow_disk
 from harness.backends.real.disk_copy import DATA_BYTES_MAX
+from harness.backends.support import Support
 from harness.plan.plan import Plan
 from harness.support import confined
 from harness.support.errors import HostError
 
 POWER_LOSS = "kill-lose-unsynced"
 PIECE_BYTES = 1 << 16
+DISK_ERROR = re.compile(rb"no space left on device|disk is full|file too large|\b(?:ENOSPC|EFBIG)\b", re.IGNORECASE)
 
 
 def why_no_power_loss() -> str | None:
     return None if disk_images().ok else f"power loss needs disk images: {disk_images().seen}"
+
+
+def disk_support() -> Support:
+    """Return the faults of disks that depend on this machine, each with the reason against it."""
+    return {POWER_LOSS: why_no_power_loss(), "slow-disk": why_no_slow_disk()}
 
 
 def nodes_with_images(plan: Plan) -> list[int]:
@@ -90,6 +99,13 @@ def unpack(archive: IO[bytes], home: Path) -> None:
             tar.extractall(home)  # `pack` made the archive
     except tarfile.TarError as error:
         raise HostError(f"the copy of a disk cannot be unpacked: {error}") from None
+
+
+def errors_in(log: Path) -> int:
+    """Return how many lines of a node's output name an error of the fault `disk`."""
+    with suppress(FileNotFoundError), log.open("rb") as lines:
+        return sum(bool(DISK_ERROR.search(line)) for line in lines)
+    return 0
 
 
 def limit_files(pids: Iterable[int], *, failing: bool) -> None:

@@ -18,16 +18,18 @@ from harness.backends.kind import Finding
 from harness.backends.local.disk_image import disk_images
 from harness.backends.local.ports import free_ports
 from harness.backends.local.processes import Process, missing_for_all
+from harness.backends.local.slow_syncs import strace
 from harness.support.places import ROOT
 
 
 def examine() -> Iterator[Finding]:
-    """Yield findings about processes, the UDP relay, Toxiproxy and disk images."""
+    """Yield findings about processes, the UDP relay, Toxiproxy, disk images and strace."""
     problem = missing_for_all()
     yield Finding(problem is None, "processes", problem or "can be looked at")
     yield _relay()
     yield _toxiproxy()
     yield disk_images()
+    yield strace()
 
 
 def _relay() -> Finding:

@@ -20,11 +20,11 @@ def _make(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
 
 
 def _support(plan: Plan, subject: Subject) -> Support:
-    from harness.backends.local.disks import POWER_LOSS, why_no_power_loss
+    from harness.backends.local.disks import disk_support
     from harness.backends.real.capabilities import real_support
 
-    more = ("trigger", POWER_LOSS, *(() if subject.kind.hosted else DAMAGE))
-    return real_support("local", plan, subject, more, {POWER_LOSS: why_no_power_loss()})
+    more = ("trigger", *disk_support(), *(() if subject.kind.hosted else DAMAGE))
+    return real_support("local", plan, subject, more, disk_support())
 
 
 def _cannot(plan: Plan, subject: Subject) -> list[str]:

@@ -17,6 +17,7 @@ from harness.backends.local.assertions import AssertionFiles, Event
 from harness.backends.local.disk_image import DiskImage
 from harness.backends.local.leftovers import make_run_directory, remove_leftovers, remove_run_directory
 from harness.backends.local.processes import Process, resident_bytes, started_at, stop_or_continue
+from harness.backends.local.slow_syncs import SlowSyncs
 from harness.backends.real.configuration import DATA
 from harness.backends.real.hosts import for_all, keep_file, node_directory
 from harness.backends.real.machines import Machines
@@ -59,6 +60,7 @@ class LocalMachines(Machines):
         self._disk_watches: dict[int, DiskWatch] = {}
         self._disk_locks: dict[int, asyncio.Lock] = defaultdict(asyncio.Lock)  # a flush must end before an unmount
         self._lost_power: set[int] = set()
+        self._slow_syncs: dict[int, SlowSyncs] = {}
 
     @property
     def directory(self) -> Path:
@@ -145,6 +147,7 @@ class LocalMachines(Machines):
         self.killed.add(node)
         if node in self.processes:
             await asyncio.to_thread(self.processes[node].kill)
+        await self.delay_syncs(node, 0)
         if watch := self._disk_watches.get(node):
             async with self._disk_locks[node]:
                 await asyncio.to_thread(watch.stopped, wiped=wipe)
@@ -193,6 +196,20 @@ class LocalMachines(Machines):
     async def fail_writes(self, node: int, *, failing: bool) -> None:
         await asyncio.to_thread(lambda: disks.limit_files(self.processes[node].members(), failing=failing))
 
+    async def disk_errors_logged(self, node: int) -> int:
+        return await asyncio.to_thread(disks.errors_in, self.home(node) / LOG)
+
+    async def delay_syncs(self, node: int, delay_ms: float) -> None:
+        def change() -> None:  # a cancelled task does not end this thread, so `remove` knows each strace
+            if (former := self._slow_syncs.pop(node, None)) is not None:
+                self.delayed_syncs[node] += former.stop()
+            if delay_ms and (pids := self.processes[node].members()):
+                self._slow_syncs[node] = SlowSyncs(pids, delay_ms, self.directory / f"syncs{node}.log")
+
+        syncs = self._slow_syncs.get(node)
+        if (syncs.delay_ms != delay_ms or not syncs.runs()) if syncs else delay_ms:
+            await asyncio.to_thread(change)
+
     def life(self, node: int) -> str:
         pid = self.processes[node].pid
         return f"{pid}:{started_at(pid)}"
@@ -208,6 +225,7 @@ class LocalMachines(Machines):
         return {node: resident[pids[node]] for node in self.members(pids) if pids[node] in resident}
 
     async def pause(self, node: int) -> None:
+        await self.delay_syncs(node, 0)  # a traced process stands still at each call, and so looks paused
         await self._make_stand(node, signal.SIGSTOP, stopped=True)
 
     async def resume(self, node: int) -> None:
@@ -219,7 +237,7 @@ class LocalMachines(Machines):
             raise HostError(f"node {node} does not {'stand still' if stopped else 'go on'} after {number.name}")
 
     def paused(self, node: int) -> bool:
-        return node in self.processes and self.processes[node].stopped()
+        return node in self.processes and node not in self._slow_syncs and self.processes[node].stopped()
 
     async def stop(self) -> dict[int, str]:
         if self._directory is not None and self.plan.machines.must_write:  # a node may write when it gets SIGTERM
@@ -239,6 +257,7 @@ class LocalMachines(Machines):
 
     async def remove(self, artifacts: Path | None) -> None:
         self.shortage.look(self._directory)  # a last time, before the directory is removed
+        await asyncio.gather(*(self.delay_syncs(node, 0) for node in [*self._slow_syncs]), return_exceptions=True)
         services, self.services = self.services, {}
         await self._end(*services.values())
         directory, self._directory = self._directory, None

@@ -29,19 +29,19 @@ def _make(plan: Plan, subject: Subject, artifacts: Path | None, *, in_one_proces
 
 
 def switch_support(backend: str, subject: Subject, *, no_skew: str | None) -> Support:
-    from harness.backends.local.disks import POWER_LOSS, why_no_power_loss
+    from harness.backends.local.disks import disk_support
     from harness.backends.namespaces.handlers import HANDLERS
     from harness.backends.namespaces.proxies import missing_tool
     from harness.backends.real.capabilities import handled
 
     against = {
-        POWER_LOSS: why_no_power_loss(),
+        **disk_support(),
         "skew": no_skew,
         "toxic": missing_tool() if subject.ports else None,
         "byzantine": other_protocol(subject),
         "trigger": f"{subject.name} is {subject.kind.noun}, and does not report the steps that {{faults}} wait for",
     }
-    return support_of(backend, subject, {*handled(HANDLERS), POWER_LOSS, *DAMAGE, "late"}, against)
+    return support_of(backend, subject, {*handled(HANDLERS), *disk_support(), *DAMAGE, "late"}, against)
 
 
 def _support(plan: Plan, subject: Subject) -> Support:

@@ -1,4 +1,4 @@
-"""Handlers of the faults on a node's disk: a restore from an older copy, and writes that fail."""
+"""Handlers of the faults on a node's disk: a restore from an older copy, writes that fail, and slow syncs."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from functools import partial
 from faults.fault import Proof
 from faults.kinds.disk import Disk
 from faults.kinds.restore import Restore
+from faults.kinds.slow_disk import SlowDisk
 from harness.backends.backend import Answer, Op
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.disk_copy import DiskCopy
@@ -81,7 +82,7 @@ class OnDisks(Handler):
 
     The kernel does not count the failures.  So the effects are the nodes that ended, and the clients' writes that
     came to a running node: the contract makes the node write those to its disk.  A node may also report a count.
-    A server has no contract, so only the writes that it has not served count.
+    A server has no contract, so only the writes that it has not served count, and the errors in its output.
     """
 
     def __init__(self, means: Means) -> None:
@@ -134,7 +135,9 @@ class OnDisks(Handler):
     async def _reported(self, fault: Disk) -> int:
         count = 0
         for node in fault.nodes:
-            if not self.states.stopped(node):
+            if not self.run.subject.kind.contract:
+                count += await self.machines.disk_errors_logged(node)
+            elif not self.states.stopped(node):
                 with suppress(NoAnswer, KeyError, TypeError, ValueError):
                     count += int((await self.control.status(node))["failed_writes"])
         return count
@@ -159,11 +162,11 @@ class OnDisks(Handler):
         del self._only_full[name]
         writes = max(0, self._writes(fault) - self._writes_before.pop(name))
         reported = max(0, await self._reported(fault) - self._reported_before.pop(name))
-        await self.take_back(name, fault)
+        await self.take_back(name, fault, restart=self.run.plan.machines.restart_after_disk_errors)
         ended = self._ended.pop(name, 0)
         return {"bites": max(writes, reported) + ended, "reported": reported, "writes": writes, "ended": ended}
 
-    async def take_back(self, name: str, fault: Disk) -> None:
+    async def take_back(self, name: str, fault: Disk, *, restart: bool = False) -> None:
         async def repair(node: int) -> None:
             faults = self.states.failing_disks.get(node, set())
             try:
@@ -175,6 +178,8 @@ class OnDisks(Handler):
                 if not self.states.dead(node):
                     raise
             await self._settle(name, node)
+            if restart and faults == {name}:
+                await self.states.kill(name, node, wipe=False)
             faults.discard(name)
             await self.states.let_go(name, node)
 
@@ -188,3 +193,48 @@ class OnDisks(Handler):
             with suppress(NoAnswer, KeyError, TypeError):
                 if (await self.control.status(node))["state"] == "serving":
                     return
+
+
+class OnSlowDisks(Handler):
+    """Delays syncs, and counts them.  A node that restarts or continues gets the delay again within LOOK_EVERY_S."""
+
+    def __init__(self, means: Means) -> None:
+        super().__init__(means)
+        self._in_force: dict[str, SlowDisk] = {}
+        self._before: dict[str, list[int]] = {}
+
+    async def _delay(self, node: int) -> None:
+        delays = [fault.delay_ms for fault in self._in_force.values() if node in fault.nodes]
+        await self.machines.delay_syncs(node, 0 if self.states.stopped(node) else max(delays, default=0))
+
+    async def _count(self, fault: SlowDisk) -> list[int]:
+        """Return the delayed syncs of each node, and give it the delay of the faults that are in force now."""
+
+        async def renew(node: int) -> None:
+            await self.machines.delay_syncs(node, 0)
+            await self._delay(node)
+
+        await self.states.undo_each(fault.nodes, renew)
+        return [self.machines.delayed_syncs[node] for node in fault.nodes]
+
+    async def inject(self, name: str, fault: SlowDisk) -> Proof:
+        self._in_force[name] = fault
+        self._before[name] = await self._count(fault)
+        self._tasks[name] = asyncio.ensure_future(self._watch(fault))
+        return {"disks": len(fault.nodes)}
+
+    async def _watch(self, fault: SlowDisk) -> None:
+        while True:
+            await asyncio.sleep(LOOK_EVERY_S)
+            with suppress(HostError):  # a process may end while strace attaches; the next look tries again
+                await asyncio.shield(self.states.each(fault.nodes, self._delay))
+
+    async def lift(self, name: str, fault: SlowDisk) -> Proof:
+        await self._cancel(name)
+        del self._in_force[name]
+        syncs = [now - before for now, before in zip(await self._count(fault), self._before.pop(name), strict=True)]
+        return {**seen_on(fault.nodes, sum(map(bool, syncs))), "bites": sum(syncs), "syncs": sum(syncs)}
+
+    async def take_back(self, name: str, fault: SlowDisk) -> None:
+        del self._in_force[name]
+        await self._count(fault)

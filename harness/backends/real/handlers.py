@@ -29,6 +29,7 @@ from faults.kinds.link import Link
 from faults.kinds.pause import Pause
 from faults.kinds.restore import Restore
 from faults.kinds.skew import Skew
+from faults.kinds.slow_disk import SlowDisk
 from faults.kinds.small_frames import SmallFrames
 from faults.kinds.stranger import Stranger
 from faults.kinds.twins import Twins
@@ -37,7 +38,7 @@ from harness.backends.damage import proof_of
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.churn import OnJoins, OnLeaves, OnStrangers, OnUpgrades
 from harness.backends.real.contract import ContractControl
-from harness.backends.real.disk_faults import OnDisks, OnRestores
+from harness.backends.real.disk_faults import OnDisks, OnRestores, OnSlowDisks
 from harness.backends.real.frame_limit import OnSmallFrames
 from harness.backends.real.handler import Handler, Means, seen_on
 from harness.backends.real.proof import CountedProof, LinkProof, ObservedProof
@@ -308,6 +309,7 @@ HANDLERS: Handlers = {
     Stranger: OnStrangers,
     Restore: OnRestores,
     Disk: OnDisks,
+    SlowDisk: OnSlowDisks,
     Twins: OnTwins,
     SmallFrames: OnSmallFrames,
 }

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import Iterable
 from contextlib import AbstractAsyncContextManager, closing
 from functools import partial
@@ -35,6 +36,8 @@ class Machines(ABC):
         self.present = list(range(plan.cluster.nodes))
         """The nodes that start with the run.  The others are only prepared."""
         self.killed: set[int] = set()
+        self.delayed_syncs: Counter[int] = Counter()
+        """By node.  A sync is counted when the delays end."""
         self.unused_disks: list[int] = []
         """After `stop`: the nodes that have lost power, and have never written to their disks."""
 
@@ -122,6 +125,14 @@ class Machines(ABC):
     async def fill_disk(self, node: int, *, full: bool) -> bool:
         """Take all free space of the node's disk, or give it back, as a kill does.  Return False if impossible."""
         return False
+
+    async def delay_syncs(self, node: int, delay_ms: float) -> None:
+        """Delay each sync of the node, or none with 0.  A pause or a kill ends the delays."""
+        raise HostError("the syncs of these nodes cannot be delayed")
+
+    async def disk_errors_logged(self, node: int) -> int:
+        """Return how often the node's output names the error of a write that a fault has made fail."""
+        return 0
 
     @abstractmethod
     async def fail_writes(self, node: int, *, failing: bool) -> None:

@@ -44,6 +44,16 @@ class Disk:
         self.torn_found = 0
         self.errors: dict[str, str] = {}  # disk fault in force -> "full" or "io"
         self.failures: Counter[str] = Counter()  # by fault
+        self.delays_ns: dict[str, int] = {}  # by fault in force
+        self.delayed: Counter[str] = Counter()  # by fault
+
+    def sync_ns(self) -> int:
+        """Draw how long the next sync takes."""
+        span = SYNC_NS_MIN + int(self._random.random() * self._sync_ns_range)
+        if self.delays_ns:
+            self.delayed.update(self.delays_ns.keys())
+            span += max(self.delays_ns.values())
+        return span
 
     def fails(self) -> bool:
         """Decide whether the next write fails.  Under I/O errors the first write fails, and then half of them."""
@@ -72,7 +82,9 @@ class Disk:
 
     def cloned_to(self, empty: Disk) -> Disk:
         """Return the disk of a twin, whose host was made with `empty`."""
-        return deepcopy(self)
+        twin = deepcopy(self)
+        twin.delays_ns.clear()  # no fault would end them
+        return twin
 
     def restore(self, copy: list[bytes]) -> bool:
         """Go back to a copy.  Return whether the disk has changed since."""
@@ -85,8 +97,7 @@ class Disk:
             self._written = True
             data = _encode(record)
             self._blocks.append(len(data).to_bytes(4, "big") + crc32(data).to_bytes(4, "big") + data)
-        span = SYNC_NS_MIN + int(self._random.random() * self._sync_ns_range)
-        self._last_sync = max(self._last_sync, now + span)
+        self._last_sync = max(self._last_sync, now + self.sync_ns())
         return self._last_sync, len(self._blocks)
 
     def synced(self, mark: int) -> None:

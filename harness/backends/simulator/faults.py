@@ -26,6 +26,7 @@ from faults.kinds.member import Member
 from faults.kinds.pause import Pause
 from faults.kinds.restore import Restore
 from faults.kinds.skew import Skew
+from faults.kinds.slow_disk import SlowDisk
 from faults.kinds.small_frames import SmallFrames
 from faults.kinds.stranger import Stranger
 from faults.kinds.twins import Twins
@@ -46,7 +47,8 @@ CAPABILITIES = (
     "cut", "filter", "disconnect", "latency", "jitter", "loss", "duplicate", "reorder", "rate", "replay", "alter",
     "late", "pause", "kill-keep", "kill-lose-unsynced", "kill-torn", "kill-wipe",
     "skew-offset", "skew-step", "skew-strobe", "trigger", "member",
-    "join", "leave", "restore", "upgrade", "disk-full", "disk-io", "stranger", "twins", "small-frames",
+    "join", "leave", "restore", "upgrade", "disk-full", "disk-io", "slow-disk", "stranger", "twins",
+    "small-frames",
     *(f"byzantine-{strategy}" for strategy in STRATEGIES),
 )  # fmt: skip
 """The capabilities of the simulator.
@@ -70,8 +72,8 @@ class SimulatedFaults(Lifecycle):
         versions: list[Version],
         plan: Plan,
     ) -> None:
-        super().__init__(hosts, loop, strangers, versions)
-        self._plan, self._network = plan, network
+        super().__init__(hosts, loop, strangers, versions, plan)
+        self._network = network
         self._settle = settle
         self._twins = twins
         self._counted: dict[str, dict[int, int]] = {}  # fault -> node -> what was counted when it began
@@ -250,6 +252,7 @@ HANDLERS: dict[type[BaseFault], Handler] = {
     Restore: Handler(Lifecycle.back_up, Lifecycle.restore),
     Upgrade: Handler(Lifecycle.stop, Lifecycle.upgrade),
     Disk: Handler(Lifecycle.break_disks, Lifecycle.repair_disks),
+    SlowDisk: Handler(Lifecycle.slow_disks, Lifecycle.hasten_disks),
     Stranger: Handler(Lifecycle.start_strangers, Lifecycle.stop_strangers),
     SmallFrames: Handler(lambda *_: None, SimulatedFaults.count_frames),  # the links have the limit from the start
 }

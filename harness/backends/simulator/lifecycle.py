@@ -12,11 +12,13 @@ from faults.kinds.kind import NodesFault
 from faults.kinds.leave import Leave
 from faults.kinds.member import Member
 from faults.kinds.restore import Restore
+from faults.kinds.slow_disk import SlowDisk
 from faults.kinds.stranger import Stranger
 from faults.kinds.upgrade import Upgrade, Version
 from harness.backends.simulator.host import Host
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.strangers import Strangers
+from harness.plan.plan import Plan
 
 RESTART_NS = 500_000_000
 """A node that has ended after a failed write starts again after this time, or when its disk works again."""
@@ -25,8 +27,10 @@ RESTART_NS = 500_000_000
 class Lifecycle:
     """A host stays down while any fault holds it.  `versions` has the version that each node starts as."""
 
-    def __init__(self, hosts: list[Host], loop: Loop, strangers: Strangers, versions: list[Version]) -> None:
-        self._hosts = hosts
+    def __init__(
+        self, hosts: list[Host], loop: Loop, strangers: Strangers, versions: list[Version], plan: Plan
+    ) -> None:
+        self._plan, self._hosts = plan, hosts
         self._loop = loop
         self._strangers = strangers
         self._versions = versions
@@ -101,9 +105,22 @@ class Lifecycle:
     def repair_disks(self, fault: str, disk: Disk) -> Proof:
         for node in disk.nodes:
             del self._hosts[node].disk.errors[fault]
+            disk_works = not self._hosts[node].disk.errors
+            if self._plan.machines.restart_after_disk_errors and disk_works:
+                self._hosts[node].kill("keep")
             self._restart(node)
         failures = [self._hosts[node].disk.failures.pop(fault, 0) for node in disk.nodes]
         return _proof(failures) | self._skipped("no disk errors", disk.nodes)
+
+    def slow_disks(self, fault: str, slow: SlowDisk) -> None:
+        for node in slow.nodes:
+            self._hosts[node].disk.delays_ns[fault] = int(slow.delay_ms * 1e6)
+
+    def hasten_disks(self, fault: str, slow: SlowDisk) -> Proof:
+        for node in slow.nodes:
+            del self._hosts[node].disk.delays_ns[fault]
+        syncs = [self._hosts[node].disk.delayed.pop(fault, 0) for node in slow.nodes]
+        return _proof(syncs) | {"syncs": sum(syncs)} | self._skipped("no slow syncs", slow.nodes)
 
     def _skipped(self, what: str, nodes: Iterable[int]) -> Proof:
         why = next(filter(None, (self._hosts[node].disk.uncontrolled() for node in nodes)), "")

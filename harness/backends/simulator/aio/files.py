@@ -19,7 +19,7 @@ from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.handles import Handles
 from harness.backends.simulator.aio.unsynced import Unsynced
-from harness.backends.simulator.disk import SYNC_NS_MAX, SYNC_NS_MIN, Disk
+from harness.backends.simulator.disk import SYNC_NS_MAX, Disk
 from harness.plan.plan import Plan
 from harness.support import confined
 
@@ -66,9 +66,6 @@ class Files(Disk):
 
     def keep_power_until(self, time: int) -> None:
         self._powered_until = max(self._powered_until, time)
-
-    def sync_ns(self) -> int:
-        return SYNC_NS_MIN + int(self._random.random() * self._sync_ns_range)
 
     def unsynced(self, path: str | Path, status: os.stat_result) -> Unsynced:
         """Return the record of a file, and notice whether native code has written the file."""

@@ -1,0 +1,75 @@
+"""Delays the sync calls of running processes by strace, which also works for programs without a C library.
+
+strace traces only the given processes and their children.  The kernel ends the tracing when strace ends, however that
+happens.  So nothing stays frozen or throttled after the harness, as it would with FIFREEZE or a cgroup.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+
+from harness.backends.kind import Finding
+from harness.backends.local.processes import Process
+from harness.support.errors import HostError
+
+CALLS = "fsync,fdatasync,msync,syncfs,?sync_file_range"
+WAIT_S = 5.0
+WHAT = "strace"
+
+
+class SlowSyncs:
+    """Delays each sync of the processes `pids` from now on.  Raises HostError.  `log` gets a line for each sync."""
+
+    def __init__(self, pids: Sequence[int], delay_ms: float, log: Path) -> None:
+        self.delay_ms = delay_ms
+        options = [f"--trace={CALLS}", "--signal=none", f"--inject={CALLS}:delay_enter={round(delay_ms * 1000)}"]
+        log.unlink(missing_ok=True)
+        self._strace = Process(["strace", "-f", *options, *(f"-p{pid}" for pid in pids)], log=log, directory=Path("/"))
+        until = time.monotonic() + WAIT_S
+        while b" attached" not in log.read_bytes():
+            if not self.runs() or time.monotonic() > until:
+                self._strace.kill()
+                raise HostError(f"strace does not attach: {self._strace.last_words()}")
+            time.sleep(0.005)
+
+    def runs(self) -> bool:
+        """strace ends with the last of its processes."""
+        return self._strace.exit_code() is None
+
+    def stop(self) -> int:
+        """Let all calls continue, and return how many were delayed to the end."""
+        self._strace.terminate(WAIT_S)
+        return self._strace.log.read_bytes().count(b"(DELAYED)")
+
+
+def why_no_slow_disk() -> str | None:
+    return None if strace().ok else f"a slow disk needs strace: {strace().seen}"
+
+
+@cache
+def strace() -> Finding:
+    """Find out whether strace can delay a sync here, by delaying one of a process that is not its child."""
+    if shutil.which("strace") is None:
+        return Finding(False, WHAT, "not there", "install the package strace for slow disks")
+    program = "import os, sys; sys.stdin.read(); os.fsync(0)"  # a pipe refuses the call, after the delay
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        subprocess.Popen([sys.executable, "-ISc", program], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as child,
+    ):
+        try:
+            syncs = SlowSyncs([child.pid], 1, Path(directory, "log"))
+        except HostError as error:
+            return Finding(False, WHAT, str(error), "slow disks need the right to trace processes, as root has")
+        with suppress(subprocess.TimeoutExpired):
+            child.communicate(timeout=WAIT_S)
+        if not syncs.stop():
+            return Finding(False, WHAT, "delays no call", "slow disks need a strace with delay injection")
+    return Finding(True, WHAT, "delays syncs, for slow disks")

@@ -1,0 +1,118 @@
+"""The fault `slow-disk`, and servers that live through a failing disk."""
+
+import os
+import subprocess
+import sys
+from contextlib import closing
+
+import pytest
+
+import knhk
+from harness.backends.local.slow_syncs import SlowSyncs, strace
+from harness.fit.fit import Where, why_not
+from harness.support.errors import BadInput
+from tests.harness.aio.programs_here import a_program, run_alone
+from tests.harness.backends.test_real_churn import anomalies, proofs
+from tests.harness.namespaces.servers_here import a_server, needs_namespaces
+
+needs_strace = pytest.mark.skipif(not strace().ok, reason=f"needs strace: {strace().seen}")
+PROGRAM = """
+import os
+
+class Journal:
+    def __init__(self, node):
+        self.file, self.is_off, self.syncs = open("journal", "a+b", buffering=0), False, node.options.get("syncs", True)
+
+    def add(self, key, value):
+        if self.is_off:
+            raise RuntimeError("read-only until a restart")
+        try:
+            self.file.write(b"%d " % value)
+        except OSError:
+            self.is_off = True
+            raise
+        if self.syncs:
+            os.fsync(self.file)
+
+    def read(self, key):
+        self.file.seek(0)
+        return list(map(int, self.file.read().split()))
+
+async def start(node):
+    return Journal(node)
+"""
+ONE_SET = {"workloads": [{"type": "gset", "objects": 1}]}
+
+
+def test_the_longest_delay_holds_until_its_fault_ends(tmp_path):
+    with closing(knhk.Cluster(1, subject=a_program(tmp_path, PROGRAM), store=tmp_path)) as cluster:
+        with cluster.fault("slow-disk", nodes=[0], delay_ms=100):
+            with cluster.fault("slow-disk", nodes=[0], delay_ms=300):
+                cluster[0].invoke("add", 1)
+            cluster[0].invoke("add", 2)
+        cluster[0].invoke("add", 3)
+    assert [(op.complete.t - op.invoke.t) // 10_000_000 for op in cluster.result.evidence.ops("add")] == [30, 10, 0]
+
+
+@pytest.mark.parametrize(("syncs", "validity"), [("true", "valid"), ("false", "unknown")])
+def test_the_fault_needs_a_delayed_sync(tmp_path, syncs, validity):
+    slow = {"fault": "slow-disk", "nodes": [0], "delay_ms": 20, "duration_s": 1}
+    subject = a_program(tmp_path, PROGRAM, toml=f"options.syncs = {syncs}")
+    assert run_alone(subject, faults=[slow], **ONE_SET).verdict.validity == validity
+
+
+def test_a_delay_has_limits(tmp_path):
+    with pytest.raises(BadInput, match=r"faults\[0\].delay_ms"):
+        run_alone(a_program(tmp_path, PROGRAM), faults=[{"fault": "slow-disk", "nodes": [0], "delay_ms": 0}])
+
+
+def test_a_program_that_stays_read_only_after_a_full_disk_is_restarted(tmp_path):
+    full = {"fault": "disk", "nodes": [0], "start_s": 0.5, "duration_s": 0.5}
+    result = run_alone(a_program(tmp_path, PROGRAM), faults=[full], **ONE_SET)
+    assert result.verdict.validity == "valid" and len([*result.evidence.told("started")]) == 2
+
+
+def test_without_strace_the_fault_is_skipped_with_the_reason(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr("harness.backends.local.slow_syncs.strace", strace.__wrapped__)
+    monkeypatch.setattr("harness.backends.local.disks.why_no_power_loss", lambda: None)
+    assert why_not(Where("local"))["slow disk"] == "a slow disk needs strace: not there"
+
+
+@needs_strace
+def test_a_sync_goes_on_when_strace_is_killed(tmp_path):
+    program = "import os, sys; sys.stdin.read(); os.fsync(os.open(sys.argv[1], os.O_RDONLY))"
+    with subprocess.Popen([sys.executable, "-ISc", program, tmp_path], stdin=subprocess.PIPE) as child:
+        syncs = SlowSyncs([child.pid], 60_000, tmp_path / "log")
+        child.stdin.close()
+        with pytest.raises(subprocess.TimeoutExpired):
+            child.wait(0.3)
+        os.kill(syncs._strace.pid, 9)
+        assert child.wait(30) == 0 == syncs.stop()
+
+
+@needs_strace
+@needs_namespaces
+def test_syncs_of_a_server_are_delayed_also_after_a_pause_and_a_restart(tmp_path):
+    with closing(knhk.Cluster(1, subject=a_server(tmp_path).file, backend="local", store=tmp_path)) as cluster:
+        with cluster.fault("slow-disk", nodes=[0], delay_ms=50):
+            cluster[0].invoke("add", 1)
+            for value, fault in enumerate((cluster.pause, cluster.kill), 2):
+                fault(0).stop()
+                cluster.sleep(1)
+                cluster[0].invoke("add", value)
+        cluster[0].invoke("add", 4)
+    assert proofs(cluster.result)["slow-disk"]["syncs"] == 3 and not anomalies(cluster.result)
+
+
+@needs_namespaces
+def test_an_error_in_the_output_proves_a_failing_disk(tmp_path):
+    loop = "while :; do echo x > file; sleep 0.1; done"
+    code = f"serves = command\ndef command(node): return [serves(node), ['bash', '-c', {f'trap : XFSZ; {loop}'!r}]]"
+    subject = a_server(tmp_path, code=code).file
+    with closing(knhk.Cluster(1, subject=subject, backend="local", store=tmp_path)) as cluster:
+        with cluster.disk(0, error="io"):
+            cluster.sleep(1)
+        cluster[0].invoke("add", 1)
+    proof = proofs(cluster.result)["disk"]
+    assert proof["bites"] == proof["reported"] > 0 == proof["ended"]
