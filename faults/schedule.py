@@ -21,6 +21,7 @@ from faults.kinds import Fault, FaultSpec, kind_of
 from faults.kinds.kill import Kill
 from faults.kinds.kind import AimedSpec, FaultError
 from faults.planned import At, PlannedFault, Trigger
+from faults.roles import Role, draw_among
 from faults.streams import stream
 
 SECOND = 1_000_000_000
@@ -29,7 +30,13 @@ SECONDS_MAX = 1e6
 
 
 def compile_faults(
-    specs: Sequence[FaultSpec], *, nodes: int, regions: Sequence[str], seed: int, load_ns: int
+    specs: Sequence[FaultSpec],
+    *,
+    nodes: int,
+    regions: Sequence[str],
+    seed: int,
+    load_ns: int,
+    roles: Sequence[Role] = (),
 ) -> list[PlannedFault]:
     """The planned faults, sorted by start and id.
 
@@ -47,7 +54,7 @@ def compile_faults(
         repeats = table.repeats(nodes)
         _check_timing(repeats[0], place, nodes, load_ns)
         for repeat, spec in enumerate(repeats):
-            fault, what = _draw(spec, place, regions, random)
+            fault, what = _draw(spec, place, roles, regions, random)
             start = _start(spec, repeat, random)
             if isinstance(start, At) and start.at_ns >= load_ns:
                 raise FaultError(f"{place}.start_s", f"begins after the load of {load_ns / SECOND:g} s has ended")
@@ -66,9 +73,11 @@ def compile_faults(
     return sorted(planned, key=lambda one: (one.start.at_ns if isinstance(one.start, At) else -1, one.id))
 
 
-def _draw(spec: FaultSpec, place: str, regions: Sequence[str], random: Random) -> tuple[Fault, str]:
+def _draw(
+    spec: FaultSpec, place: str, roles: Sequence[Role], regions: Sequence[str], random: Random
+) -> tuple[Fault, str]:
     try:
-        return spec.draw(regions, random)
+        return draw_among(spec, roles, regions, random)
     except FaultError as error:
         raise FaultError(f"{place}.{error.place}" if error.place else place, error.message) from None
     except ValueError as error:  # the planned fault has a value that is out of range

@@ -16,9 +16,11 @@ from msgspec import Meta
 from faults.kinds import FaultSpec
 from faults.kinds.cut import CutSpec
 from faults.kinds.kill import KillSpec
+from faults.kinds.kind import FaultError
 from faults.kinds.link import LinkSpec
 from faults.kinds.pause import PauseSpec
 from faults.kinds.skew import SkewSpec
+from faults.roles import Role, exposed, role_named
 from faults.streams import stream
 
 Kind = Literal["partition", "one-way", "kill", "power-loss", "pause", "slow", "loss", "skew"]
@@ -34,6 +36,8 @@ NEEDS: dict[Kind, str] = {
     "skew": "skew-offset",
 }
 """The capability that each kind needs."""
+LINKS: dict[Kind, str] = {"partition": "partition", "one-way": "partition", "slow": "link", "loss": "link"}
+"""The kinds that hit links, and their word in a role's `faults`.  Any other kind is its own word."""
 Seconds = Annotated[float, Meta(ge=0.01, le=3600)]
 AT_ONCE_S = 0.01
 """Half of the killed nodes start again after this time, so that frames for the old process reach the new one."""
@@ -46,6 +50,9 @@ class Swarm(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=Tru
     begins every `gap_s` on average, and lasts about `length_s`.  At most `overlap` faults are in force at a time;
     without that limit, a cluster gets too little done.  All faults have ended `calm_s` before the load ends.  Without
     `aimed`, a drawn node stands in for the leader.
+
+    In a cluster with roles, each fault draws a role that it may hit, and its target lies within that role.  The leader
+    is of the first role, and "all" is every node that the fault may hit.  With `role`, faults hit only that role.
     """
 
     kinds: Annotated[tuple[Kind, ...], Meta(min_length=1)] = get_args(Kind)
@@ -56,11 +63,22 @@ class Swarm(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=Tru
     calm_s: Seconds = 1.0
     overlap: Annotated[int, Meta(ge=1, le=10)] = 2
     aimed: bool = True
+    role: str = ""
 
-    def tables(self, *, nodes: int, seed: int, load_s: float) -> Iterator[FaultSpec]:
+    def possible_kinds(self, nodes: int, roles: Sequence[Role]) -> tuple[Kind, ...]:
+        """Return the kinds that can hit something in a cluster with these roles.  Raises FaultError."""
+        among = [role_named(roles, self.role)] if self.role else roles
+        return tuple(
+            kind for kind in self.kinds if exposed(among, LINKS.get(kind, kind)) and (nodes > 1 or kind not in LINKS)
+        )
+
+    def tables(self, *, nodes: int, seed: int, load_s: float, roles: Sequence[Role] = ()) -> Iterator[FaultSpec]:
         """Yield the faults of one run.  None is required, because each may happen to hit nothing."""
         random = stream(seed, "swarm")
-        kinds, targets = _some(self.kinds, random), _some(self.targets, random)
+        possible = self.possible_kinds(nodes, roles) if roles or self.role else self.kinds
+        if not possible:
+            raise FaultError("kinds", "no role has one of them in faults, or a single node has no links for them")
+        kinds, targets = _some(possible, random), _some(self.targets, random)
         at, last = self.start_s, load_s - self.calm_s
         ends: list[float] = []
         dead_until = [0.0] * nodes
@@ -71,7 +89,9 @@ class Swarm(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=Tru
                 continue
             kind, target = random.choice(kinds), random.choice(targets)
             aimed = self.aimed and target.startswith("leader")
-            chosen = _nodes(target, nodes, random, from_leader=aimed)
+            among = self._among(kind, target, roles, random) if roles else range(nodes)
+            aimed &= among[0] == 0
+            chosen = tuple(among[place] for place in _nodes(target, len(among), random, from_leader=aimed))
             length = min(self.length_s * random.uniform(0.5, 1.5), last - at)
             if NEEDS[kind].startswith("kill"):
                 length = random.choice((length, AT_ONCE_S))
@@ -82,6 +102,13 @@ class Swarm(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=Tru
             if table := self._table(kind, chosen, nodes, random, common):
                 ends.append(at + length)
                 yield table
+
+    def _among(self, kind: Kind, target: Target, roles: Sequence[Role], random: Random) -> Sequence[int]:
+        """Return the nodes among which the target lies."""
+        allowed = [role for role in roles if role.allows(LINKS.get(kind, kind)) and self.role in ("", role.name)]
+        if target == "all":
+            return [node for role in allowed for node in role.nodes]
+        return (roles[0] if target.startswith("leader") and roles[0] in allowed else random.choice(allowed)).nodes
 
     def _table(
         self, kind: Kind, chosen: tuple[int, ...], nodes: int, random: Random, common: dict[str, Any]

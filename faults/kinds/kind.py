@@ -170,9 +170,13 @@ class BaseSpec(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
 
 class AimedSpec(BaseSpec, frozen=True, kw_only=True):
-    """A table that can aim at the current leader.  With `leader`, node 0 is the leader, and the others follow it."""
+    """A table that can aim at the current leader.  With `leader`, node 0 is the leader, and the others follow it.
+
+    `role` aims it at the nodes of one role, as `faults.roles` explains.
+    """
 
     leader: bool = False
+    role: str = ""
 
 
 class NodesSpec(AimedSpec, frozen=True):
@@ -249,9 +253,14 @@ class LinksSpec(AimedSpec, frozen=True):
         return None
 
 
+def raised(node: int, by: int, count: int) -> int:
+    """The node's number after it was raised by `by`, in a circle of the first `count` nodes.  Later nodes stay."""
+    return (node + by) % count if node < count else node
+
+
 def rotated(links: Links, by: int, count: int) -> Links:
-    """The links after each node's number was raised by `by`, in a circle of `count` nodes."""
-    return tuple(sorted(((source + by) % count, (target + by) % count) for source, target in links))
+    """The links after both their ends were `raised`."""
+    return tuple(sorted((raised(source, by, count), raised(target, by, count)) for source, target in links))
 
 
 def check_one_of(spec: BaseSpec, ways: Sequence[str], *, needed: bool) -> None:

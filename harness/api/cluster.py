@@ -19,6 +19,7 @@ from faults.fault import Fault
 from faults.kinds.disk import DiskError
 from faults.kinds.kill import DiskFate
 from faults.kinds.upgrade import Version
+from faults.roles import read_finally, size_of
 from harness.api.campaigns import PathLike, by_reference, campaign, require_possible, where_in_project
 from harness.api.drivers import Driver, RunEnded, ThreadDriver
 from harness.api.script import LOAD_NS_MAX, Script, absence, seat
@@ -119,6 +120,8 @@ class Cluster:
     ) -> None:
         self.result: Result | None = None
         self.where = where = where_in_project(subject, backend, transport)
+        roles = where.subject.layout
+        nodes = size_of(roles) or nodes
         self._begun, self._broken, self._open = time.perf_counter(), "", True
         types = sorted(where.subject.types, key=lambda name: name not in WORKLOADS)
         transports = [transport or min(where.subject.transports)]
@@ -133,7 +136,7 @@ class Cluster:
             checks=[entry if isinstance(entry, dict) else {"name": entry} for entry in checks],
         )
         seats = tuple(sorted(set(byzantine)))
-        described = replace(described, core=tuple(node for node in range(nodes) if node not in seats))
+        described = replace(described, core=read_finally(roles, [node for node in range(nodes) if node not in seats]))
         plan = plan_for(described, seed, where, source=name)
         if absent := sorted(set(late)):
             check_nodes(absent, plan.core, name, "late")

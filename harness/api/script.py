@@ -83,7 +83,7 @@ class Script:
 
     async def invoke(self, node: int, action: str, value: Any, object: str | None, type: str | None, level: str) -> Any:
         self._now()
-        check_nodes([node], self._runner.plan.core, f"invoke {action}", "node")
+        check_nodes([node], sorted({*self._runner.plan.core, *self._runner.plan.takers}), f"invoke {action}", "node")
         is_question = object == "" and action in (MEMBERS, "leader") and action in self._where.subject.offers
         name = "" if is_question else self._object(object, type, f"invoke {action}")
         fields = {"node": node, "object": name, "action": action, "value": value, "level": level, "at_ns": self._now()}
@@ -165,10 +165,10 @@ class Script:
         campaign = replace(self._campaign, workloads=(spec,), load=load)
         takes = takes_under(plan.faults, self._where.subject.takes)
         check_size(campaign, source)
-        objects = objects_of(campaign, plan.core, source, takes)
+        objects = objects_of(campaign, plan.takers, source, takes)
         for entry in objects[0]:
             self._object(entry.name, spec.type, source)
-        drawn = load_of(campaign, objects, plan.core, plan.seed, takes, first_index=index)
+        drawn = load_of(campaign, objects, plan.takers, plan.seed, takes, first_index=index)
         ids: dict[int | None, int] = {op.id: self._runner.clients.number() for op in drawn}
         operations = [replace(op, id=ids[op.id], request=ids.get(op.request), at_ns=now + 1 + op.at_ns) for op in drawn]
 

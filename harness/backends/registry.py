@@ -6,7 +6,7 @@ from harness.backends.docker.kind import DOCKER
 from harness.backends.kind import BackendKind
 from harness.backends.local.kind import LOCAL
 from harness.backends.namespaces.image_kind import IMAGES, NO_IMAGE
-from harness.backends.namespaces.kind import ASYNCIO_PROCESSES, PROCESSES
+from harness.backends.namespaces.kind import PROCESSES
 from harness.backends.simulator.kind import CLASSES, NO_COMMAND, PROGRAMS, SIMULATOR
 from harness.subjects.kinds import ASYNCIO, CLASS, CONTRACT, REFERENCE_MESH, SERVER, SubjectKind
 from harness.subjects.subject import Subject
@@ -16,7 +16,7 @@ _TABLE: dict[SubjectKind, dict[str, BackendKind]] = {
     CONTRACT: {"sim": NO_COMMAND, "local": LOCAL, "docker": DOCKER},
     CLASS: {"sim": CLASSES, "local": LOCAL, "docker": DOCKER},
     SERVER: {"sim": NO_COMMAND, "local": PROCESSES, "docker": IMAGES},
-    ASYNCIO: {"sim": PROGRAMS, "local": ASYNCIO_PROCESSES, "docker": NO_IMAGE},
+    ASYNCIO: {"sim": PROGRAMS, "local": PROCESSES, "docker": NO_IMAGE},
 }
 
 

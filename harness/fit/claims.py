@@ -15,6 +15,7 @@ from checkers.service import invariants
 from faults.kinds import kind_of
 from faults.kinds.disk import Disk
 from faults.kinds.kill import POWER_LOSSES, Kill
+from faults.roles import loaded
 from harness.plan.campaign import Campaign
 from harness.plan.custom import workload_of
 from harness.plan.members import CHECK, MEMBERS, asks_members, plan_members
@@ -53,7 +54,7 @@ def with_membership(plan: Plan, subject: Subject, *, interval_ns: int) -> Plan:
         others = (op for op in plan.operations if op.object or op.action != MEMBERS)
         return replace(plan, operations=tuple(others)) if asked else plan
     if subject.kind.own_clients and not asked:
-        correct = sorted(set(range(plan.cluster.nodes)).difference(byzantine_seats(plan)))
+        correct = loaded(plan.roles, sorted(set(range(plan.cluster.nodes)).difference(byzantine_seats(plan))))
         first_id = max((op.id for op in plan.operations), default=-1) + 1
         questions = plan_members(correct, interval_ns=interval_ns, load_ns=plan.load_ns, first_id=first_id)
         operations = sorted([*plan.operations, *questions], key=attrgetter("at_ns", "id"))

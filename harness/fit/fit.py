@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -26,6 +27,7 @@ from harness.fit.claims import (
     with_stale_reads,
 )
 from harness.fit.fitting import Fitting
+from harness.fit.roles import Unfit, in_words, onto_roles
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport, read_campaign
 from harness.plan.claim import wiped_by
 from harness.plan.compiler import compile_campaign, with_link_limit
@@ -61,11 +63,19 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
         plan = _fitted(campaign, seed, where, source, outline)
     else:
         plan = compile_campaign(
-            campaign, seed, source=source, transport=where.transport, takes=subject.takes, outline=outline
+            campaign,
+            seed,
+            source=source,
+            transport=where.transport,
+            takes=subject.takes,
+            outline=outline,
+            roles=subject.layout,
         )
+        if plan.cluster.nodes != campaign.cluster.nodes and plan.roles:
+            plan = replace(plan, fitted=(f"the cluster of {subject.name}: {in_words(plan.roles)}",))
     if campaign.fit.enabled:
         plan = _tolerated(plan if subject.kind.contract else with_stale_reads(plan, subject), subject)
-        plan = replace(plan, unsuited=why_unsuited(campaign, subject))
+        plan = replace(plan, unsuited=why_unsuited(campaign, subject) or plan.unsuited)
     if link_limit(plan.faults) and not BACKENDS[where.backend].support(plan, subject)["small-frames"]:
         plan = with_link_limit(plan, plan.faults)
     if subject.kind.contract and (refused := [name for name in TAKES if name not in subject.takes]):
@@ -110,17 +120,31 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
     if transport not in drawn.cluster.transports:
         notes.append(f"over {transport} instead of {drawn.cluster.transports[0]}")
     fitted = replace(fitted, cluster=replace(fitted.cluster, transports=transports))
+    make = partial(
+        compile_campaign, seed=seed, source=source, transport=transport, takes=where.subject.takes, outline=outline
+    )
     try:
-        plan = compile_campaign(
-            fitted, seed, source=source, transport=transport, takes=where.subject.takes, outline=outline
-        )
+        fitted, plan = _on_cluster_of(where.subject, fitted, seed, make)
     except BadInput:
         compile_campaign(campaign, seed, source=source)  # its error names the place in the file
         raise
     plan = with_drawn_faults(plan, fitted, where.subject)
     skips = {fault.id: f"no {fault.what}: {why}" for fault, why in _impossible(plan, where.backend, where.subject)[1]}
     faults = tuple(fault for fault in plan.faults if fault.id not in skips)
-    return replace(plan, faults=faults, fitted=tuple(dict.fromkeys([*notes, *skips.values()])))
+    return replace(plan, faults=faults, fitted=tuple(dict.fromkeys([*notes, *plan.fitted, *skips.values()])))
+
+
+def _on_cluster_of(subject: Subject, campaign: Campaign, seed: int, make: Callable[..., Plan]) -> tuple[Campaign, Plan]:
+    """Return the campaign and its plan, on the subject's own cluster if it has one.  Raises BadInput."""
+    if not (roles := subject.layout):
+        return campaign, make(campaign)
+    nodes = in_words(roles)
+    try:
+        moved, notes = onto_roles(campaign, roles, seed)
+        return moved, replace(make(moved, roles=roles), fitted=(f"the cluster of {subject.name}: {nodes}", *notes))
+    except (Unfit, BadInput) as error:
+        why = error.problem if isinstance(error, BadInput) else str(error)
+        return campaign, replace(make(campaign), unsuited=f"the campaign does not suit {nodes} ({why})")
 
 
 def transports_for(campaign: Campaign, where: Where) -> tuple[Transport, ...]:

@@ -49,6 +49,8 @@ def check_plan(plan: Plan, source: str) -> None:
     correct = [node for node in range(plan.cluster.nodes) if node not in liars]
     check_cluster(plan.cluster, source)
     check_nodes(plan.core, correct, source, "core")
+    in_order = [node for role in plan.roles for node in role.nodes] == list(range(plan.cluster.nodes))
+    require(in_order or not plan.roles, source, "roles", "must have all nodes of the cluster, each once and in order")
     _check_operations(plan, correct, source)
     _check_faults(plan, source)
     least = min(link_limit(plan.faults) or inf, limits.FRAME_BYTES.ge or 0)

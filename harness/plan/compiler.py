@@ -23,6 +23,7 @@ from faults.kinds.leave import Leave
 from faults.kinds.link import LinkSpec
 from faults.kinds.twins import TwinsSpec
 from faults.planned import PlannedFault
+from faults.roles import Role, loaded, read_finally, size_of
 from faults.schedule import compile_faults
 from harness.plan import limits
 from harness.plan.campaign import TAKES, Campaign, OpenCampaign, Takes, Transport
@@ -61,6 +62,7 @@ def compile_campaign(
     transport: Transport | None = None,
     takes: Collection[Takes] = TAKES,
     outline: bool = False,
+    roles: tuple[Role, ...] = (),
 ) -> Plan:
     """Return the plan of `campaign` with `seed` (0 to 2^63 - 1).  Raises BadInput with `source` and the place.
 
@@ -68,14 +70,19 @@ def compile_campaign(
     that stands at another place in the campaign than in the plan is checked here, so that errors name the right place.
 
     An `outline` has no load and no deadline, which take most of the time.  It only shows what the campaign needs.
+    With `roles`, the cluster has their nodes, whatever number the campaign names.
     """
     require(0 <= seed < 1 << 63, source, "seed", f"{seed} is not in 0 .. 2^63 - 1")
     if isinstance(campaign, OpenCampaign):
         drawn, in_file = campaign.drawn(seed, source)
         try:
-            return compile_campaign(drawn, seed, source=source, transport=transport, takes=takes, outline=outline)
+            return compile_campaign(
+                drawn, seed, source=source, transport=transport, takes=takes, outline=outline, roles=roles
+            )
         except BadInput as error:
             raise BadInput(source, in_file(error.place), f"{error.problem} (drawn by seed {seed})") from None
+    if roles:
+        campaign = replace(campaign, cluster=replace(campaign.cluster, nodes=size_of(roles)))
     if campaign.names_code:
         search_in(campaign.python_path)
     check_name(campaign.name, limits.CAMPAIGN_NAME_BYTES_MAX, source, "name")
@@ -92,18 +99,19 @@ def compile_campaign(
         few = spec.rate * load_ns / SECOND <= limits.OPERATIONS_MAX
         require(few, source, f"workloads[{index}].rate", f"plans more than {limits.OPERATIONS_MAX} operations")
     check_size(campaign, source)
-    faults = _faults(campaign, cluster, seed, load_ns, source)
+    faults = _faults(campaign, cluster, roles, seed, load_ns, source)
     takes = takes_under(faults, takes)
     liars = seats_of(faults)
     correct = tuple(node for node in range(cluster.nodes) if node not in liars)
     staying = tuple(sorted(set(correct).difference(nodes_under(Leave, faults))))
     require(bool(staying), source, "faults", "every correct node leaves: at least one must stay")
-    core = _core(campaign, staying, source)
-    objects = objects_of(campaign, correct, source, takes)
+    core = _core(campaign, read_finally(roles, staying), source)
+    takers = loaded(roles, correct)
+    objects = objects_of(campaign, takers, source, takes)
     entries = tuple(dict.fromkeys(chain.from_iterable(objects)))
     digests = "digests" in takes and any(entry.type in WORKLOADS for entry in entries)
     adapter = "mesh" if digests or cluster.roster else "plain"
-    operations = [] if outline else load_of(campaign, objects, correct, seed, takes)
+    operations = [] if outline else load_of(campaign, objects, takers, seed, takes)
     interval_ns = int(campaign.load.digest_interval_ms * MILLISECOND)
     operations += observation_named(adapter).probes(
         correct, interval_ns=interval_ns, load_ns=load_ns, first_id=len(operations)
@@ -111,7 +119,7 @@ def compile_campaign(
     deadline = Deadline(0) if outline else observation_named(adapter).deadline(cluster, core, operations)
     checks = checks_of(campaign, entries, liars, source)
     if asks_members(checks):
-        operations += plan_members(correct, interval_ns=interval_ns, load_ns=load_ns, first_id=len(operations))
+        operations += plan_members(takers, interval_ns=interval_ns, load_ns=load_ns, first_id=len(operations))
     long_strings = any(spec.value_bytes and not workload_named(spec.type).owned for spec in campaign.workloads)
     plan = Plan(
         campaign=campaign.name,
@@ -134,6 +142,7 @@ def compile_campaign(
         recovery=Recovery(new_objects="objects" in takes, each_write=True),
         work=work_budget(cluster.nodes, swarm=campaign.swarm is not None),
         python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
+        roles=roles,
     )
     plan = with_link_limit(plan, [fault for fault in faults if fault.required])
     if not outline:
@@ -228,12 +237,21 @@ def objects_of(
 
 
 def _faults(
-    campaign: Campaign, cluster: PlannedCluster, seed: int, load_ns: int, source: str
+    campaign: Campaign, cluster: PlannedCluster, roles: Sequence[Role], seed: int, load_ns: int, source: str
 ) -> tuple[PlannedFault, ...]:
-    swarm = campaign.swarm.tables(nodes=cluster.nodes, seed=seed, load_s=campaign.load_s) if campaign.swarm else ()
+    swarm, load_s = campaign.swarm, campaign.load_s
+    try:
+        drawn = [*swarm.tables(nodes=cluster.nodes, seed=seed, load_s=load_s, roles=roles)] if swarm else []
+    except FaultError as error:
+        raise BadInput(source, f"swarm.{error.place}", error.message) from None
     try:
         planned = compile_faults(
-            [*campaign.faults, *swarm], nodes=cluster.nodes, regions=cluster.regions, seed=seed, load_ns=load_ns
+            [*campaign.faults, *drawn],
+            nodes=cluster.nodes,
+            regions=cluster.regions,
+            seed=seed,
+            load_ns=load_ns,
+            roles=roles,
         )
     except FaultError as error:
         raise BadInput(source, error.place, error.message) from None

@@ -23,6 +23,7 @@ from faults.kinds.small_frames import BYTES_MIN, SmallFrames
 from faults.kinds.twins import Twins
 from faults.kinds.upgrade import Version
 from faults.planned import PlannedFault
+from faults.roles import Role
 from harness.plan import limits
 from harness.plan.campaign import Expect, Network, NodeLimits, Observed, Strategy, Transport, Wiring
 from harness.plan.limits import in_ns
@@ -166,6 +167,18 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """The subject's functions that the simulator calls after each step, as "module:function"."""
     python_path: tuple[str, ...] = ()
     """The directories with the modules that the plan names.  It is empty if the plan names none."""
+    roles: tuple[Role, ...] = ()
+    """The subject's roles with their nodes.  It is empty if the campaign chooses the number of nodes."""
+
+    @property
+    def takers(self) -> tuple[int, ...]:
+        """The nodes to which a script sends its load."""
+        return tuple(node for role in self.roles if role.load for node in role.nodes) or self.core
+
+    @property
+    def electable(self) -> int:
+        """The leader is one of the first so many nodes."""
+        return len(self.roles[0].nodes) if self.roles else self.cluster.nodes
 
     @property
     def is_open(self) -> bool:

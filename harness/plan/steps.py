@@ -33,8 +33,12 @@ def planned_fault(table: dict[str, Any], plan: Plan, *, id: str, at_ns: int) -> 
         require(name not in table, source, name, "is not possible here: this fault begins now, and once")
     spec = decode(fault_table(as_json(table, source)), FaultSpec, msgspec.convert, source=source, kind="a fault")
     seed = stream(plan.seed, "step", id).getrandbits(62)
+    named = not {"nodes", "groups", "links"}.isdisjoint(table)  # a step may hit any node that it names
+    roles = [replace(role, faults=None) if named else role for role in plan.roles]
     try:
-        (fault,) = compile_faults([spec], nodes=plan.cluster.nodes, regions=plan.cluster.regions, seed=seed, load_ns=1)
+        (fault,) = compile_faults(
+            [spec], nodes=plan.cluster.nodes, regions=plan.cluster.regions, seed=seed, load_ns=1, roles=roles
+        )
     except FaultError as error:
         raise BadInput(source, error.place.partition(".")[2], error.message) from None
     fault = replace(fault, id=id, start=At(at_ns))

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from faults.kinds.kind import LinksFault, NodesFault, rotated
+from faults.kinds.kind import LinksFault, NodesFault, raised, rotated
 from faults.planned import PlannedFault
 from harness.backends.backend import Answer, Backend, Op
 from harness.plan.limits import MILLISECOND, SECOND
@@ -34,11 +34,11 @@ def elected(named: Mapping[int, int], *, votes_min: int = 1) -> int | None:
     return best[0] if len(best) == 1 else None
 
 
-async def find_leader(backend: Backend, *, within_ns: int, cancelled: Callable[[], bool]) -> int | str:
-    """Ask all nodes until there is a leader.  Return its number, or one line that says why there is none."""
+async def find_leader(backend: Backend, count: int, *, within_ns: int, cancelled: Callable[[], bool]) -> int | str:
+    """Ask the first `count` nodes until one leads.  Return its number, or one line that says why there is none."""
     until = backend.now() + within_ns
     while True:
-        found = await _ask(backend)
+        found = await _ask(backend, count)
         if cancelled():
             return found if isinstance(found, str) else "the leader was found only after the fault's end"
         if isinstance(found, int) or backend.now() >= until:
@@ -46,8 +46,8 @@ async def find_leader(backend: Backend, *, within_ns: int, cancelled: Callable[[
         await sleep(backend, POLL_NS)
 
 
-def _ask(backend: Backend) -> Future[int | str]:
-    agents = backend.agents()
+def _ask(backend: Backend, count: int) -> Future[int | str]:
+    agents = backend.agents()[:count]
     named: dict[int, int] = {}
     found: Future[int | str] = Future()
 
@@ -68,12 +68,12 @@ def _ask(backend: Backend) -> Future[int | str]:
 
 
 def aimed(planned: PlannedFault, leader: int, count: int) -> PlannedFault:
-    """Return the fault on real nodes, in a cluster of `count`."""
+    """Return the fault on real nodes, if one of the first `count` nodes leads."""
     fault, real = planned.fault, f"node {leader} leads"
     if isinstance(fault, LinksFault):
         fault = replace(fault, links=rotated(fault.links, leader, count))
     elif isinstance(fault, NodesFault):
-        nodes = tuple(sorted((node + leader) % count for node in fault.nodes))
+        nodes = tuple(sorted(raised(node, leader, count) for node in fault.nodes))
         fault = replace(fault, nodes=nodes)
         real += "" if nodes == (leader,) else f"; on node {', '.join(map(str, nodes))}"
     return replace(planned, fault=fault, leader=UNSET, what=f"{planned.what} ({real})")

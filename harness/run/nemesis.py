@@ -130,12 +130,13 @@ class Injection:
 
     async def _aim(self) -> None:
         within_ns = max(SEARCH_NS, self._faults.plan.cluster.deadline_ns)
-        found = await find_leader(self._backend, within_ns=within_ns, cancelled=lambda: self._due.done)
+        count = self._faults.plan.electable
+        found = await find_leader(self._backend, count, within_ns=within_ns, cancelled=lambda: self._due.done)
         if isinstance(found, str):
             needs = ",".join(self.planned.fault.needs())
             self._skip(NotDone(found, {"needs": needs}), entry=fault_entry(self.planned))
         else:
-            self.planned, self._in_plan = aimed(self.planned, found, len(self.nodes)), False
+            self.planned, self._in_plan = aimed(self.planned, found, count), False
             await self._live(self._actor())
 
     def _skip(self, error: NotDone, **more: Any) -> None:

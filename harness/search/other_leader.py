@@ -39,7 +39,7 @@ def with_other_leaders(plan: Plan) -> Iterator[Plan]:
     """Yield plans without all steps before some time, and then plans without one fault."""
     count = plan.cluster.nodes
     starts = [fault.start.at_ns for fault in plan.faults if isinstance(fault.start, At)]
-    if len(plan.core) < count or len(starts) < len(plan.faults) or not plan.operations:
+    if min(len(plan.core), plan.electable) < count or len(starts) < len(plan.faults) or not plan.operations:
         return
     first, *others = sorted(plan.operations, key=attrgetter("at_ns"))
     after_faults = (next((op for op in others if op.at_ns > start), None) for start in sorted(starts, reverse=True))

@@ -79,7 +79,7 @@ def without_last_node(plan: Plan) -> Plan | None:
     Return None if an operation or a fault on nodes names this node, or if a fault would have no links left.
     """
     cluster, last = plan.cluster, plan.cluster.nodes - 1
-    if not last:
+    if not last or plan.roles:
         return None
     on_nodes = [one for one in plan.faults if not isinstance(one.fault, LinksFault)]
     if any(last in (one.node, one.again) for one in plan.operations) or any(

@@ -16,6 +16,7 @@ import msgspec
 
 from checkers.compose import CHECKERS
 from checkers.history import ObjectEntry
+from faults.roles import Role, role_of
 from harness.node import FRAME_BYTES_MAX
 from harness.plan import limits
 from harness.plan.campaign import TAKES, Cluster, Takes, Transport
@@ -27,6 +28,7 @@ from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.owned_keys import Keys
 from harness.plan.workloads.workload import Workload
 from harness.subjects.kinds import ASYNCIO, CLASS, CONTRACT, NO_SMALL_FRAMES, REFERENCE_MESH, SERVER, Offer, SubjectKind
+from harness.subjects.roles import ONLY_ROLE, RoleTable, check_roles, numbered
 from harness.subjects.sans_io.node_class import load_class
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, search_in
@@ -73,6 +75,9 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     networked: bool = True
     majority: bool | None = None
     round_s: Annotated[float, limits.ROUND_S] | None = None
+    nodes: Annotated[int, limits.NODES] | None = None
+    roles: dict[str, RoleTable] = {}
+    user: str = ""
 
     def __hash__(self) -> int:
         return hash((self.name, self.file))  # `options` cannot be hashed
@@ -80,6 +85,17 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     @property
     def adapter_file(self) -> Path:
         return self.directory / self.adapter
+
+    @property
+    def layout(self) -> tuple[Role, ...]:
+        """The roles with their nodes.  It is empty if a campaign may choose the number of nodes."""
+        return numbered(self.roles)
+
+    def on_node(self, node: int) -> Subject:
+        """Return the subject with the adapter and the user of the node's role."""
+        if (table := self.roles.get(role_of(self.layout, node))) is None:
+            return self
+        return msgspec.structs.replace(self, adapter=table.adapter, is_asyncio=table.is_asyncio, user=table.user)
 
     @property
     def python_path(self) -> tuple[str, ...]:
@@ -165,6 +181,7 @@ def read_subject(path: Path | None) -> Subject:
     if path is None:
         return REFERENCE
     subject = decode(read_bytes(path), Subject, msgspec.toml.decode, source=path.name, kind="TOML")
+    subject = _with_roles(subject, path.name)
     only_members = subject.adapter and "members" in subject.offers
     hint = '; a server without data needs offers = ["members"]' if subject.adapter else ""
     require(bool(subject.types or only_members), path.name, "types", f"names none{hint}")
@@ -181,7 +198,8 @@ def read_subject(path: Path | None) -> Subject:
     subject = msgspec.structs.replace(subject, directory=file.parent, file=file)
     if subject.adapter:
         return _as_server(subject)
-    require(not subject.ports, path.name, "ports", "is for an adapter, and there is none")
+    for key in ("ports", "user"):
+        require(not getattr(subject, key), path.name, key, "is for an adapter, and there is none")
     if not subject.command:
         return _as_process(subject)
     if not any(CONFIG in one for one in subject.command):
@@ -189,24 +207,56 @@ def read_subject(path: Path | None) -> Subject:
     return subject
 
 
+def _with_roles(subject: Subject, source: str) -> Subject:
+    """Return the subject in which each role names its adapter and its user.  Raises BadInput."""
+    require(not (subject.nodes and subject.roles), source, "nodes", "stands beside roles; each role has its own nodes")
+    tables = {ONLY_ROLE: RoleTable(nodes=subject.nodes)} if subject.nodes else subject.roles
+    if not tables:
+        return subject
+    check_roles(tables, source)
+    roles = {}
+    for name, table in tables.items():
+        place = "nodes" if subject.nodes else f"roles.{name}"
+        require(bool(table.adapter or subject.adapter), source, place, "needs an adapter, and there is none")
+        roles[name] = msgspec.structs.replace(
+            table,
+            adapter=table.adapter or subject.adapter,
+            user=table.user or subject.user,
+            is_asyncio=table.is_asyncio or (subject.is_asyncio and not table.adapter),
+        )
+    adapter = subject.adapter or next(table.adapter for table in roles.values() if table.load)
+    return msgspec.structs.replace(subject, adapter=adapter, roles=roles)
+
+
+def _has_start(subject: Subject, adapter: str, source: str, place: str) -> bool:
+    """Whether the adapter starts an asyncio program, which the harness's process must not import.  Raises BadInput."""
+    file = subject.directory / adapter
+    require(adapter.endswith(".py") and os.access(file, os.R_OK), source, place, f"there is no Python file {file}")
+    return bool(_START.search(read_bytes(file)))
+
+
 def _as_server(subject: Subject) -> Subject:
     """Return the subject with the defaults for an adapter.  Raises BadInput."""
     assert subject.file is not None
     source = subject.file.name
     takes = SERVER.takes if subject.takes == TAKES else subject.takes
-    is_file = subject.adapter.endswith(".py") and os.access(subject.adapter_file, os.R_OK)
-    require(is_file, source, "adapter", f"there is no Python file {subject.adapter_file}")
+    roles = {}
+    for name, table in subject.roles.items():
+        has_start = _has_start(subject, table.adapter, source, "adapter" if subject.nodes else f"roles.{name}.adapter")
+        roles[name] = msgspec.structs.replace(table, is_asyncio=table.is_asyncio or has_start)
+    is_asyncio = _has_start(subject, subject.adapter, source, "adapter") or subject.is_asyncio
+    is_asyncio = all(table.is_asyncio for table in roles.values()) if roles else is_asyncio
+    has_user = subject.user or any(table.user for table in roles.values())
+    require(not (has_user and subject.image), source, "user", "stands beside image, which names its own user")
     require(len({*subject.ports.values()}) == len(subject.ports), source, "ports", "a port has two names")
     require(not subject.command and not subject.python, source, "adapter", "stands instead of command and python")
     require({*subject.offers} <= {*SERVER.offers}, source, "offers", f"an adapter has only {', '.join(SERVER.offers)}")
     require({*takes}.isdisjoint(("batches", "digests")), source, "takes", "an adapter takes no batches and no digests")
     require(subject.types != tuple(WORKLOADS), source, "types", 'must list what the client has, such as ["register"]')
-    source_code = read_bytes(subject.adapter_file)  # the harness's own process must not import an asyncio program
+    source_code = read_bytes(subject.directory / next((table.adapter for table in roles.values()), subject.adapter))
     if len({*_CHANGES.findall(source_code)}) == 2 and "member-changes" not in subject.offers:
         subject = msgspec.structs.replace(subject, offers=(*subject.offers, "member-changes"))
-    return msgspec.structs.replace(
-        subject, takes=takes, is_asyncio=subject.is_asyncio or bool(_START.search(source_code))
-    )
+    return msgspec.structs.replace(subject, takes=takes, is_asyncio=is_asyncio, roles=roles)
 
 
 def _as_process(subject: Subject) -> Subject:
@@ -281,6 +331,9 @@ def lacks(plan: Plan, subject: Subject) -> list[str]:
     types = sorted({entry.workload or entry.type for entry in plan.objects if not subject.has(entry)})
     reasons = [f"{subject.name} has no {' or '.join(types)}"] if types else []
     reasons += [plan.unsuited] if plan.unsuited else []
+    seats = [[(role.name, role.nodes) for role in roles] for roles in (plan.roles, subject.layout)]
+    if len(subject.roles) > 1 and seats[0] != seats[1] and not plan.unsuited:
+        reasons.append(f"{subject.name} has other roles than the plan")
     if plan.cluster.roster and (reason := why_no_roster(subject)):
         reasons.append(reason)
     if subject.kind is REFERENCE_MESH and plan.cluster.frame_bytes_max < (limits.FRAME_BYTES.ge or 0):

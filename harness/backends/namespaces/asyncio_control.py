@@ -21,7 +21,7 @@ from harness.subjects.subject import Subject
 
 
 class AsyncioControl(AdapterControl):
-    """The harness's own process never imports the adapter."""
+    """The harness's own process never imports such an adapter.  Nodes that are servers are left to the base class."""
 
     def __init__(self, machines: LocalMachines, network: SwitchNetwork, subject: Subject) -> None:
         super().__init__(machines, network, subject)
@@ -36,10 +36,18 @@ class AsyncioControl(AdapterControl):
         events, self._events = self._events, []
         return events
 
+    def _is_server(self, instance: int) -> bool:
+        return not self._machines.subjects[instance].kind.in_python
+
     def _make_shared(self, instance: int) -> None:
-        """The first node does it."""
+        """The first node of an asyncio program does it."""
+        if self._is_server(instance):
+            super()._make_shared(instance)
 
     async def _boot(self, instance: int) -> None:
+        await (super()._boot(instance) if self._is_server(instance) else self._boot_program(instance))
+
+    async def _boot_program(self, instance: int) -> None:
         """Return when the adapter is imported.  `start` may wait for other nodes."""
         self._starts.pop(instance, None)
         if instance in self._clients:
@@ -48,6 +56,7 @@ class AsyncioControl(AdapterControl):
         (home / DATA).mkdir(mode=0o700, exist_ok=True)
         environment = {"PYTHONHASHSEED": "0", **self._machines.environment(instance)}
         place = self._place(instance)._replace(environment=clock.environment(environment) if clock else environment)
+        place = place._replace(user=subject.user)
         tell = self._logs[instance].tell if instance < len(self._logs) else None
         client = self._clients[instance] = ClientProcess(
             place, home / LOG, module="harness.subjects.adapter.node", tell=tell
@@ -61,6 +70,8 @@ class AsyncioControl(AdapterControl):
 
     def _has_started(self, instance: int) -> bool:
         """Raises WrongAdapter."""
+        if self._is_server(instance):
+            return True
         start = self._starts.get(instance)
         if start is None or not start.done() or start.result().outcome != "ok" or instance not in self._clients:
             return False
@@ -68,10 +79,12 @@ class AsyncioControl(AdapterControl):
         return True
 
     async def _why_not_ready(self, instance: int) -> str | None:
-        return await self.attempt(instance, "ready")
+        return await (
+            super()._why_not_ready(instance) if self._is_server(instance) else self.attempt(instance, "ready")
+        )
 
     async def attempt(self, instance: int, method: str, timeout_s: float = ATTEMPT_SECONDS) -> str | None:
-        needed = self._machines.present if method == "setup" else [instance]
+        needed = self._machines.present if method == "setup" and not self._is_server(instance) else [instance]
         if late := [node for node in needed if not self._has_started(node)]:
             return NOT_STARTED if instance in late else f"{NOT_STARTED} on node {late[0]}"
         return await super().attempt(instance, method, timeout_s)
@@ -80,9 +93,6 @@ class AsyncioControl(AdapterControl):
         if self._machines.runs(instance) and not self._has_started(instance):
             return Answer("fail", error=NOT_STARTED)
         return await super().invoke(instance, op)
-
-    def broken(self) -> None:
-        """The end of the clients is a crash of the node."""
 
     async def stop(self) -> None:
         started = [

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -24,13 +24,24 @@ from harness.backends.real.answers import NoAnswer
 from harness.backends.real.configuration import DATA
 from harness.backends.real.hosts import ASK_SECONDS, NodeControl, for_all
 from harness.plan.plan import nodes_under
-from harness.subjects.adapter.adapter import READY, RECOVER, RECOVER_SECONDS, Host, WrongAdapter, arguments_of, name_of
+from harness.subjects.adapter.adapter import (
+    READY,
+    RECOVER,
+    RECOVER_SECONDS,
+    Host,
+    WrongAdapter,
+    arguments_of,
+    first_to_prepare,
+    name_of,
+)
 from harness.subjects.adapter.recipe import Recipe
 from harness.subjects.adapter.results import checked, has_result
 from harness.subjects.subject import Subject, first_reads
 from harness.support.errors import HostError, NotReady
 
 CLIENT_LOG = "client.log"
+UNFINISHED = "unfinished"
+"""This file lies beside a disk until its `init_commands` have ended."""
 HARNESS = "(harness)"
 """The client that makes the calls which are not in the history."""
 ATTEMPT_SECONDS, ATTEMPT_EVERY_S = 10.0, 0.1
@@ -57,6 +68,7 @@ class AdapterControl(NodeControl):
         self._timeout_s = plan.operation_timeout_ns / 1e9
         self._reads = [Op(*read, client=HARNESS) for read in first_reads(plan, subject)]
         self._scripted = plan.is_open
+        self._idle = {node for role in plan.roles if not role.serves for node in role.nodes}
         self._recipes: dict[Path, Recipe] = {}
         self._clients: dict[int, ClientProcess] = {}
         self._skewed = range(plan.cluster.nodes) if plan.is_open else nodes_under(Skew, plan.faults)
@@ -82,8 +94,11 @@ class AdapterControl(NodeControl):
             await self.install(node)
         present = self._machines.present
         await for_all(present, self._boot)
-        first = present[0]
-        await self._until(first, partial(self.attempt, first, "setup", self._machines.subjects[first].start_s))
+        subjects, firsts = self._machines.subjects, dict[Path, int]()
+        for node in sorted(present, key=self._idle.__contains__):
+            firsts.setdefault(subjects[node].adapter_file, node)
+        for first in sorted(firsts.values()):
+            await self._until(first, partial(self.attempt, first, "setup", subjects[first].start_s))
         await for_all(present, lambda node: self._until(node, partial(self._why_not_ready, node)))
 
     async def install(self, instance: int) -> None:
@@ -94,8 +109,7 @@ class AdapterControl(NodeControl):
 
     def _make_shared(self, instance: int) -> None:
         host = self._host(instance)
-        if not host.shared.exists():
-            host.shared.mkdir()
+        if first_to_prepare(host, self._machines.subjects[instance].adapter_file):
             self._recipe(instance).prepare(host.nodes)
 
     def _clock(self, instance: int) -> FakeClock | None:
@@ -132,22 +146,37 @@ class AdapterControl(NodeControl):
     def _spawn(self, node: int) -> None:
         host, recipe, data = self._host(node), self._recipe(node), self._machines.home(node) / DATA
         data.mkdir(mode=0o700, exist_ok=True)
+        steps = [] if any(data.iterdir()) else recipe.init_commands(host)
+        if steps and self._machines.subjects[node].image and self._launch != self._launch_here:
+            raise WrongAdapter("init_commands is not for an image: let the image's entry point do these steps")
+        if steps:
+            (self._machines.home(node) / UNFINISHED).touch()
         recipe.write_files(host, data)
         environment = recipe.environment(host) | self._machines.environment(node)
         launch = self._place(node)._replace(commands=recipe.commands(host), environment=environment)
+        launch = launch._replace(steps=steps, unfinished=str(host.data.parent / UNFINISHED))
         self._machines.run(node, self._launch(node, launch))
 
     def _launch_here(self, instance: int, launch: Launch) -> Process:
-        directory = self._machines.subjects[instance].directory
-        commands = [[find_program(program, directory), *words] for program, *words in launch.commands]
+        subject = self._machines.subjects[instance]
+        commands, steps = (
+            [[find_program(program, subject.directory), *words] for program, *words in given]
+            for given in (launch.commands, launch.steps)
+        )
         if clock := self._clock(instance):
             launch = launch._replace(environment=clock.environment(launch.environment))
-        return Programs(launch._replace(commands=commands), log=self._machines.home(instance) / LOG)
+        return Programs(
+            launch._replace(commands=commands, steps=steps, user=subject.user), log=self._machines.home(instance) / LOG
+        )
 
     async def _boot(self, instance: int) -> None:
         """Start the instance's programs, and its clients unless they run."""
+        has_client = self._recipe(instance).has_client(needed=instance % self._nodes not in self._idle)
+        if (unfinished := self._machines.home(instance) / UNFINISHED).exists():  # a kill has interrupted the steps
+            await self._machines.kill(instance, wipe=True)
+            unfinished.unlink()
         await asyncio.to_thread(self._spawn, instance)
-        if instance not in self._clients:
+        if has_client and instance not in self._clients:
             client = self._clients[instance] = ClientProcess(
                 self._place(instance), self._machines.home(instance) / CLIENT_LOG
             )
@@ -156,7 +185,7 @@ class AdapterControl(NodeControl):
     async def _await_setup(self, node: int) -> None:
         """A restart does not wait until the node is ready, so this task looks for the end of the set-up."""
         with suppress(WrongAdapter):  # the next operation reports it
-            while self._machines.runs(node) and self._machines.is_in_setup(node) and node in self._clients:
+            while self._machines.runs(node) and self._machines.is_in_setup(node) and self._clients:
                 if await self._why_not_ready(node):
                     await asyncio.sleep(ATTEMPT_EVERY_S)
                 else:
@@ -204,19 +233,23 @@ class AdapterControl(NodeControl):
 
     async def _why_not_ready(self, instance: int) -> str | None:
         """Ask the client's `ready`.  Without that method, the node must answer a read or list its members."""
-        if "ready" in self._clients[instance].methods:
+        if (self._machines.home(instance) / UNFINISHED).exists():
+            return "init_commands have not ended"
+        if instance % self._nodes in self._idle or "ready" in self._methods(instance):
             return await self.attempt(instance, "ready")
         if not self._reads:
             return await self.attempt(instance, "members")
         answer = await self.invoke(instance, self._reads[0])
         return answer.error and f"{self._reads[0].action}: {answer.error}"
 
+    def _methods(self, instance: int) -> Sequence[str]:
+        return self._clients[instance].methods if instance in self._clients else ()
+
     async def attempt(self, instance: int, method: str, timeout_s: float = ATTEMPT_SECONDS) -> str | None:
         """Call an optional method of the client.  Return one line if it raises an exception or returns False."""
-        client = self._clients[instance]
-        if method not in client.methods:
+        if method not in self._methods(instance):
             return None
-        answer = await client.call(HARNESS, method, [], timeout_s, result=False)
+        answer = await self._clients[instance].call(HARNESS, method, [], timeout_s, result=False)
         return f"{method} returned False" if answer.value is False else answer.error and f"{method}: {answer.error}"
 
     async def leave(self, node: int) -> None:
@@ -246,7 +279,10 @@ class AdapterControl(NodeControl):
             raise WrongAdapter(f"{self._machines.subjects[instance].adapter_file.name}: {error}") from None
 
     def broken(self) -> str | None:
+        """The clients of an asyncio program are the node itself, so their end is a crash."""
         for instance, client in self._clients.items():
+            if client.process is self._machines.processes.get(instance):
+                continue
             client.process.trim_log()
             if (code := client.process.exit_code()) is not None:
                 folder = self._machines.folder(instance)

@@ -11,13 +11,14 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
 import psutil
 
+from faults.roles import size_of
 from harness.backends.kind import Finding
 from harness.backends.namespaces.programs import find_program
 from harness.subjects.adapter.adapter import WrongAdapter, cluster_of
@@ -110,15 +111,23 @@ def why_no_skew(subject: Subject) -> str | None:
     if "clock" not in subject.offers and not subject.kind.in_python:
         return f"{subject.name} does not offer clock, which skew faults need; Go programs cannot offer it"
     with tempfile.TemporaryDirectory() as directory, suppress(WrongAdapter, HostError, OSError):
-        host = cluster_of(3, (), Path(directory), None, subject.options)[0]
-        for folder in (host.data, host.shared):
-            folder.mkdir(parents=True)
-        for program, *_ in (
-            [[sys.executable]] if subject.kind.in_python else Recipe(subject.adapter_file).commands(host)
-        ):
+        for program in _skewed_programs(subject, Path(directory)):
             if reason := _why_ignores(Path(find_program(program, subject.directory))):
                 return f"{program} is {reason} and ignores libfaketime, which skew faults need"
     return None if libfaketime().ok else f"skew faults need libfaketime: {libfaketime().seen}; see `knhk doctor`"
+
+
+def _skewed_programs(subject: Subject, directory: Path) -> Iterator[str]:
+    """Yield the programs of each role that may be skewed."""
+    roles = subject.layout
+    hosts = cluster_of(size_of(roles) or 3, (), directory, None, subject.options, roles=roles)
+    for node in [role.nodes[0] for role in roles if role.allows("skew")] if roles else [0]:
+        for folder in (hosts[node].data, hosts[node].shared):
+            folder.mkdir(parents=True, exist_ok=True)
+        if (own := subject.on_node(node)).kind.in_python:
+            yield sys.executable
+        else:
+            yield from (program for program, *_ in Recipe(own.adapter_file).commands(hosts[node]))
 
 
 @cache

@@ -60,19 +60,30 @@ def _furnish(node: dict[str, Any]) -> None:
 
 
 def _become(user: int, group: int) -> None:
-    """Take the user's own ids again, because some servers refuse to run as root."""
-    _check(_libc.unshare(NEWUSER), "a user namespace")
-    for name, line in (("uid_map", f"{user} 0 1"), ("gid_map", f"{group} 0 1")):
+    """Take other ids, because some servers refuse to run as root.
+
+    A user namespace maps them to the present ones.  So this needs no root, and the user owns all files of the harness.
+    """
+    lines = {"setgroups": "deny", "uid_map": f"{user} {os.geteuid()} 1", "gid_map": f"{group} {os.getegid()} 1"}
+    _check(_libc.unshare(NEWUSER), "a user namespace, which another user than root needs")
+    for name, line in lines.items():
         os.write(os.open(f"/proc/self/{name}", os.O_WRONLY), line.encode())
 
 
-def _supervise(node: dict[str, Any]) -> int:
+def _spawn(node: dict[str, Any], command: list[str]) -> int:
     inherited = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
     environment = inherited | node["environment"]
-    programs = {
-        os.posix_spawn(command[0], command, environment, setsigmask=(), setsigdef=[signal.SIGPIPE])
-        for command in node["commands"]
-    }
+    return os.posix_spawn(command[0], command, environment, setsigmask=(), setsigdef=[signal.SIGPIPE])
+
+
+def _supervise(node: dict[str, Any]) -> int:
+    for step in node["steps"]:
+        if code := _exit_code(os.waitpid(_spawn(node, step), 0)[1]):
+            os.write(2, f"init_commands: {step[0]} ended with exit code {code}\n".encode())
+            return code
+    if node["steps"]:
+        os.unlink(node["unfinished"])  # noqa: PTH108 (pathlib would slow down each start)
+    programs = {_spawn(node, command) for command in node["commands"]}
     while True:
         if signal.sigwait(SIGNALS) == signal.SIGTERM:
             programs.clear()  # an exit code after SIGTERM is no failure
@@ -102,7 +113,7 @@ def _log(reader: int) -> None:
 
 
 def main(node: dict[str, Any]) -> int:
-    ids = os.geteuid(), os.getegid()
+    ids = node["ids"] or (os.geteuid(), os.getegid())
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
     for namespace in [os.open(path, os.O_RDONLY) for path in node["namespaces"]]:
         _check(_libc.setns(namespace, 0), "entering the node's network")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
 from pathlib import Path
 
 from harness.backends.backend import Backend
@@ -13,10 +12,9 @@ from harness.plan.plan import Plan
 from harness.subjects.subject import Subject, lacks
 
 
-def _make(plan: Plan, subject: Subject, artifacts: Path | None, *, in_one_process: bool = False) -> Backend:
+def _make(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
     from harness.backends.local.machines import LocalMachines
     from harness.backends.namespaces.asyncio_control import AsyncioControl
-    from harness.backends.namespaces.control import AdapterControl
     from harness.backends.namespaces.handlers import HANDLERS
     from harness.backends.namespaces.network import SwitchNetwork
     from harness.backends.real.backend import RealBackend
@@ -24,7 +22,7 @@ def _make(plan: Plan, subject: Subject, artifacts: Path | None, *, in_one_proces
 
     machines = LocalMachines(plan, subject)
     network = SwitchNetwork(machines, subject)
-    control = (AsyncioControl if in_one_process else AdapterControl)(machines, network, subject)
+    control = AsyncioControl(machines, network, subject)
     return RealBackend(plan, Hosts(machines, network, control), subject, artifacts, handlers=HANDLERS)
 
 
@@ -79,4 +77,3 @@ PROCESSES = BackendKind(
     examine=_examine,
     ready={"local with an adapter": ("namespaces",)},
 )
-ASYNCIO_PROCESSES = PROCESSES._replace(make=partial(_make, in_one_process=True))

@@ -35,7 +35,15 @@ def host_of(machines: LocalMachines, instance: int) -> Host:
     """Return the instance as its adapter sees it.  A twin cannot tell itself from the original."""
     cluster, options = machines.plan.cluster, machines.subjects[instance].options
     foreign = machines.seat(instance) != instance
-    hosts = cluster_of(cluster.nodes, cluster.seeds, machines.directory, machines.link_limit, options, foreign=foreign)
+    hosts = cluster_of(
+        cluster.nodes,
+        cluster.seeds,
+        machines.directory,
+        machines.link_limit,
+        options,
+        foreign=foreign,
+        roles=machines.plan.roles,
+    )
     return hosts[instance % cluster.nodes]
 
 

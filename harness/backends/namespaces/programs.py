@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import pwd
 import shutil
 import signal
 import subprocess
@@ -22,7 +23,10 @@ INIT = Path(__file__).with_name("init.py")
 
 
 class Launch(NamedTuple):
-    """What to start, and where.  `namespaces` are paths.  `binds` has the real path of each path that programs see."""
+    """What to start, and where.  `namespaces` are paths.  `binds` has the real path of each path that programs see.
+
+    The `steps` run one after the other before the commands.  Then the file `unfinished` is removed.
+    """
 
     name: str
     commands: list[list[str]]
@@ -30,6 +34,9 @@ class Launch(NamedTuple):
     directory: str
     namespaces: list[str]
     binds: dict[str, str]
+    user: str = ""
+    steps: Sequence[list[str]] = ()
+    unfinished: str = ""
 
 
 def search_path() -> str:
@@ -45,11 +52,23 @@ def find_program(name: str, directory: Path) -> str:
     return str(Path(found).absolute())
 
 
+def _identity(launch: Launch) -> dict[str, object]:
+    """Return the ids and the variables of the launch's user.  Raises HostError."""
+    if not launch.user:
+        return {"ids": None}
+    try:
+        entry = pwd.getpwnam(launch.user)
+    except (KeyError, ValueError):
+        raise HostError(f"user: this machine has no user {launch.user!r:.60}") from None
+    names = {"USER": entry.pw_name, "LOGNAME": entry.pw_name, "HOME": launch.directory}
+    return {"ids": (entry.pw_uid, entry.pw_gid), "environment": names | launch.environment}
+
+
 class Programs(Process):
     """Signals go to the programs, and not to the two processes of `init`, which must notice the end of the harness."""
 
     def __init__(self, launch: Launch, *, log: Path, descriptors: Sequence[int] = ()) -> None:
-        node = json.dumps({**launch._asdict(), "harness": os.getpid()})
+        node = json.dumps({**launch._asdict(), "harness": os.getpid(), **_identity(launch)})
         command = [sys.executable, "-I", "-S", str(INIT), node]
         environment = {"PATH": search_path()}
         super().__init__(command, log=log, directory=Path("/"), environment=environment, descriptors=descriptors)

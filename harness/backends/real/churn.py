@@ -83,8 +83,8 @@ class OnUpgrades(Holds):
         replaced = set()
 
         async def install(node: int) -> None:
-            if self.states.dead(node) and self.machines.subjects[node] != subject:
-                await self.hosts.install(node, subject)
+            if self.states.dead(node) and self.machines.subjects[node] != subject.on_node(node):
+                await self.hosts.install(node, subject.on_node(node))
                 replaced.add(node)
 
         await self.states.each(fault.nodes, install)

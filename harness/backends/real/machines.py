@@ -32,7 +32,7 @@ class Machines(ABC):
         self.plan, self._cluster = plan, plan.cluster
         self.link_limit = link_limit(plan.faults)
         first = previous_of(subject) if plan.cluster.start_as == "previous" else subject
-        self.subjects = dict.fromkeys(range(plan.cluster.nodes), first)
+        self.subjects = {node: first.on_node(node) for node in range(plan.cluster.nodes)}
         self.present = list(range(plan.cluster.nodes))
         """The nodes that start with the run.  The others are only prepared."""
         self.killed: set[int] = set()

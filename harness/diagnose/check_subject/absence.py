@@ -19,7 +19,11 @@ def members(trial: Trial) -> Iterator[str]:
     def wrong(nodes: Sequence[int]) -> list[int]:
         views.update({node: view.value for node in nodes if (view := trial.call(node, None, "members")).ok})
         if victim in nodes:
-            return [node for node in nodes if not set(trial.names).issubset(views.get(node, trial.names))]
+            return [
+                node
+                for node in nodes
+                if not all(trial.names[peer] in views.get(node, trial.names) for peer in trial.nodes)
+            ]
         return [node for node in nodes if trial.names[victim] in views.get(node, ())]
 
     if not trial.until(lambda: not wrong(trial.nodes), seconds) and (lacking := wrong(trial.nodes)):
@@ -35,16 +39,17 @@ def members(trial: Trial) -> Iterator[str]:
 
 def leader(trial: Trial) -> Iterator[str]:
     """The nodes must not each name themselves.  A leader that outlives its kill gets a note."""
-    if len(trial.nodes) == 1 or not trial.until(lambda: any(_leaders(trial, trial.nodes))):
+    nodes = trial.subject.layout[0].nodes if trial.subject.roles else trial.nodes
+    if len(nodes) == 1 or not {*nodes} <= {*trial.nodes} or not trial.until(lambda: any(_leaders(trial, nodes))):
         return
-    if not trial.until(lambda: _leaders(trial, trial.nodes) != trial.names):
+    if not trial.until(lambda: _leaders(trial, nodes) != trial.names[: len(nodes)]):
         yield "leader() of each node names that node: return the cluster's leader, or the nodes form no cluster"
         return
-    named = [name for name in _leaders(trial, trial.nodes) if name in trial.names]
+    named = [name for name in _leaders(trial, nodes) if name in trial.names]
     if not named:
         return
     name = max(named, key=named.count)
-    others = [node for node in trial.nodes if trial.names[node] != name]
+    others = [node for node in nodes if trial.names[node] != name]
     with trial.cluster.kill(trial.names.index(name)):
         begun = trial.cluster.now
         if trial.until(lambda: bool({*_leaders(trial, others)} - {name, ""})):

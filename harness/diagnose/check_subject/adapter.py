@@ -96,7 +96,12 @@ class _Check:
         self.logs = calm.path
         if not _passes("no faults", calm):
             return self._find_cause(calm)
-        if not _passes("kill and restart", self._run(faults=[{**RESTART, "nodes": [self._nodes - 1]}])):
+        restarts = [
+            {**RESTART, "role": role.name, "nodes": [0]} for role in self._subject.layout if role.allows("kill")
+        ]
+        if not self._subject.roles:
+            restarts = [{**RESTART, "nodes": [self._nodes - 1]}]
+        if restarts and not _passes("kill and restart", self._run(faults=restarts)):
             return (
                 EXIT_INVALID,
                 f"the system fails after a restart, unless {self.own} starts it wrongly the second time",
@@ -162,7 +167,7 @@ class _Check:
             return probes
         assert calm.path is not None
         dials = [read_dials(calm.path / NODES_FOLDER / f"node{node}" / CLIENT_LOG) for node in range(self._nodes)]
-        if name := absence.only_target(dials):
+        if len(subject.roles) < 2 and (name := absence.only_target(dials)):
             probes["dialled nodes"] = partial(absence.one_target, dials=dials, name=name)
         if "leader" in subject.offers:
             probes["new leader"] = absence.leader

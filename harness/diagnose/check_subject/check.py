@@ -13,6 +13,7 @@ from typing import Any
 
 import msgspec
 
+from faults.roles import size_of
 from faults.toxiproxy import ToxiproxyError
 from harness.backends.backend import Op
 from harness.backends.local.hosts import LocalHosts, missing_here
@@ -100,11 +101,15 @@ def check_subject(
     """
     subject, project = read_subject(path), find_project()
     require(nodes is None or nodes >= 1, "--nodes", "", "is at least 1")
+    fixed = size_of(subject.layout)
+    require(not fixed or nodes in (None, fixed), "--nodes", "", f"is not possible: the subject's file says {fixed}")
     crdts = msgspec.structs.replace(subject, types=tuple(type for type in subject.types if type in WORKLOADS))
     contract = partial(_check_contract, crdts, transport) if crdts.types and not subject.kind.own_clients else None
     if contract is None or subject.kind.hosted:
         default = default_backend(subject, of_project=True) if subject.file else "local"
-        return check_adapter(where_to(backend or default, path), project.store, nodes=nodes or NODES, then=contract)
+        return check_adapter(
+            where_to(backend or default, path), project.store, nodes=fixed or nodes or NODES, then=contract
+        )
     require(backend in (None, "local"), "--backend", "", "is for an adapter; the node contract is checked on local")
     require(nodes is None, "--nodes", "", "is for an adapter; the node contract is checked on two nodes")
     return contract()

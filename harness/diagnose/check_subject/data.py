@@ -98,14 +98,14 @@ def load_unserved(trial: Trial) -> None:
     A server is paused, and then killed, so its clients get time-outs and broken connections.  Any other subject runs
     its actions inside the node, so only a linearizable type without its peers is sure to fail.
     """
-    cluster, is_server = trial.cluster, _is_server(trial.subject)
-    with cluster.pause(*trial.nodes) if is_server else cluster.partition(*([node] for node in trial.nodes)) as fault:
+    cluster, nodes, is_server = trial.cluster, trial.all_nodes, _is_server(trial.subject)
+    with cluster.pause(*nodes) if is_server else cluster.partition(*([node] for node in nodes)) as fault:
         for type in unservable(trial.subject, len(cluster)):
             fields = {"clients": SILENT_CLIENTS, "rate": 10 * SILENT_CLIENTS, "reads": 0.3, "objects": 1}
             cluster.workload(type, duration_s=0.1, object=f"{SILENT}-{type}", **fields)
         cluster.sleep(SILENT_S if is_server else 5 * SILENT_S)
         if is_server:
-            with cluster.kill(*trial.nodes):
+            with cluster.kill(*nodes):
                 fault.stop()
                 cluster.sleep(SILENT_S / 4)
 
@@ -136,7 +136,7 @@ def outside_data(trial: Trial) -> Iterator[str]:
     if not written:
         return
     trial.cluster.sleep(SPREAD_S)
-    trial.cluster.kill(*trial.nodes, disk="wipe").stop()
+    trial.cluster.kill(*trial.all_nodes, disk="wipe").stop()
     trial.cluster.sleep(SPREAD_S)
     for item, left in written:
         if _survives(trial, item, left):

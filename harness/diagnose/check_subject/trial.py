@@ -7,6 +7,7 @@ from itertools import count, islice
 from random import Random
 from typing import Any, NamedTuple
 
+from faults.roles import loaded
 from harness.api.cluster import Cluster
 from harness.plan.workloads.workload import Shares, Workload
 from harness.support.errors import OperationFailed
@@ -47,7 +48,9 @@ class Trial:
     def __init__(self, cluster: Cluster, writer: int, names: list[str]) -> None:
         self.cluster, self.writer, self.names = cluster, writer, names
         self.subject = cluster.where.subject
-        self.nodes = range(len(cluster))
+        self.all_nodes = range(len(cluster))
+        self.nodes = loaded(self.subject.layout, self.all_nodes)
+        """The nodes that take operations."""
         self.wait_s = max(WAIT_S, self.subject.deadline_s)
         self.items = [Item(type, of.sample(writer), of, of.a_read) for type, of in self.subject.workloads.items()]
         self._values = count(1001)

@@ -5,13 +5,15 @@ from __future__ import annotations
 import importlib.util
 import inspect
 import sys
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
 from pathlib import Path
 from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any
+from zlib import crc32
 
+from faults.roles import Role, role_of
 from faults.switch import address
 from harness.support.errors import HostError
 from harness.support.named import describe, root_of
@@ -56,6 +58,8 @@ class Host:
     """The largest datagram that the links carry, under the fault `small-frames`."""
     options: Mapping[str, Any] = field(default_factory=dict, compare=False)
     """The table `[options]` of the subject's file."""
+    role: str = ""
+    """The name of its role, if the subject's file has roles."""
     _all: tuple[Host, ...] = field(default=(), compare=False, repr=False)
     _joined: tuple[int, ...] = field(default=(), compare=False, repr=False)
 
@@ -83,6 +87,23 @@ class Host:
         """The peers to join at the start: all, unless the campaign has `cluster.seeds`."""
         return [node for node in self.peers if node.is_seed]
 
+    def of_role(self, role: str) -> list[Host]:
+        """Return the nodes of a role.  Raises ValueError if the subject has no such role."""
+        if nodes := [node for node in self.nodes if node.role == role]:
+            return nodes
+        raise ValueError(f"no node has the role {role!r}")
+
+
+def first_to_prepare(host: Host, adapter: Path) -> bool:
+    """Make `host.shared`, and return whether the adapter's `prepare` is due.  Each role may have its own adapter."""
+    several = len({node.role for node in host.nodes}) > 1
+    mark = host.shared / f".prepared-{crc32(bytes(adapter)):08x}" if several else host.shared
+    if mark.exists():
+        return False
+    for directory in dict.fromkeys((host.shared, mark)):
+        directory.mkdir(exist_ok=True)
+    return True
+
 
 def name_of(node: int) -> str:
     return f"n{node}"
@@ -96,6 +117,7 @@ def cluster_of(
     options: Mapping[str, Any],
     *,
     foreign: bool = False,
+    roles: Sequence[Role] = (),
 ) -> list[Host]:
     """Return the members of a run whose files lie in `directory`, or the strangers at their addresses."""
     cluster = "strangers" if foreign else "cluster"
@@ -110,6 +132,7 @@ def cluster_of(
             is_seed=foreign or not seeds or node in seeds,
             frame_bytes_max=frame_bytes_max,
             options=options,
+            role=role_of(roles, node),
         )
         for node in range(nodes)
     )

@@ -13,10 +13,11 @@ import sys
 import threading
 import time
 from contextlib import suppress
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from harness.subjects.adapter.adapter import Host, WrongAdapter, load_adapter
+from harness.subjects.adapter.adapter import Host, WrongAdapter, first_to_prepare, load_adapter
 from harness.subjects.adapter.channel import Channel, answer_calls, as_json
 from harness.subjects.adapter.exceptions import Exceptions, mark_tasks, traceback_of
 from harness.subjects.adapter.log import PRINT, capture
@@ -83,12 +84,11 @@ def _write(text: str) -> None:
         os.write(2, text.encode(errors="replace"))
 
 
-def _prepare(adapter: ModuleType, host: Host) -> None:
+def _prepare(adapter: ModuleType, file: Path, host: Host) -> None:
     """The first node of a cluster calls `prepare`, and the others wait for it."""
     lock = os.open(host.shared.parent, os.O_RDONLY)
     fcntl.flock(lock, fcntl.LOCK_EX)
-    if not host.shared.exists():
-        host.shared.mkdir()
+    if first_to_prepare(host, file):
         getattr(adapter, "prepare", len)(host.nodes)
     os.close(lock)
 
@@ -100,7 +100,7 @@ async def serve(loop: ReportingLoop) -> None:
     loop.report_to(channel, expected)
     try:
         adapter = load_adapter(file)
-        _prepare(adapter, host)
+        _prepare(adapter, file, host)
         channel.send(number, "ok", b"null")
         (number,) = await channel.receive()
         await program.start(adapter, host)

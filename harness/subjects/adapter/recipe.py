@@ -55,21 +55,32 @@ class Recipe(Functions):
 
     def __init__(self, file: Path) -> None:
         super().__init__(load_adapter(file))
-        for name, form in (
-            ("command", "def command(node) or an async def start(node)"),
-            ("Client", "class Client with __init__(self, node)"),
-        ):
-            try:
-                inspect.signature(getattr(self._module, name)).bind(None)
-            except (AttributeError, TypeError):
-                raise WrongAdapter(f"{file.name} needs a {form}, see docs/servers.md") from None
+        self._require("command", "def command(node) or an async def start(node)")
+
+    def _require(self, name: str, form: str) -> None:
+        try:
+            inspect.signature(getattr(self._module, name)).bind(None)
+        except (AttributeError, TypeError):
+            raise WrongAdapter(f"{self._name} needs a {form}, see docs/servers.md") from None
+
+    def has_client(self, *, needed: bool) -> bool:
+        if needed or hasattr(self._module, "Client"):
+            self._require("Client", "class Client with __init__(self, node)")
+        return hasattr(self._module, "Client")
 
     def prepare(self, hosts: list[Host]) -> None:
         self._call("prepare", hosts)
 
     def commands(self, host: Host) -> list[list[str]]:
         """Return the words of each program of the node."""
-        given = self._call("command", host)
+        return self._words("command", self._call("command", host))
+
+    def init_commands(self, host: Host) -> list[list[str]]:
+        """Return the words of each step that an empty disk needs before the first start."""
+        given = self._call("init_commands", host)
+        return self._words("init_commands", given) if given else []
+
+    def _words(self, name: str, given: Any) -> list[list[str]]:
         try:
             words = shlex.split(given) if isinstance(given, str) else list(given)
         except (TypeError, ValueError):
@@ -78,7 +89,7 @@ class Recipe(Functions):
         commands = words if kinds == {True} else [words]
         if len(kinds) != 1 or not all(commands):
             forms = "a string, a list of words, or a list of such lists"
-            raise WrongAdapter(f"{self._name}: command returned {given!r:.60}, and not {forms}")
+            raise WrongAdapter(f"{self._name}: {name} returned {given!r:.60}, and not {forms}")
         return [list(map(str, command)) for command in commands]
 
     def environment(self, host: Host) -> dict[str, str]:

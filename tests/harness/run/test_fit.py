@@ -105,6 +105,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
         "damage",
         "adapter",
         "python_path",
+        "roles",
     }
 
 

@@ -10,7 +10,7 @@ from harness.backends.backend import Answer, Op
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.hashes import number_instances
 from harness.backends.simulator.aio.node import AsyncioNode
-from harness.subjects.adapter.adapter import WrongAdapter, arguments_of, load_adapter
+from harness.subjects.adapter.adapter import WrongAdapter, arguments_of, first_to_prepare, load_adapter
 from harness.subjects.adapter.channel import as_json
 from harness.subjects.adapter.exceptions import traceback_of
 from harness.subjects.adapter.program import Program
@@ -53,8 +53,7 @@ class Calls:
             adapter = load_adapter(self._subject.adapter_file)
             life.modules.new.append(adapter.__name__)
             number_instances(adapter, adapter.__name__)
-            if not life.place.shared.exists():
-                life.place.shared.mkdir()
+            if first_to_prepare(life.place, self._subject.adapter_file):
                 getattr(adapter, "prepare", len)(life.place.nodes)
             await self._program.start(adapter, life.place)
         except WrongAdapter as error:

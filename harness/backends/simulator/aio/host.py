@@ -127,7 +127,7 @@ class AsyncioMesh(Mesh):
         self._directory, self._disks = directory, count()
         limit = link_limit(plan.faults)
         self._cluster = partial(
-            cluster_of, plan.cluster.nodes, plan.cluster.seeds, directory, limit and limit - UDP.size
+            cluster_of, plan.cluster.nodes, plan.cluster.seeds, directory, limit and limit - UDP.size, roles=plan.roles
         )
         self._agents = {host.ip: host.name.encode() for host in self._cluster({})}
         self.agents = list(self._agents.values())
@@ -147,7 +147,7 @@ class AsyncioMesh(Mesh):
         return AsyncioHost(self, number, make_node, **machine)
 
     def make_node(self, number: int, random: Random, host: Any, *, foreign: bool = False) -> Any:
-        subject = self._subjects[self.versions[number]]
+        subject = self._subjects[self.versions[number]].on_node(number)
         place = replace(self._cluster(deepcopy(subject.options), foreign=foreign)[number], data=host.disk.path)
         host.life = AsyncioNode(host, replace(place, _joined=() if foreign else host.joined), random, self._agents)
         return Calls(host.life, subject, patient=foreign)
