@@ -108,7 +108,8 @@ class Evidence:
         """The nodes that are excused at the end.  `header.core` does not have them."""
         self.vouching = self.header.core
         """The nodes whose acknowledged writes must survive: the core, with its excused nodes."""
-        self._excused_crashes: set[int] = set()
+        self.excused_ends: set[int] = set()
+        """The numbers of the crashes and exceptions of nodes that were excused at that time."""
         self._read()
         if (core := self.excused.core(self.header.core)) != self.header.core:
             self.header = replace(self.header, core=core)
@@ -175,8 +176,8 @@ class Evidence:
 
     def _tell(self, index: int, event: NodeEvent) -> None:
         self.excused.take(event)
-        if event.name == "crashed" and event.node in self.excused:
-            self._excused_crashes.add(index)
+        if event.name in ("crashed", "exception") and event.node in self.excused:
+            self.excused_ends.add(index)
         if event.name == "clock":
             self._offsets[event.node] = event.monotonic - event.t
         is_late = event.name in ("log", "exception")  # even the simulator records these after their time
@@ -237,7 +238,7 @@ class Evidence:
             served = (op.invoked_at for op in self.operations if op.ok and op.object and op.node == crash.node)
             return len(earlier) > 1 and not any(earlier[-1] < number < crash.number for number in served)
 
-        crashes = (crash for crash in self.told("crashed") if crash.number not in self._excused_crashes)
+        crashes = (crash for crash in self.told("crashed") if crash.number not in self.excused_ends)
         return [crash for crash in crashes if crash.number > recovered or not refused_restart(crash)]
 
     def serving(self, type: str, action: str) -> Serving:

@@ -67,7 +67,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         _anomaly(end) for end in (*evidence.crashes, *evidence.told("bad-exit")) if end.node in evidence.correct
     ]
     anomalies += map(_storm, evidence.told(STORM))
-    raised = unhandled([(told.number, told.event) for told in evidence.told("exception", "awaited")])
+    exceptions = (told for told in evidence.told("exception", "awaited") if told.number not in evidence.excused_ends)
+    raised = unhandled([(told.number, told.event) for told in exceptions])
     anomalies += [_failed_task(found) for found in raised if found.is_anomaly]
     notes = [f"exception in {found.where}: {found.error}" for found in raised if not found.is_anomaly]
     starts = len([*evidence.told("started")])

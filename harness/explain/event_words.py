@@ -186,6 +186,8 @@ class EventWords:
             return f"starts with {data['held']} commits on its disk" if "held" in data else "starts"
         if name == "excused":
             return f"need not run or recover: {clip(data['why'], 400)}"
+        if name == "expected":
+            return f"must run and recover: {clip(data['why'], 400)}"
         if name == "storm":
             return f"is in a storm of {data['of']}, which ends the run"
         if name == "invariant-failed":

@@ -27,7 +27,7 @@ LINES_SHOWN = 24
 """The most events that are shown for one anomaly."""
 NEIGHBOURS = 5
 SENDERS_SHOWN = 5
-_TURNS = ("crashed", "state", "proven", "suspected", "cleared")
+_TURNS = ("crashed", "excused", "expected", "state", "proven", "suspected", "cleared")
 """The events that change what a node does."""
 
 

@@ -41,6 +41,16 @@ UNANSWERED_NS = SECOND
 """An error after this time is taken for a time-out, whose request may still arrive."""
 
 
+async def wait_for_turn(faults: Faults, node: int | None = None) -> None:
+    """Wait until `node` is a member and one more node may be out, or until the heal."""
+    count = faults.plan.cluster.nodes
+    while faults.healed_at is None:
+        out = [other for other in range(count) if other in faults.recorder.excused]
+        if node not in out and len(out) < (count - 1) // 2:
+            return
+        await sleep(faults.backend, RETRY_NS)
+
+
 class MemberChange:
     """One fault `member`, from its first request until its node is back."""
 
@@ -55,8 +65,10 @@ class MemberChange:
         self._error = "no member could be asked"
 
     async def start(self, _: object) -> Proof:
-        await self._wait_for_turn()
-        self._tell(EXCUSED, "is being removed from the members")
+        await wait_for_turn(self._faults, self._node)
+        if self._faults.healed_at is not None:
+            raise NotDone("it waited until the heal for other nodes to be members again")
+        self._tell(EXCUSED, "it is being removed from the members")
         refused_at, is_over = self._backend.now() + self._faults.plan.deadline.total_ns, self._limit()
 
         def gives_up() -> bool:
@@ -68,13 +80,13 @@ class MemberChange:
             return {"bites": 1}
         if self._counts["unknown"]:
             raise self._unconfirmed(REMOVE_MEMBER)
-        self._tell(EXPECTED, "has stayed a member")
+        self._tell(EXPECTED, "it has stayed a member")
         raise NotDone(f"{REMOVE_MEMBER} was refused: {self._error}", {**self._counts})
 
     async def stop(self, _: object) -> Proof:
         if self._fault.back == "never":
             return {**self._counts}
-        await self._injection.apply()
+        await self._injection.apply(self._fault)
         await self._settle(REMOVE_MEMBER)
         if not await self._request(ADD_MEMBER, self._limit()):
             await self._start_node()  # the others may need its vote
@@ -82,15 +94,6 @@ class MemberChange:
         self._faults.removed.discard(self._node)
         starts = await self._join()
         return {**self._counts, "starts": starts}
-
-    async def _wait_for_turn(self) -> None:
-        while True:
-            out = [node for node in self._nodes if node in self._recorder.excused]
-            if self._node not in out and len(out) < (len(self._nodes) - 1) // 2:
-                return
-            if self._faults.healed_at is not None:
-                raise NotDone(f"it waited until the heal, because only a minority may be out, and {out} were out")
-            await sleep(self._backend, RETRY_NS)
 
     async def _request(self, method: str, gives_up: Callable[[], bool]) -> bool:
         """Ask the members in turn until one confirms.  The node itself is asked, too: it may be the leader."""
@@ -127,7 +130,7 @@ class MemberChange:
         while True:
             starts, since = starts + 1, len(self._recorder.history.events)
             if is_last := is_over():
-                self._tell(EXPECTED, "is a member again")
+                self._tell(EXPECTED, "it is a member again")
             await self._start_node()
             if is_last:
                 return starts
@@ -136,7 +139,7 @@ class MemberChange:
             if not self._has_ended(since):
                 await self._settle(ADD_MEMBER)
             if not self._has_ended(since):
-                self._tell(EXPECTED, "is a member again")
+                self._tell(EXPECTED, "it is a member again")
                 return starts
             await self._injection.apply(replace(self._fault, back="kept"))
             await sleep(self._backend, RESTART_NS)

@@ -27,7 +27,7 @@ from harness.plan.steps import planned_fault, planned_operation
 from harness.run.clients import Clients
 from harness.run.header import fault_entry
 from harness.run.leader import SEARCH_NS, aimed, find_leader
-from harness.run.members import MemberChange
+from harness.run.members import MemberChange, wait_for_turn
 from harness.run.recorder import Recorder
 from harness.run.tasks import Future, sleep, spawn
 from harness.support.errors import NotDone as NotDone
@@ -113,8 +113,13 @@ class Injection:
         self._calls: list[Coroutine[Any, Any, Any]] = []
 
     def begin(self) -> Injection:
-        spawn(self._aim() if self.planned.leader else self._live(self._actor()))
+        spawn(self._begin())
         return self
+
+    async def _begin(self) -> None:
+        if isinstance(fault := self.planned.fault, Member):  # before it aims, because the leader may change meanwhile
+            await wait_for_turn(self._faults, None if self.planned.leader else fault.nodes[0])
+        await (self._aim() if self.planned.leader else self._live(self._actor()))
 
     def end(self) -> Future[int]:
         """End the fault, if it has not ended.  Return the number of its effects."""

@@ -18,11 +18,11 @@ class Raft(asyncio.DatagramProtocol):
     def __init__(self, node):
         self.node, self.bug, self.file = node, node.options.get("bug"), node.data / "state"
         self.me = (node.shared / node.ip).read_text() if node.joins else f"{node.ip}/0"
-        self.founders = [f"{member.ip}/0" for member in node.members]
-        empty = {"at": [0, 0], "data": {}, "voters": [] if node.joins else self.founders}
+        founders = [f"{member.ip}/0" for member in node.members]
+        empty = {"at": [0, 0], "data": {}, "voters": [] if node.joins else founders}
         self.term, self.voted, self.state = json.loads(self.file.read_text()) if self.file.exists() else (0, "", empty)
-        if self.bug == "voters-not-stored" and not node.joins:
-            self.state["voters"] = self.founders
+        if node.joins:
+            print(f"joins {len(node.members)}, {'with state' if self.file.exists() else 'empty'}")
         self.leads, self.votes, self.acks, self.heard, self.boss = False, set(), {}, time.monotonic(), None
         self.changed_at = self.committed = 0
         self.progress = asyncio.Event()
@@ -46,10 +46,15 @@ class Raft(asyncio.DatagramProtocol):
             return len(set(nodes).intersection(voters)) >= (len(voters) + 1) // 2
         return len(set(nodes).intersection(voters)) > len(voters) // 2
 
+    def is_removed(self):
+        return not self.node.joins and (self.node.shared / f"{self.node.ip}-removed").exists()
+
     async def tick(self):
         patience = ELECTION_S * random.uniform(1, 2)
         while True:
             await asyncio.sleep(BEAT_S * random.uniform(0.8, 1))
+            if self.bug == "ends-when-removed" and self.is_removed():
+                raise SystemExit("removed")
             if self.leads:
                 self.send(self.state["voters"], "state", self.state)
             elif self.me in self.state["voters"] and time.monotonic() > self.heard + patience:
@@ -149,6 +154,8 @@ class Raft(asyncio.DatagramProtocol):
         if self.bug == "raises":
             raise RuntimeError("no such command")
         await self.commit(voters=[voter for voter in self.state["voters"] if not voter.startswith(f"{node.ip}/")])
+        if self.bug == "ends-when-removed":  # as many servers do
+            (self.node.shared / f"{node.ip}-removed").touch()
 
     async def add_member(self, node):
         voters = self.state["voters"]
