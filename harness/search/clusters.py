@@ -128,7 +128,18 @@ class ClusterLoop(Loop):
             elif isinstance(error, BadInput) and guest.had_neighbours:  # perhaps the nodes did not start in time
                 say(f"{job.name}: beside other runs: {error}", *getattr(error, "__notes__", ()))
                 return self._try_alone(job, "neighbours", None)
+            elif isinstance(error, BadInput) and self._goes_elsewhere(job, error):
+                return None
         return super()._returned(future, queue, job)
+
+    def _goes_elsewhere(self, job: Job, error: BadInput) -> bool:
+        """A worker that lacks the subject's program must not end the campaign for all, but the search is not green."""
+        if not (isinstance(self._machines, RemoteMachines) and self._machines.avoid(error, job.course.what)):
+            return False
+        self._swept.lost.append(f"{job.name}: {error}; {error.__notes__[-1].strip()}, which gets no more such runs")
+        job.course.busy -= 1
+        self._batches.append(job)
+        return True
 
     def _try_alone(self, job: Job, reason: RetryReason, kept: str | None) -> None:
         if kept is not None:

@@ -7,6 +7,7 @@ Workers on one machine share its `Room`.  The runs that must be kept come back i
 from __future__ import annotations
 
 import io
+import logging
 import pickle
 import socket
 import sys
@@ -17,6 +18,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Any
+from weakref import WeakKeyDictionary
 from zipfile import ZipFile
 
 from msgspec.structs import replace
@@ -34,8 +36,13 @@ from harness.support.errors import BadInput
 from harness.support.output import say
 
 
+def _is_not_about_measuring(record: logging.LogRecord) -> bool:
+    return record.args != (_measure.__name__,)
+
+
 def _measure() -> tuple[str, Reading | None]:
     """Return the name of a worker's machine, and a reading.  Containers on one machine have the same boot id."""
+    logging.getLogger("distributed.worker").addFilter(_is_not_about_measuring)  # else a line for each second
     with suppress(OSError):
         return Path("/proc/sys/kernel/random/boot_id").read_text(), read_machine()
     return socket.gethostname(), None
@@ -83,6 +90,7 @@ class RemoteMachines:
         self._examine = partial(examine, courses, digests(courses))
         self._workers: dict[str, _Worker] = {}
         self._machines: dict[str, _Machine] = {}
+        self._failed: WeakKeyDictionary[BadInput, _Worker] = WeakKeyDictionary()
 
     def look(self) -> Sequence[Machine]:
         """Also end the future of each run that has come back, or whose worker is gone."""
@@ -111,6 +119,15 @@ class RemoteMachines:
             return None
         reasons = (worker.abilities.reasons[what] for worker in workers if worker.abilities)
         return min(reasons, key=len, default="no dask worker can be used")
+
+    def avoid(self, error: BadInput, what: CampaignOn) -> bool:
+        """Send no more runs of the campaign to the worker that raised `error`, if another can run it.  Say whether."""
+        worker = self._failed.pop(error, None)
+        others = [other for other in self._workers.values() if other is not worker and other.can(what)]
+        if worker is None or worker.abilities is None or not others:
+            return False
+        worker.abilities.reasons[what] = str(error)
+        return True
 
     def _ask(self) -> tuple[dict[str, int], dict[str, Any]]:
         """Return the threads and a reading of each worker."""
@@ -144,6 +161,7 @@ class RemoteMachines:
                 except Exception as error:
                     if isinstance(error, BadInput):
                         error.add_note(f"  on dask worker {worker.address}")
+                        self._failed[error] = worker
                     future.set_exception(error)
 
     def _welcome(self, worker: _Worker, abilities: Abilities) -> None:

@@ -126,7 +126,7 @@ def _used(courses: Sequence[Course]) -> float:
 def _next_run_s(course: Course) -> float:
     if not has_virtual_time(course.where.backend):
         # Real runs differ little, so their campaigns keep their order.  A first batch counts for BATCH_S.
-        return 1.0 if course.campaign.load_s > LONG_S else 0.0
+        return 1.0 if course.campaign.load_s > LONG_S and not _is_due(course) else 0.0
     return course.longest_s or (FIRST_LARGE_RUN_S if course.margin_s else FIRST_RUN_S)
 
 
