@@ -22,6 +22,7 @@ from checkers.evidence.load import OWN_LOAD, lasted
 from checkers.evidence.spans import Span
 from checkers.exposure import exposure
 from checkers.history import History, ObjectEntry, no_search_for_cycles
+from checkers.linear import leases
 from checkers.linear import runs as linearizable
 from checkers.partition import partition
 from checkers.quorum import quorum
@@ -72,6 +73,7 @@ _ALL = (
     last_writes.CHECKER,
     owned_keys.CHECKER,
     linearizable.CHECKER,
+    leases.CHECKER,
     sessions.CHECKER,
     membership.CHECKER,
     quorum.CHECKER,
@@ -238,7 +240,7 @@ def _never_sent(evidence: Evidence) -> list[str]:
 def _without_checker(evidence: Evidence) -> list[str]:
     """A note for each workload of a user whose results no checker judges."""
     header = evidence.header
-    if any(":" in entry.name or entry.name == linearizable.CHECKER.name for entry in header.checks):
+    if any(":" in entry.name or entry.name in (linearizable.CHECKER.name, leases.NAME) for entry in header.checks):
         return []
     workloads = {entry.workload for entry in header.objects if entry.type not in TYPES and not entry.checker} - {""}
     if any(entry.name == owned_keys.NAME for entry in header.checks):

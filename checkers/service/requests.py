@@ -21,6 +21,7 @@ class Planned(msgspec.Struct, frozen=True, gc=False):
     seen: float | None = None
     level: Level = "local"
     request: int | None = None
+    closed: bool = False
 
 
 class _Plan(msgspec.Struct, frozen=True):
@@ -75,4 +76,4 @@ def _due_early(header: Header) -> tuple[list[Planned], int]:
         return [], 0
     patience = plan.operation_timeout_ns
     clients = [one for one in plan.operations if one.seen is None and one.action != "digest" and one.object != ""]
-    return [one for one in clients if one.at_ns <= plan.load_ns - patience], patience
+    return [one for one in clients if one.at_ns <= plan.load_ns - patience and not one.closed], patience

@@ -28,6 +28,7 @@ _KINDS = {
     **dict.fromkeys(DAMAGE, "file damage"),
     "slow-disk": "slow disk",
     "small-frames": "small frames",
+    "pause-holder": "paused holder",
 }
 
 

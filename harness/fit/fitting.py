@@ -56,6 +56,7 @@ class Fitting:
         if subject.types:
             self._fit_types(seed)
             self._fit_keys()
+            self._fit_route()
         else:
             self._fit_no_data()
         self._fit_swarm()
@@ -128,6 +129,12 @@ class Fitting:
                 workloads[index] = replace(workloads[index], value_bytes=keys.value_bytes_max)
                 note = f"values of {keys.value_bytes_max:,} bytes: {name} takes no larger ones"
                 self._leave_out(note, workloads=tuple(workloads))
+
+    def _fit_route(self) -> None:
+        route, written = self._subject.route, self.campaign.workloads
+        workloads = tuple(replace(spec, route=spec.route or route) for spec in written)
+        if workloads != written:
+            self._change(f'clients take route = "{route}", as {self._subject.name} asks', workloads=workloads)
 
     def _fit_no_data(self) -> None:
         campaign = self.campaign

@@ -41,6 +41,9 @@ Takes = Literal["objects", "long-strings", "batches", "digests", "integers"]
 "integers" is a restriction: each element is then an integer that is written only once.
 """
 TAKES: tuple[Takes, ...] = ("objects", "long-strings", "batches", "digests")
+Route = Literal["move", "stay", "leader"]
+"""Where a client sends: mostly to its own node, always to its own node, or to the current leader."""
+CLOSED_RATE = 10_000
 Wiring = Literal["relayed", "direct"]
 Strategy = Literal["random", "nearest", "hybrid", "region"]
 
@@ -145,6 +148,7 @@ class WorkloadSpec(Shares, frozen=True, kw_only=True):
     `removes` are shares of these operations.  `stable` is the share of writes that ask for a certificate.  `quorum` is
     the share of reads that first reconcile with a quorum.  The clients are spread over `nodes`, by default over all
     correct nodes.  With `value_bytes`, each written value is a unique string of this size, so the state grows fast.
+    With `closed`, each client sends as fast as it gets answers, and `rate` is only a limit.
     """
 
     type: str
@@ -156,6 +160,8 @@ class WorkloadSpec(Shares, frozen=True, kw_only=True):
     clients: Annotated[int, Meta(ge=1, le=1000)] | None = None
     nodes: tuple[int, ...] | None = None
     value_bytes: Annotated[int, Meta(ge=32, le=1 << 20)] | None = None
+    route: Route | None = None
+    closed: bool = False
 
 
 class CheckSpec(_Table, frozen=True):
@@ -297,7 +303,9 @@ def campaign_from(tables: dict[str, Any], *, source: str) -> Campaign:
 
 
 def workload_table(table: Any) -> Any:
-    """Return a `[[workloads]]` table with the default for a user's workload: one object."""
+    """Return a `[[workloads]]` table with the defaults for a closed load, and for a user's workload: one object."""
+    if isinstance(table, dict) and table.get("closed"):
+        table = {"rate": CLOSED_RATE, **table}
     return {"objects": 1, **table} if isinstance(table, dict) and is_reference(str(table.get("type"))) else table
 
 

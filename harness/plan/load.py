@@ -1,8 +1,10 @@
 """Makes the load: every operation of every client, with its time.
 
 The load is open-loop: the start of each operation is planned.  A slow answer only delays the next operations of the
-same client.  Each client has its own random streams, so a change in one workload does not change the operations of the
-others.
+same client.  A closed load has a rate that the clients need not reach, so each sends when it has its last answer.  Its
+operations are planned, too, which keeps the run bounded and lets shrinking delete them.
+
+Each client has its own random streams, so a change in one workload does not change the operations of the others.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ from itertools import count
 from operator import attrgetter
 from random import Random
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from checkers.history import Element, Level, ObjectEntry
@@ -49,13 +52,16 @@ def plan_workload(
 ) -> list[PlannedOperation]:
     """Return the operations of workload number `index` on its objects, by time.
 
-    The clients are spread over `nodes`, and move between them.  The first objects get most of the operations.
+    The clients are spread over `nodes`, and take the spec's `route`.  The first objects get most of the operations.
     """
     clients = spec.clients or len(nodes)
     workload = workload_named(spec.type)
     as_elements = spec.type in WORKLOADS and not integers
     gap_ns = 1e9 * clients / spec.rate
     owned = {node: [key for key in objects if workload.may_write(node, key.name)] for node in nodes if workload.owned}
+    route = spec.route or "move"
+    if workload.stays or (route == "leader" and workload.owned):
+        route = "stay"
     planned: list[PlannedOperation] = []
     for client in range(clients):
         random = stream(seed, "workload", index, client)
@@ -68,24 +74,30 @@ def plan_workload(
         elif as_elements:
             values = elements(client, clients, stream(seed, "elements", index, client), long=long_strings)
         operations = _drafts(workload, spec, random, values)
-        at = random.random() * gap_ns
+        at, first = random.random() * gap_ns, len(planned)
+        own = nodes if route == "move" else [nodes[client % len(nodes)]]
         while at < load_ns and (draft := next(operations, None)):
             action, value, seen = draft
-            node, again = _nodes(client, action, nodes, moves)
+            node, again = _nodes(client, action, own, moves)
             choice = owned[node] if owned and not workload.is_read(action, value) else objects
+            name = choice[int(places.random() ** SKEW * len(choice))].name
+            if len(planned) > first and workload.continues_turn(action):
+                node, name = planned[-1].node, planned[-1].object
             planned.append(
                 PlannedOperation(
                     id=0,
                     at_ns=int(at),
                     client=f"w{index}c{client}",
                     node=node,
-                    object=choice[int(places.random() ** SKEW * len(choice))].name,
+                    object=name,
                     type=objects[0].type,
                     action=action,
                     value=value,
                     seen=seen,
                     level=_level(spec, action, levels) if objects[0].type in WORKLOADS else "local",
                     again=again if as_elements else None,  # a user's checker need not expect repeats
+                    leader=route == "leader" or UNSET,
+                    closed=spec.closed or UNSET,
                 )
             )
             at += gap_ns * (0.5 + random.random())

@@ -40,6 +40,9 @@ class PlannedOperation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     Writes with the same `request`, the id of the first of them, go to their node in one request.  If the outcome of a
     write is unknown, the client sends it again, once, to the node `again`.
+
+    With `leader`, the operation goes to the node that leads at its start, and to `node` until a leader is known.  A
+    `closed` one is not due at `at_ns`: this is only its earliest time.
     """
 
     id: Annotated[int, Meta(ge=0)]
@@ -54,6 +57,8 @@ class PlannedOperation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     level: Level = "local"
     request: Annotated[int, Meta(ge=0)] | None = None
     again: int | None = None
+    leader: bool | msgspec.UnsetType = msgspec.UNSET
+    closed: bool | msgspec.UnsetType = msgspec.UNSET
 
 
 class PlannedCluster(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -5,23 +5,26 @@ A client has one request in flight, and queues others whose planned start has co
 If the outcome of an operation is unknown, the client continues as a new process, because the old operation may still
 take effect (Jepsen's rule).  A read changes nothing, so a read without an answer counts as failed.
 
+A client that follows the leader changes its node only between two turns, so it releases a lock where it took it.
+
 A node with a twin is Byzantine, so its answers prove nothing: each write to it has an unknown outcome.
 """
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
 from functools import partial
 from itertools import count
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
 from checkers.history import Complete, Invoke, ObjectEntry
 from harness.backends.backend import Answer, Connection, Op
 from harness.plan.custom import workload_of
+from harness.plan.limits import OPERATIONS_MAX
 from harness.plan.plan import Plan, PlannedOperation, requests_of
 from harness.plan.workloads import BUNDLED, WORKLOADS
 from harness.plan.workloads.workload import Workload
@@ -30,9 +33,12 @@ from harness.run.tasks import Future, sleep
 from harness.run.twin_writes import TwinWrites
 from harness.support.errors import BadInput, OperationFailed
 
+if TYPE_CHECKING:
+    from harness.run.leader import Following
+
 READ_ONLY = ("read", "digest", "status", "certificate", "members")
 """The actions that only read, unless the object says otherwise."""
-QUEUE_MAX = 100_000
+QUEUE_MAX = OPERATIONS_MAX
 ANSWERED_FALSE = "answered False in place of a refusal"
 TIME_OUT = Answer("info", error="time-out")
 
@@ -41,6 +47,21 @@ Number = Callable[[], int]
 Record = Callable[[Invoke | Complete], None]
 Batch = Sequence[PlannedOperation]
 """One operation, or several writes for one commit."""
+
+
+class Pauses:
+    """The nodes whose clients are paused, and the faults that wait for a client to take an object."""
+
+    def __init__(self) -> None:
+        self.nodes: Counter[int] = Counter()
+        self.waiting: list[Future[int]] = []
+
+    def taken(self, node: int) -> None:
+        """Pause the clients of `node` if a fault waits.  The holder thus sends nothing more before its pause."""
+        if holder := next((holder for holder in self.waiting if not holder.done), None):
+            self.waiting.remove(holder)
+            self.nodes[node] += 1
+            holder.set(node)
 
 
 class Client:
@@ -60,7 +81,13 @@ class Client:
         timeout_ns: int,
         objects: Mapping[str, ObjectEntry] = {},
         twins: TwinWrites | None = None,
+        following: Following | None = None,
+        pauses: Pauses | None = None,
     ) -> None:
+        self._following = following
+        self._pauses = pauses or Pauses()
+        self._node: int | None = None  # that of the latest request
+        self._workloads: dict[str, Workload] = {}
         self._twins = twins
         self.answered: Future[Complete] | None = None
         self._objects = objects
@@ -85,24 +112,43 @@ class Client:
         """Begin `request`, whose planned start has come.  If the client is busy, queue the request."""
         if self._closed:
             return
-        if self.busy:
-            assert len(self._queue) < QUEUE_MAX
-            self._queue.append(request)
-        else:
-            self._invoke(request)
+        assert len(self._queue) < QUEUE_MAX
+        self._queue.append(request)
+        self.go_on()
+
+    def go_on(self) -> None:
+        """Begin the next queued request, unless the client is busy or paused."""
+        while self._queue and not self._current and not self._pauses.nodes.get(self._node_for(self._queue[0][0])):
+            self._invoke(self._queue.popleft())
+
+    def _node_for(self, operation: PlannedOperation) -> int:
+        if not operation.leader or self._following is None:
+            return operation.node
+        if self._node is not None and self._workload_of(operation).continues_turn(operation.action):
+            return self._node
+        return operation.node if self._following.leader is None else self._following.leader
+
+    def _workload_of(self, operation: PlannedOperation) -> Workload:
+        if (workload := self._workloads.get(operation.object)) is None:
+            workload = workload_of(entry := self._objects.get(operation.object))
+            if entry is not None:  # a script may name the object later
+                self._workloads[operation.object] = workload
+        return workload
 
     def close(self) -> int:
         """Begin no more operations.  Return how many queued operations were dropped."""
         self._closed = True
-        abandoned = sum(map(len, self._queue))
+        abandoned = sum(len(request) for request in self._queue if not request[0].closed)
         self._queue.clear()
         return abandoned
 
     def _invoke(self, planned: Batch) -> None:
         request = [one for one in map(self._chosen, planned) if one is not None]
         if not request:
-            self._next()
             return
+        self._node = self._node_for(request[0])
+        if self._node != request[0].node:
+            request = [replace(operation, node=self._node) for operation in request]
         backend, process = self._backend, f"{self._name}.{self._processes}"
         instance, complete = request[0].node, self._complete
         if self._twins and self._may_divert(request[0]) and (diverted := self._twins.divert(request[0].id)):
@@ -110,7 +156,7 @@ class Client:
             request = [replace(operation, node=node, again=None) for operation in request]
         self._current = request
         now, first = backend.now(), request[0]
-        workload = self._workload = workload_of(self._objects.get(first.object))
+        workload = self._workload = self._workload_of(first)
         for operation in request:
             symbol = None if operation.seen is None else {"seen": operation.seen}
             if workload.only_reads and self._reads(operation):
@@ -121,7 +167,7 @@ class Client:
                     process=process,
                     node=operation.node,
                     t=now,
-                    intended=operation.at_ns,
+                    intended=now if operation.closed else operation.at_ns,
                     object=operation.object,
                     action=operation.action,
                     value=operation.value,
@@ -138,8 +184,9 @@ class Client:
         return operation.object in self._objects and operation.action != "certificate" and not self._reads(operation)
 
     def _reads(self, operation: PlannedOperation) -> bool:
-        entry = self._objects.get(operation.object)
-        return workload_of(entry).is_read(operation.action, operation.value) if entry else operation.action in READ_ONLY
+        if operation.object not in self._objects:
+            return operation.action in READ_ONLY
+        return self._workload_of(operation).is_read(operation.action, operation.value)
 
     def _distrust(self, request: Batch, answer: Answer) -> None:
         said = f"a node with a twin answered {answer.error or answer.outcome}"
@@ -149,8 +196,8 @@ class Client:
         """The operation as the client sends it, after the answers that it has had.  None if it sends nothing."""
         if operation.seen is None:
             return operation
-        if not (chooses := workload_of(entry := self._objects[operation.object]).chooses):
-            raise BadInput(entry.workload, "seen", "is only for a workload with `chooses`")
+        if not (chooses := self._workload_of(operation).chooses):
+            raise BadInput(self._objects[operation.object].workload, "seen", "is only for a workload with `chooses`")
         chosen = chooses(self._known.get(operation.object), operation.action, operation.value, operation.seen)
         return chosen and replace(operation, action=chosen[0], value=chosen[1])
 
@@ -168,6 +215,8 @@ class Client:
         if outcome == "ok" and workload.knows:
             known = self._known.get(first.object)
             self._known[first.object] = workload.knows(known, first.action, first.value, answer.value)
+        if workload.turn and (first.action == workload.turn[1] or answer.outcome == "info"):
+            self._known.pop(first.object, None)  # the client has given the object up, or is a new process
         for place, operation in enumerate(request):
             complete = Complete(
                 op=operation.id,
@@ -180,11 +229,12 @@ class Client:
                 certificate=answer.certificate,
             )
             self._record(complete)
+        if outcome == "ok" and workload.turn and first.action == workload.turn[0]:
+            self._pauses.taken(first.node)
         again = request[0].again
         if answer.outcome == "info" and again is not None and not self._closed:
             self._invoke(self._retried(request, again))
-        else:
-            self._next()
+        self.go_on()
         if self.answered is not None:
             self.answered.set(complete)
 
@@ -196,10 +246,6 @@ class Client:
             replace(one, id=number, at_ns=now, node=node, request=common, seen=None, again=None)
             for one, number in zip(request, numbers, strict=True)
         ]
-
-    def _next(self) -> None:
-        if self._queue and not self._closed and not self.busy:
-            self._invoke(self._queue.popleft())
 
 
 def _op(operation: PlannedOperation, process: str, also: tuple[Op, ...] = ()) -> Op:
@@ -220,7 +266,9 @@ def _effect(resolved: Sequence[Any] | None, place: int) -> Any:
 class Clients:
     """All clients of a run, by name."""
 
-    def __init__(self, plan: Plan, backend: Connection, recorder: Recorder) -> None:
+    def __init__(self, plan: Plan, backend: Connection, recorder: Recorder, following: Following | None = None) -> None:
+        self._following = following
+        self._pauses = Pauses()
         self.number: Number = count(max((operation.id for operation in plan.operations), default=-1) + 1).__next__
         self._backend = backend
         self._recorder = recorder
@@ -238,6 +286,18 @@ class Clients:
 
         for batch in requests_of(operations):
             self._backend.call_at(batch[0].at_ns, partial(offer, batch))
+            if batch[0].leader and self._following:
+                self._following.start()
+
+    def pause_holder(self) -> Future[int]:
+        """Pause the clients of the node on which a client next begins a turn, and return this node."""
+        self._pauses.waiting.append(Future())
+        return self._pauses.waiting[-1]
+
+    def resume(self, node: int) -> None:
+        self._pauses.nodes[node] -= 1
+        for client in self._clients.values():
+            client.go_on()
 
     @property
     def busy(self) -> bool:
@@ -245,13 +305,13 @@ class Clients:
 
     def named(self, name: str) -> Client:
         if name not in self._clients:
-            self._clients[name] = self._new(name, self.twins)
+            self._clients[name] = self._new(name, twins=self.twins, following=self._following, pauses=self._pauses)
         return self._clients[name]
 
-    def _new(self, name: str, twins: TwinWrites | None = None) -> Client:
+    def _new(self, name: str, **of_the_load: Any) -> Client:
         record, objects = self._recorder.record, self._recorder.objects
         return Client(
-            name, self._backend, record, self.number, timeout_ns=self._timeout_ns, objects=objects, twins=twins
+            name, self._backend, record, self.number, timeout_ns=self._timeout_ns, objects=objects, **of_the_load
         )
 
     async def invoke(self, operation: PlannedOperation) -> Any:
@@ -268,6 +328,8 @@ class Clients:
     async def close(self, poll_ns: int) -> int:
         """Begin no more operations, and wait for those in flight.  Return how many queued ones were dropped."""
         abandoned = sum(client.close() for client in self._clients.values())
+        if self._following:
+            self._following.stop()
         latest = self._backend.now() + self._timeout_ns
         while self._backend.now() < latest and self.busy:
             await sleep(self._backend, poll_ns)

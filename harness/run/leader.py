@@ -7,7 +7,7 @@ too.  So the node that most answers name wins, and a tie gives no leader.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from msgspec import UNSET
 from msgspec.structs import replace
@@ -17,7 +17,7 @@ from faults.planned import PlannedFault
 from harness.backends.backend import Answer, Backend, Op
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.run.observer import Survey
-from harness.run.tasks import Future, sleep
+from harness.run.tasks import Future, sleep, spawn
 
 QUESTION = Op("", "", "leader", client="nemesis/leader")
 ANSWER_NS = SECOND
@@ -44,6 +44,30 @@ async def find_leader(backend: Backend, count: int, *, within_ns: int, cancelled
         if isinstance(found, int) or backend.now() >= until:
             return found
         await sleep(backend, POLL_NS)
+
+
+class Following:
+    """Knows the latest leader among `nodes`, for clients that follow it.  Asks only between `start` and `stop`."""
+
+    def __init__(self, backend: Backend, count: int, nodes: Collection[int]) -> None:
+        self.leader: int | None = None
+        self._backend, self._count, self._nodes = backend, count, nodes
+        self._started = self._stopped = False
+
+    def start(self) -> None:
+        if not self._started:
+            self._started = True
+            spawn(self._follow())
+
+    def stop(self) -> None:
+        self._stopped = True
+
+    async def _follow(self) -> None:
+        while not self._stopped:
+            found = await _ask(self._backend, self._count)
+            if isinstance(found, int) and found in self._nodes:
+                self.leader = found
+            await sleep(self._backend, POLL_NS)
 
 
 def _ask(backend: Backend, count: int) -> Future[int | str]:

@@ -16,6 +16,7 @@ from faults.kinds.custom import Custom
 from faults.kinds.kind import BaseFault
 from faults.kinds.leave import Leave
 from faults.kinds.member import Member
+from faults.kinds.pause_holder import IN_NODE, PauseHolder
 from faults.kinds.twins import Twins
 from faults.planned import At, PlannedFault, Trigger
 from faults.streams import stream
@@ -210,6 +211,8 @@ class Injection:
         self._faults.recorder.record(event)
 
     async def apply(self, fault: BaseFault | None = None) -> Proof:
+        if isinstance(self.planned.fault, PauseHolder):
+            return await self._pause_holder()
         proof = await self._by_backend(self._backend.inject, fault)
         if isinstance(self.planned.fault, Twins):
             self._faults.clients.twins.begin(self.planned.fault.nodes)
@@ -217,7 +220,31 @@ class Injection:
 
     async def undo(self, fault: BaseFault | None = None) -> Proof:
         writes = self._faults.clients.twins.end() if isinstance(self.planned.fault, Twins) else {}
-        return await self._by_backend(self._backend.lift, fault) | writes
+        proof = await self._by_backend(self._backend.lift, fault) | writes
+        if isinstance(self.planned.fault, PauseHolder):
+            await self._end_children()
+            self._faults.clients.resume(self.planned.fault.node)
+        return proof
+
+    async def _pause_holder(self) -> Proof:
+        holder = self._faults.clients.pause_holder()
+
+        async def give_up() -> None:
+            await self._due
+            holder.set(-1)
+
+        spawn(give_up())
+        if (node := await holder) < 0:
+            raise NotDone("no client acquired a lock")
+        self.planned = replace(self.planned, fault=PauseHolder(node=node))
+        try:
+            proof = await self._by_backend(self._backend.inject, None)
+            if proof == IN_NODE:  # a fault of its own, so that checkers know why the node is silent
+                await self.inject("pause", nodes=[node], required=False)
+        except NotDone:
+            self._faults.clients.resume(node)
+            raise
+        return {"node": node, **proof}
 
     async def _by_backend(self, action: Callable[[PlannedFault, FaultDone], None], fault: BaseFault | None) -> Proof:
         """`fault` stands in for the planned one, and is due now."""

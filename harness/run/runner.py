@@ -13,6 +13,7 @@ from harness.plan.limits import SECOND
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan
 from harness.run.clients import Clients
+from harness.run.leader import Following
 from harness.run.nemesis import Faults, Refusal
 from harness.run.observer import Observer
 from harness.run.recorder import Recorder
@@ -38,7 +39,7 @@ class Runner:
         self.plan = plan
         self.backend = backend
         self.recorder = recorder
-        self.clients = Clients(plan, backend, recorder)
+        self.clients = Clients(plan, backend, recorder, Following(backend, plan.electable, plan.takers))
         self.faults = Faults(plan, backend, recorder, self.clients, refusal)
         self._progress = progress
 

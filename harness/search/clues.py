@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from checkers.evidence.operations import Operation
@@ -15,6 +16,7 @@ from checkers.history import FIRST_LINE
 from checkers.verdict import Anomaly, Verdict
 from faults.kinds.leave import Leave
 from faults.planned import At, PlannedFault
+from harness.plan.custom import workload_of
 from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan, PlannedOperation, nodes_under
 from harness.plan.steps import with_core
@@ -121,14 +123,16 @@ def as_clients_sent(plan: Plan, run: Result, _target: str) -> Plan:
     """Return the plan in which each operation has the time and the value that it had in the run.
 
     A client waits for its last answer, and takes values from its reads.  With both fixed, an operation stays the same
-    when another one is deleted.
+    when another one is deleted.  The values within a turn stay open, because a token depends on all earlier turns.
     """
+    in_turns = {entry.name for entry in plan.objects if workload_of(entry).turn}
     sent, begin = _sent(run), load_begins(run.history)
 
     def operation(planned: PlannedOperation) -> PlannedOperation:
         op = sent[planned.id]
         at_ns = min(max(planned.at_ns, op.start_ns - begin), plan.load_ns - 1)
-        return replace(planned, at_ns=at_ns, action=op.action, value=op.value, seen=None)
+        planned = replace(planned, at_ns=at_ns, node=op.node if planned.leader else planned.node, leader=UNSET)
+        return planned if op.object in in_turns else replace(planned, action=op.action, value=op.value, seen=None)
 
     operations = sorted((operation(op) for op in plan.operations if op.id in sent), key=lambda op: op.at_ns)
     return replace(plan, operations=tuple(operations))

@@ -103,9 +103,13 @@ def fitting(
 
 
 def _rank(campaign: Campaign) -> tuple[bool, bool, bool]:
-    """A short sweep reaches only a few campaigns: the user's, the `first` ones, then those that aim at the leader."""
+    """A short sweep reaches only a few campaigns: the user's, the `first` ones, then those that aim at the leader.
+
+    A `first` campaign that keeps its types was written for such a subject, so it comes before the general ones.
+    """
     aimed = any(getattr(spec, "leader", False) for spec in campaign.faults)
-    return campaign.fit.enabled, not campaign.fit.first, not (campaign.fit.first or aimed)
+    fit = campaign.fit
+    return fit.enabled, not fit.first, not (fit.keep_types if fit.first else aimed)
 
 
 def _is_due(course: Course) -> bool:

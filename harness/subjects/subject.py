@@ -19,7 +19,7 @@ from checkers.history import ObjectEntry
 from faults.roles import Role, role_of
 from harness.node import FRAME_BYTES_MAX
 from harness.plan import limits
-from harness.plan.campaign import TAKES, Cluster, Takes, Transport
+from harness.plan.campaign import TAKES, Cluster, Route, Takes, Transport
 from harness.plan.custom import check_type, object_of, workload_named
 from harness.plan.members import asks_members
 from harness.plan.plan import Plan, PlannedCluster
@@ -74,6 +74,7 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     invariants: tuple[str, ...] = ()
     networked: bool = True
     majority: bool | None = None
+    route: Route | None = None
     round_s: Annotated[float, limits.ROUND_S] | None = None
     nodes: Annotated[int, limits.NODES] | None = None
     roles: dict[str, RoleTable] = {}
@@ -194,6 +195,7 @@ def read_subject(path: Path | None) -> Subject:
     for index, pattern in enumerate(subject.data_files):
         inside = bool(Path(pattern).parts) and {"/", "//", ".."}.isdisjoint(Path(pattern).parts)
         require(inside, path.name, f"data_files[{index}]", 'must lie in the data directory, such as "wal/*.log"')
+    require(subject.route != "leader" or "leader" in subject.offers, path.name, "route", 'needs offers = ["leader"]')
     file = path.resolve()
     subject = msgspec.structs.replace(subject, directory=file.parent, file=file)
     if subject.adapter:
@@ -342,6 +344,8 @@ def lacks(plan: Plan, subject: Subject) -> list[str]:
     reasons += [f'{subject.name} does not have "{name}" in takes' for name in plan.takes if name not in subject.takes]
     if not plan.objects and asks_members(plan.checks) and "members" not in subject.offers:
         reasons.append(f"{subject.name} does not offer members")
+    if "leader" not in subject.offers and any(operation.leader for operation in plan.operations):
+        reasons.append(f"{subject.name} does not offer leader")
     if plan.cluster.seeds and "discovery" not in subject.offers:
         reasons.append(f"{subject.name} does not offer discovery")
     if plan.cluster.start_as == "previous" and not subject.previous:

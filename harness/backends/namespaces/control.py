@@ -83,6 +83,9 @@ class AdapterControl(NodeControl):
         host = host_of(self._machines, instance)
         return replace(host, _joined=self.joined[instance]) if instance in self.joined else host
 
+    def clients_of(self, node: int) -> Process | None:
+        return self._clients[node].process if node in self._clients else None
+
     def _recipe(self, instance: int) -> Recipe:
         file = self._machines.subjects[instance].adapter_file
         if file not in self._recipes:

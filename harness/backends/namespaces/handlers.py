@@ -9,8 +9,11 @@ from faults.fault import Proof
 from faults.kinds.cut import Cut
 from faults.kinds.link import Link
 from faults.kinds.member import Member
+from faults.kinds.pause_holder import PauseHolder
 from faults.kinds.small_frames import SmallFrames
 from faults.kinds.toxic import PortToxic
+from harness.backends.local.machines import LocalMachines
+from harness.backends.local.processes import Process
 from harness.backends.namespaces.control import AdapterControl
 from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.namespaces.toxics import OnToxics
@@ -18,6 +21,7 @@ from harness.backends.real import handlers
 from harness.backends.real.churn import Holds
 from harness.backends.real.frame_limit import OnSmallFrames
 from harness.backends.real.handler import Handler
+from harness.backends.real.holders import OnHolders
 
 
 class OnPackets(Handler):
@@ -55,11 +59,20 @@ class OnMembers(Holds):
         return {}
 
 
+class OnClientProcesses(OnHolders):
+    def clients_of(self, node: int) -> Process | None:
+        return cast(AdapterControl, self.control).clients_of(node)
+
+    def is_node(self, process: Process, node: int) -> bool:
+        return process is cast(LocalMachines, self.machines).processes.get(node)
+
+
 HANDLERS: handlers.Handlers = {
     **handlers.HANDLERS,
     Cut: OnPackets,
     Link: OnPackets,
     Member: OnMembers,
+    PauseHolder: OnClientProcesses,
     PortToxic: OnToxics,
     SmallFrames: OnSmallDatagrams,
 }

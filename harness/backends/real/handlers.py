@@ -27,6 +27,7 @@ from faults.kinds.kind import BaseFault
 from faults.kinds.leave import Leave
 from faults.kinds.link import Link
 from faults.kinds.pause import Pause
+from faults.kinds.pause_holder import PauseHolder
 from faults.kinds.restore import Restore
 from faults.kinds.skew import Skew
 from faults.kinds.slow_disk import SlowDisk
@@ -41,6 +42,7 @@ from harness.backends.real.contract import ContractControl
 from harness.backends.real.disk_faults import OnDisks, OnRestores, OnSlowDisks
 from harness.backends.real.frame_limit import OnSmallFrames
 from harness.backends.real.handler import Handler, Means, seen_on
+from harness.backends.real.holders import OnHolders
 from harness.backends.real.proof import CountedProof, LinkProof, ObservedProof
 from harness.backends.real.twins import OnTwins
 from harness.backends.real.wiring import Relay
@@ -300,6 +302,7 @@ HANDLERS: Handlers = {
     Link: OnLinks,
     Disconnect: OnDisconnects,
     Pause: OnPauses,
+    PauseHolder: OnHolders,
     Kill: OnKills,
     Skew: OnSkews,
     Byzantine: OnLies,

@@ -273,8 +273,7 @@ class SimulatorBackend:
             self._inject(planned, done, {})
 
     def _inject(self, planned: PlannedFault, done: FaultDone, proof: Proof) -> None:
-        self.faults.inject(planned)
-        done(proof, None)
+        done(proof | self.faults.inject(planned), None)
 
     def lift(self, planned: PlannedFault, done: FaultDone) -> None:
         done(self.faults.lift(planned), None)

@@ -24,6 +24,7 @@ from faults.kinds.leave import Leave
 from faults.kinds.link import Link
 from faults.kinds.member import Member
 from faults.kinds.pause import Pause
+from faults.kinds.pause_holder import IN_NODE, PauseHolder
 from faults.kinds.restore import Restore
 from faults.kinds.skew import Skew
 from faults.kinds.slow_disk import SlowDisk
@@ -48,7 +49,7 @@ CAPABILITIES = (
     "late", "pause", "kill-keep", "kill-lose-unsynced", "kill-torn", "kill-wipe",
     "skew-offset", "skew-step", "skew-strobe", "trigger", "member",
     "join", "leave", "restore", "upgrade", "disk-full", "disk-io", "slow-disk", "stranger", "twins",
-    "small-frames",
+    "small-frames", "pause-holder",
     *(f"byzantine-{strategy}" for strategy in STRATEGIES),
 )  # fmt: skip
 """The capabilities of the simulator.
@@ -83,13 +84,13 @@ class SimulatedFaults(Lifecycle):
         self._injected_at = -1
         self.lost_power: set[int] = set()
 
-    def inject(self, planned: PlannedFault) -> None:
+    def inject(self, planned: PlannedFault) -> Proof:
         """Start a fault.  Its start is part of the trace hash."""
         self._loop.note(b"inject " + planned.id.encode())
         if self._injected_at < self._loop.now:
             self._observe_clocks()
         self._injected_at = self._loop.now
-        HANDLERS[type(planned.fault)].inject(self, planned.id, planned.fault)
+        return HANDLERS[type(planned.fault)].inject(self, planned.id, planned.fault) or {}
 
     def lift(self, planned: PlannedFault) -> Proof:
         """End a fault, and return its observed effects."""
@@ -136,6 +137,10 @@ class SimulatedFaults(Lifecycle):
         late_restarts = sum(self._hosts[node].killed and self._holders[node] == {fault} for node in pause.nodes)
         self._release(fault, pause.nodes)
         return {"bites": deferred + late_restarts, "deferred": deferred}
+
+    def pause_holder(self, fault: str, pause: PauseHolder) -> Proof:
+        """The run's clients already send nothing."""
+        return IN_NODE if self._hosts[pause.node].has_clients else {}
 
     def kill(self, fault: str, kill: Kill) -> None:
         alive = [node for node in kill.nodes if self._hosts[node].node is not None]
@@ -233,7 +238,7 @@ class Handler(NamedTuple):
     Each gets the SimulatedFaults, the fault's id, and the fault.
     """
 
-    inject: Callable[[SimulatedFaults, str, Any], None]
+    inject: Callable[[SimulatedFaults, str, Any], Proof | None]
     lift: Callable[[SimulatedFaults, str, Any], Proof]
 
 
@@ -242,6 +247,7 @@ HANDLERS: dict[type[BaseFault], Handler] = {
     Link: Handler(SimulatedFaults.inject_links, SimulatedFaults.lift_slow_links),
     Disconnect: Handler(SimulatedFaults.disconnect, SimulatedFaults.reconnect),
     Pause: Handler(SimulatedFaults.pause, SimulatedFaults.resume),
+    PauseHolder: Handler(SimulatedFaults.pause_holder, lambda *_: {"bites": 1}),
     Kill: Handler(SimulatedFaults.kill, SimulatedFaults.restart),
     Skew: Handler(SimulatedFaults.skew, SimulatedFaults.unskew),
     Byzantine: Handler(SimulatedFaults.lie, SimulatedFaults.stop_lying),

@@ -74,6 +74,9 @@ class Host:
     `transmit` gets the node's frames, `observer` its events, and `watch` the steps at which triggers may start faults.
     """
 
+    has_clients = False
+    """Whether the node's process runs its clients' library, too."""
+
     def __init__(
         self,
         number: int,

@@ -212,6 +212,7 @@ BENCHES: dict[str, Callable[[], Iterable[str]]] = {
     "transport": _later("harness.dev.bench.transport"),
     "relay": _later("harness.dev.bench.relay"),
     "switch": _later("harness.dev.bench.switch"),
+    "clients": _later("harness.dev.bench.clients"),
     "local": _later("harness.dev.bench.local"),
     "docker": _later("harness.dev.bench.docker"),
     "quorum": _later("harness.dev.bench.quorum"),

@@ -29,5 +29,6 @@ WORKLOAD = Workload(
     linearizable=True,
     refusable=("acquire", "release"),
     void=("acquire", "release"),
+    turn=("acquire", "release"),
     answered_percent=1,  # a correct lock refuses most of its clients
 )

@@ -93,6 +93,10 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     void: Sequence[str] = ()
     spread: Sequence[str] = ()
     answered_percent: int = 5
+    stays: bool = False
+    """Whether each client must stay on its node, whatever the campaign says.  A client with a cursor must."""
+    turn: tuple[str, str] | None = None
+    """The actions that take an object and give it back.  From one to the other, a client keeps its node and object."""
 
     def __post_init__(self) -> None:
         for name in ("reads", "final_reads", "refusable", "void", "spread"):
@@ -101,6 +105,9 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
 
     def is_read(self, action: str, value: Any) -> bool:
         return action in self.reads or (self.only_reads is not None and self.only_reads(action, value))
+
+    def continues_turn(self, action: str) -> bool:
+        return self.turn is not None and action != self.turn[0]
 
     def names(self, first: str, count: int, owners: Iterable[int]) -> list[str]:
         """Return the names of `count` objects.  With `owned`, each owner has so many, as in "n2.k0"."""

@@ -37,6 +37,7 @@ class AsyncioHost(Host):
 
     disk: Files
     life: AsyncioNode | None = None
+    has_clients = True
 
     def __init__(self, mesh: AsyncioMesh, number: int, make_node: Any, **machine: Any) -> None:
         super().__init__(number, lambda random, _: make_node(random, self), **machine)

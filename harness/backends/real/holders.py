@@ -1,0 +1,50 @@
+"""The handler of the fault `pause-holder`.  The run's clients already send nothing; this stops their keep-alives."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+
+from faults.fault import Proof
+from faults.kinds.pause_holder import IN_NODE, PauseHolder
+from harness.backends.local.processes import Process, stop_or_continue
+from harness.backends.real.handler import Handler, Means
+from harness.support.errors import HostError
+
+WAIT_S = 5.0
+
+
+class OnHolders(Handler):
+    def __init__(self, means: Means) -> None:
+        super().__init__(means)
+        self._stopped: dict[str, Process] = {}
+
+    def clients_of(self, node: int) -> Process | None:
+        """Return the process in which the node's clients run.  Under the node contract, they are the harness's own."""
+        return None
+
+    def is_node(self, process: Process, node: int) -> bool:
+        return False
+
+    async def inject(self, name: str, fault: PauseHolder) -> Proof:
+        if (process := self.clients_of(fault.node)) is None:
+            return {}
+        if self.is_node(process, fault.node):
+            return IN_NODE
+        self._stopped[name] = process
+        await self._signal(process, signal.SIGSTOP)
+        return {"clients": "stopped by SIGSTOP"}
+
+    async def lift(self, name: str, fault: PauseHolder) -> Proof:
+        still = name not in self._stopped or await asyncio.to_thread(self._stopped[name].stopped)
+        await self.take_back(name, fault)
+        return {"bites": int(still)}
+
+    async def take_back(self, name: str, fault: PauseHolder) -> None:
+        process = self._stopped.pop(name, None)
+        if process is not None and process not in self._stopped.values():
+            await self._signal(process, signal.SIGCONT)
+
+    async def _signal(self, process: Process, number: signal.Signals) -> None:
+        if not await asyncio.to_thread(stop_or_continue, process, number, wait_s=WAIT_S):
+            raise HostError(f"the clients' process did not follow {number.name}")

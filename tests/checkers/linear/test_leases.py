@@ -1,0 +1,52 @@
+"""Histories of leases, written line by line.  Each node has one client."""
+
+import pytest
+
+from checkers.checker import Options
+from checkers.linear import leases
+from tests.checkers.histories import Book, evidence, header
+
+
+def judged(steps):
+    """A step is a node with "a" and its token, "w" for an accepted write, "f" or "i" for another outcome, or "r"."""
+    book, tokens = Book(header(lock="lease")), {}
+    for node, step, *token in steps.split():
+        node = int(node)
+        if step == "a":
+            tokens[node] = int(token[0]) if token else None
+            book.end(book.begin("acquire", node, "lock", node), value=tokens[node])
+        elif step == "r":
+            book.do("release", node, "lock", node)
+        else:
+            sent = int(token[0]) if token else tokens[node]
+            book.do("fenced-write", node, "lock", [sent, 1], {"w": "ok", "f": "fail", "i": "info"}[step])
+    found = leases.check(evidence(book.header, book.events), Options())
+    return [anomaly.name for anomaly in found.anomalies] or found.validity
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected"),
+    [
+        ("0a1 0w 1a2 1w", "valid"),  # a dead holder
+        ("0a1 0w 1a2 0w 1w", "valid"),  # the store has not seen the new token yet
+        ("0a1 0w 1a2 1w 0f 0i", "valid"),
+        ("0a1 0w 0a1 0w 0r 1a2 1w", "valid"),
+        ("0a1 0w 1a2 1w 0w2", "valid"),  # shrinking has deleted an acquire
+        ("0a1 0w 1a2", "unknown"),
+        ("0a1 1a2 1w 1r 0w", ["stale-holder"]),
+        ("0a 1a 1w 0w", ["stale-holder"]),
+        ("0a2 0w 0r 1a1 1w", ["stale-holder", "stale-token"]),
+        ("0a1 0w 0r 1a1 1w", ["stale-token"]),
+    ],
+)
+def test_only_mixed_writes_and_old_tokens_are_anomalies(steps, expected):
+    assert judged(steps) == expected
+
+
+def test_mixed_writes_are_found_if_the_acquires_overlap_and_have_no_tokens():
+    book = Book(header(lock="lease"))
+    for acquire in [book.begin("acquire", node, "lock", node) for node in (0, 1)]:
+        book.end(acquire)
+    for node in (1, 0, 1):
+        book.do("fenced-write", node, "lock", [None, 1])
+    assert leases.check(evidence(book.header, book.events), Options()).validity == "invalid"

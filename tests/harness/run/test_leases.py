@@ -1,0 +1,68 @@
+"""Locks with leases under paused holders, in the simulator."""
+
+from pathlib import Path
+
+import pytest
+
+import knhk
+from harness.fit.fit import Where, plan_for
+from harness.plan.bundled import bundled
+from harness.plan.campaign import read_campaign
+from harness.run.execution import execute
+from harness.search.shrink import Shrinker
+from harness.search.timed_sweep import _rank
+from harness.subjects.subject import read_subject
+from tests.harness.aio.programs_here import a_program
+from tests.harness.run.test_recovery import result_of
+
+PAUSE = {"fault": "pause-holder", "start_s": 0.3, "duration_s": 1.5}
+
+
+def run(directory, options, faults=(PAUSE,)):
+    source = Path(__file__).with_name("lease_server.py").read_text()
+    subject = read_subject(a_program(directory, source, type="lease", toml=f"options = {{ {options} }}"))
+    workload = {"type": "lease", "objects": 1, "nodes": [1, 2], "rate": 30, "route": "stay"}
+    tables = {"cluster": {"nodes": 3, "deadline_s": 1}, "load": {"duration_s": 3}, "faults": list(faults)}
+    plan = plan_for(knhk.campaign("x", workloads=[workload], **tables), 1, Where(subject=subject), source="x")
+    return execute(plan, subject=subject, repeat=False), subject
+
+
+@pytest.mark.parametrize("store", ["current", "greatest"])
+def test_a_fenced_store_is_valid_although_the_holder_loses_its_lock(tmp_path, store):
+    outcome, _ = run(tmp_path, f'store = "{store}"')
+    assert outcome.verdict.validity == "valid", outcome.verdict
+    assert result_of(outcome, "leases").figures["late_writes"] == 2
+
+
+@pytest.mark.parametrize(
+    ("options", "anomalies"),
+    [
+        ('store = "unfenced"', {"stale-holder"}),
+        ('store = "unfenced", no_tokens = true', {"stale-holder"}),
+        ('store = "same-token"', {"stale-holder", "stale-token"}),
+    ],
+)
+def test_planted_bugs_are_found(tmp_path, options, anomalies):
+    assert {found.name for found in result_of(run(tmp_path, options)[0], "leases").anomalies} == anomalies
+
+
+def test_without_a_pause_the_verdict_says_that_fencing_was_not_tested(tmp_path):
+    found = result_of(run(tmp_path, 'store = "unfenced"', faults=())[0], "leases")
+    assert found.validity == "valid" and "fencing was not tested" in found.notes[0]
+
+
+def test_a_pause_that_finds_no_holder_makes_the_run_unknown(tmp_path):
+    outcome, _ = run(tmp_path, 'store = "current"', faults=[{**PAUSE, "start_s": 2.9999}])
+    assert "no client acquired a lock" in result_of(outcome, "exposure").notes[0]
+    assert outcome.verdict.validity == "unknown"
+
+
+def test_a_stale_holder_shrinks_to_two_turns_and_the_pause(tmp_path):
+    outcome, subject = run(tmp_path, 'store = "unfenced"')
+    shrinker = Shrinker(outcome.plan, "leases/stale-holder", where=Where(subject=subject))
+    assert any(left <= 5 for left in shrinker.steps())
+    assert len(shrinker.plan.faults) == 1
+
+
+def test_a_short_sweep_begins_with_the_paused_holders():
+    assert min(map(read_campaign, bundled().values()), key=_rank).name == "lease"
