@@ -61,6 +61,14 @@ def test_a_node_that_does_not_serve_again_is_invalid(tmp_path, type, condition, 
     assert 'clients got "read-only"' in anomaly.message
 
 
+def test_an_object_that_is_gone_is_invalid_although_no_final_read_shows_a_loss(tmp_path):
+    outcome = run(tmp_path, f"if {STUCK}: raise LookupError('no such stream')")
+    anomalies = result_of(outcome, "recovery").anomalies
+    assert outcome.verdict.validity == "invalid"
+    assert {anomaly.data["action"] for anomaly in anomalies} == {"read", "write"}
+    assert all("no such stream" in anomaly.message for anomaly in anomalies)
+
+
 @pytest.mark.parametrize(
     ("type", "admit", "workload"),
     [
