@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable
 from itertools import groupby
 
 VALUE_SHOWN = 48
 NODES_SHOWN = 8
+_JSON = {"None": "null", "True": "true", "False": "false"}
+_CONSTANT = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|\b(?:None|True|False)\b""")
+"""Strings match, too, so that a word in them stays."""
 
 
 def clip(text: str, width: int) -> str:
@@ -16,10 +20,10 @@ def clip(text: str, width: int) -> str:
 
 
 def short(value: object) -> str:
-    """Return the `repr` of a value.  A long string is cut, and gets its length."""
+    """Return the `repr` of a value, with JSON's null, true and false.  A long string is cut, and gets its length."""
     if isinstance(value, str) and len(value) > VALUE_SHOWN:
         return f"{clip(repr(value), VALUE_SHOWN // 2)} ({len(value):,} characters)"
-    return clip(repr(value), 2 * VALUE_SHOWN)
+    return clip(_CONSTANT.sub(lambda found: _JSON.get(found[0], found[0]), repr(value)), 2 * VALUE_SHOWN)
 
 
 def counted(number: int, noun: str) -> str:

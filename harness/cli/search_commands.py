@@ -63,7 +63,11 @@ def sweep(
         if results and not as_json:
             results.sort(key=lambda result: (bool(result.seeds), bool(result.unexpected), bool(result.smallest)))
             say(*work.swept.coverage.lines(verbose=verbose), *work.swept.untested)
+            if store is not None:
+                work.swept.coverage.store(store)
             for result in results:
+                if result.lacking and with_large and not verbose:  # no campaign was named, and the summary counts these
+                    continue
                 say(*result.lines(verbose=verbose, explained=bool(result.smallest) or not results[-1].smallest))
     if unreadable is not None:
         raise unreadable
@@ -109,6 +113,7 @@ def timed_sweep(
     )
     for name, reason in others:
         swept.coverage.skip(name, where, reason)
+    swept.coverage.store(store)
     say(*swept.coverage.lines(verbose=verbose))
     say(*swept.lines(), *(f"lost: {one}" for one in swept.lost), f"details: {knhk('report', store)}")
     for kept in sorted([*swept.kept.values(), *swept.kept_whole.values()], key=smallest_size)[: None if verbose else 1]:

@@ -27,6 +27,7 @@ ID_SHOWN = 8
 """Digits of a hash that tell commits apart."""
 COMMIT_ID_BYTES = 32
 """The length of a commit's id, with which the statement of a vote ends."""
+_NO_VALUE = (short(None), "")
 _EFFECTS = {
     "dropped": ("frame", "dropped"),
     "deferred": ("step", "delayed"),
@@ -63,8 +64,8 @@ _REQUESTS = {
 def request(action: str, object: str, value: str, level: str = "local") -> str:
     """Return what a client asks for, such as "add 1 to numbers"."""
     template = _REQUESTS.get(action, "")
-    if not template or (value not in ("None", "") and "{value}" not in template):  # an action of a user's workload
-        return " ".join([action, *([value] if value not in ("None", "") else []), *(["on", object] if object else [])])
+    if not template or (value not in _NO_VALUE and "{value}" not in template):  # an action of a user's workload
+        return " ".join([action, *([value] if value not in _NO_VALUE else []), *(["on", object] if object else [])])
     said = template.format(value=value, object=object)
     return said if level == "local" else f"{said} ({level})"
 
@@ -131,7 +132,7 @@ class EventWords:
             said = "refused" if answer.outcome == "fail" else "no answer"
             return f"{said} ({clip(answer.error, 100)})" if answer.error else said
         if one.action not in ("digest", "certificate") and one.object not in self._crdts:
-            return "done" if one.result is None and one.writes else short(one.result)
+            return "done" if one.writes and one.result in (None, one.value) else short(one.result)
         if one.writes:
             return "done" + (f", as commit {answer.commit[:ID_SHOWN]}" if answer.commit else "")
         if one.invoke.action == "digest":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from itertools import groupby
 
 from checkers.history import FIRST_LINE, History
 from checkers.service.crashes import Unhandled, unhandled
@@ -50,10 +51,9 @@ def exceptions_of(history: History) -> list[Unhandled]:
 
 def traceback_lines(found: Unhandled, *, run: str = "") -> list[str]:
     head = f"exception{'' if found.is_anomaly else ' (no anomaly)'}: in {found.where} on {nodes(found.nodes)}{run}"
-    return [
-        head,
-        *(f"    {clip(_short_path(line), 2 * CHARACTERS_SHOWN)}" for line in found.traceback[-FRAMES_SHOWN - 1 :]),
-    ]
+    runs = groupby(found.traceback, lambda line: line.startswith("File "))  # the exception and each of its causes
+    lines = [line for _, run in runs for line in [*run][-FRAMES_SHOWN:]]
+    return [head, *(f"    {clip(_short_path(line), 2 * CHARACTERS_SHOWN)}" for line in lines)]
 
 
 def _short_path(line: str) -> str:

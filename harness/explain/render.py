@@ -11,6 +11,7 @@ from harness.run.execution import Result
 
 ANOMALIES_SHOWN = 5
 """At most this many anomalies of each name are printed."""
+LOST, LOST_WRITE = "lost", "lost-write"
 
 
 def verdict_lines(verdict: Verdict, *, all_figures: bool = False) -> list[str]:
@@ -48,6 +49,22 @@ def failing_anomalies(verdict: Verdict) -> list[str]:
     """Return the names of all anomalies, each once and with its checker, such as "durability/lost-write"."""
     names = {f"{result.checker}/{one.name}": None for result in verdict.results for one in result.anomalies}
     return list(names)
+
+
+def is_repeated(verdict: Verdict, name: str) -> bool:
+    """Whether the anomaly `name` only says again what `lost-write` says: `set_full` calls the same elements `lost`.
+
+    A verdict keeps only the first anomalies of each name.  If some are missing, the objects and the counts decide.
+    """
+    if name != LOST:
+        return False
+    counts = {key: count for result in verdict.results for key, count in result.figures.get("anomalies", {}).items()}
+    found = [anomaly for result in verdict.results for anomaly in result.anomalies]
+    writes, lost = ([anomaly.data for anomaly in found if anomaly.name == key] for key in (LOST_WRITE, LOST))
+    keys = ("object", "element") if counts.get(LOST_WRITE, 0) <= len(writes) else ("object",)
+    known = [[data.get(key) for key in keys] for data in writes]
+    fewer = counts.get(LOST, 0) <= counts.get(LOST_WRITE, 0)
+    return bool(lost) and fewer and all([data.get(key) for key in keys] in known for data in lost)
 
 
 def causes(verdict: Verdict) -> list[str]:

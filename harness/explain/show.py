@@ -18,6 +18,7 @@ from harness.backends.simulator.messages import Messages
 from harness.explain.event_words import ID_SHOWN, EventWords
 from harness.explain.figures import rule
 from harness.explain.program_log import exception_lines, relevant_lines
+from harness.explain.render import is_repeated
 from harness.explain.schedule import EVENTS_SHOWN, schedule_lines, size, targets
 from harness.explain.steps import clock
 from harness.plan.plan import Plan
@@ -43,6 +44,7 @@ def explanation(
     found = {
         f"{one.checker}/{anomaly.name}": (one, anomaly) for one in verdict.results for anomaly in one.anomalies[::-1]
     }
+    found = {name: pair for name, pair in found.items() if not is_repeated(verdict, pair[1].name)}
     if history.header.plan:
         cited = [line for name in targets(list(found))[:1] for line in found[name][1].events]
         yield from _schedule(msgspec.convert(history.header.plan, Plan), words, is_smallest, cited)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -15,7 +16,7 @@ from faults.planned import PlannedFault
 from harness.backends.support import kind_named
 from harness.explain.figures import duration, measured, outcome_words
 from harness.explain.program_log import exception_lines, exceptions_of
-from harness.explain.render import failing_anomalies
+from harness.explain.render import LOST, LOST_WRITE, failing_anomalies, is_repeated
 from harness.explain.schedule import targets
 
 EXAMPLES_SHOWN = 3
@@ -185,7 +186,7 @@ def _invalid(verdict: Verdict) -> Iterator[str]:
     first = {
         f"{found.checker}/{anomaly.name}": anomaly for found in verdict.results for anomaly in found.anomalies[::-1]
     }
-    names = failing_anomalies(verdict)
+    names = [name for name in failing_anomalies(verdict) if not is_repeated(verdict, first[name].name)]
     distinct: dict[object, str] = {}
     # A node that never serves again often explains the other anomalies.
     for name in [*targets(names)[:1], *sorted(names, key=lambda name: not name.startswith("recovery/"))]:
@@ -193,6 +194,9 @@ def _invalid(verdict: Verdict) -> Iterator[str]:
     examples = list(distinct.values())[:EXAMPLES_SHOWN]
     for result in verdict.results:
         if result.validity == "invalid":
-            yield _head(result, clip(outcome_words(result), MESSAGE_SHOWN))
+            counts = outcome_words(result)
+            if is_repeated(verdict, LOST):
+                counts = re.sub(rf"\d+ {LOST}(?=,|$)", f"the same elements as {LOST_WRITE}", counts)
+            yield _head(result, clip(counts, MESSAGE_SHOWN))
             for anomaly in (first[name] for name in examples if name.startswith(f"{result.checker}/")):
                 yield f"{_INDENT}{anomaly.name}: {clip(anomaly.message, MESSAGE_SHOWN)}"

@@ -1,27 +1,31 @@
 """Draws a run as a sequence diagram: nodes are columns, time goes down, and faults are bands.
 
-A row is one moment.  The distance between rows means nothing.  Arrows are messages.  If the run has no record of
-them, arrows show how writes reach other nodes.  The events that contradict each other have numbers, in time order.
+A row is one moment.  The distance between rows means nothing.  An operation is a bar from its invocation to its
+completion.  Arrows are messages.  If the run has no record of them, arrows show how writes reach other nodes.  The
+events that contradict each other have numbers, in time order.  `signs` draws each sign, and the legend.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from textwrap import wrap
 from typing import NamedTuple
 
 from checkers.evidence.evidence import Evidence
 from checkers.verdict import Anomaly
+from checkers.words import clip
 from harness.backends.simulator.messages import Messages
+from harness.report import signs
 from harness.report.html import Markup, joined, tag
 from harness.report.marks import Mark, marks_of
 from harness.report.messages import LOST, chosen, during, listing, message_marks
 from harness.report.overview import count
 
-PAGE, GUTTER, HEAD, ROW, WIDE_ROW, LINE = 1120, 96, 34, 45, 30, 15
-COLUMN_MIN, COLUMN_MAX = 146, 256
+PAGE, GUTTER, HEAD, GAP, LINE = 1120, 96, 34, 6, 15
+COLUMN_MIN, COLUMN_MAX = 146, 340
 COLUMNS_MAX = (PAGE - GUTTER) // COLUMN_MIN
-LABEL, LETTER, LINES_MAX = 26, 8.4, 4
+LABEL, LETTER, SMALL_LETTER, LINES_MAX = 26, 8.4, 7.0, 5
 TIP = tag(
     "marker",
     tag("path", d="M0 0L8 4L0 8z"),
@@ -74,10 +78,9 @@ def diagram(evidence: Evidence, anomaly: Anomaly | None, record: Messages | None
     y: dict[Mark, float] = {}
     end = HEAD
     for row in rows:
-        lines = max(len(bands[mark].lines if mark in bands else _wrapped(mark, column)) for mark in row)
-        height = WIDE_ROW + LINE * (lines - 1) if row[0].node is None else ROW + LINE * (lines - 2)
-        y.update(dict.fromkeys(row, end + height / 2))
-        end += height
+        above, below = map(max, zip(*(_extent(mark, bands, column) for mark in row), strict=True))
+        y.update(dict.fromkeys(row, end + above))
+        end += above + below
     order = {number: at for at, number in enumerate(dict.fromkeys(one.number for one in marks if one.number), 1)}
     drawing = tag(
         "svg",
@@ -85,6 +88,7 @@ def diagram(evidence: Evidence, anomaly: Anomaly | None, record: Messages | None
         tag("defs", TIP, PLATE, HATCH),
         *_lives(evidence, x, end, named),
         *_shades(bands, y, end),
+        *_bars(marks, y, x, end),
         *(_message_arrows if drawn else _arrows)(marks, y, x),
         *(_label(band.lines, band.left + LABEL, y[one], one.kind) for one, band in bands.items()),
         *_times([(row[0].t, y[row[0]]) for row in rows if any(mark.lines for mark in row)]),
@@ -100,9 +104,19 @@ def diagram(evidence: Evidence, anomaly: Anomaly | None, record: Messages | None
     said = f"Left out: {count(left_out, 'node')} that the contradiction does not need." if left_out else None
     return joined(
         tag("div", drawing, class_="scroll", tabindex="0"),
+        signs.legend(marks, named=bool(named), messages=bool(drawn)),
         tag("p", said, class_="soft"),
         *(listing(messages, len(drawn), record.full_at) if record is not None else ()),
     )
+
+
+def _extent(mark: Mark, bands: dict[Mark, _Band], column: int) -> tuple[int, int]:
+    """The room that a mark needs above and below its moment.  The label of a message stands above its arrow."""
+    lines = len(bands[mark].lines if mark in bands else mark.lines if mark.node is None else _wrapped(mark, column))
+    if mark.kind == "send":
+        return LINE * lines + GAP, GAP
+    half = LINE * lines // 2 + GAP + (2 if mark.node is None else 0)
+    return half, half
 
 
 def _arrives_later(mark: Mark) -> bool:
@@ -113,7 +127,7 @@ def _nodes(evidence: Evidence, marks: list[Mark], named: set[int]) -> list[int]:
     """The nodes that get a column.  A node with only final reads gets none if another node has read the same."""
     faults = {one.fault for one in marks}
     busy = named | {node for entry in evidence.header.faults if entry.id in faults for node in entry.nodes}
-    busy |= {one.node for one in marks if one.node is not None and one.kind != "final"}
+    busy |= {one.node for one in marks if one.node is not None and (one.cited or not _is_final(one))}
     shown = {one.lines for one in marks if one.node in busy}
     for one in marks:
         if one.node is not None and one.lines not in shown:
@@ -122,15 +136,25 @@ def _nodes(evidence: Evidence, marks: list[Mark], named: set[int]) -> list[int]:
     return sorted(busy) or [0]
 
 
+def _is_final(mark: Mark) -> bool:
+    return mark.op is not None and mark.op.final and mark.op.ok
+
+
 def _rows(marks: list[Mark]) -> list[list[Mark]]:
     """Put the marks into the rows of the diagram.
 
     Marks on different nodes share a row if they have the same time, or if they are equal events that follow each other.
+    So do the results of final reads.
     """
     rows: list[list[Mark]] = []
     for mark in marks:
         row = rows[-1] if rows else []
-        equal = [one.t == mark.t or (one.kind == "event" and one.lines == mark.lines) for one in row]
+        equal = [
+            one.t == mark.t
+            or (one.kind == "event" and one.lines == mark.lines)
+            or (one.kind == mark.kind and _is_final(one) and _is_final(mark))
+            for one in row
+        ]
         if equal and all(equal) and mark.node is not None and not {one.node for one in row} & {None, mark.node}:
             row.append(mark)
         else:
@@ -141,7 +165,7 @@ def _rows(marks: list[Mark]) -> list[list[Mark]]:
 def _lives(evidence: Evidence, x: dict[int, int], end: int, named: set[int]) -> Iterator[Markup]:
     byzantine = {one.index for one in evidence.header.nodes if one.byzantine}
     for node, at in x.items():
-        name = f"{'✗ ' if node in named else ''}node {node}{', Byzantine' if node in byzantine else ''}"
+        name = f"node {node}{', Byzantine' if node in byzantine else ''}"
         yield tag("text", name, x=at - 6, y=18, class_="head named" if node in named else "head")
         yield tag("line", x1=at, x2=at, y1=HEAD - 8, y2=end, class_="life")
 
@@ -162,10 +186,10 @@ def _times(rows: Sequence[tuple[int, float]]) -> Iterator[Markup]:
 
 
 class _Band(NamedTuple):
-    """The shaded band of a fault: its left and right edges, and its words in lines that fit between them."""
+    """The shaded band of a fault: the left and right edges of its parts, and its words in lines that fit over them."""
 
     left: int
-    right: int
+    parts: Sequence[tuple[int, int]]
     lines: Sequence[str]
 
 
@@ -177,29 +201,40 @@ def _bands(evidence: Evidence, marks: list[Mark], x: dict[int, int], column: int
         over = over or list(x.values())
         left, right = min(over) - 14, max(over) - 18 + column
         room = int((right - left - LABEL) / LETTER)
+        # A node between two killed nodes is not hit.  A fault of links also covers the columns that its arrows cross.
+        runs = [[*run] for is_hit, run in groupby(x.values(), over.__contains__) if is_hit]
+        parts = [(left, right)] if entry.links else [(run[0] - 14, run[-1] - 18 + column) for run in runs]
         for one in marks:
             if one.fault == entry.id:
-                bands[one] = _Band(left, right, wrap(one.lines[0], room, break_on_hyphens=False))
+                bands[one] = _Band(left, parts, wrap(one.lines[0], room, break_on_hyphens=False))
     return bands
 
 
 def _shades(bands: dict[Mark, _Band], y: dict[Mark, float], end: int) -> Iterator[Markup]:
     """Yield a rectangle for each fault.  It shades the columns of the fault while the fault is in force."""
     lifted = {one.fault: y[one] + 12 for one in bands if one.kind == "lifted"}
-    for mark, (left, right, lines) in bands.items():
+    for mark, (_, parts, lines) in bands.items():
         if mark.kind == "injected":
             top, bottom = y[mark] - 6 - LINE * len(lines) / 2, lifted.get(mark.fault, end)
-            yield tag("rect", x=left, y=top, width=right - left, height=bottom - top, rx=4, class_="band")
+            yield from (signs.band(left, top, right - left, bottom - top) for left, right in parts)
+
+
+def _bars(marks: list[Mark], y: dict[Mark, float], x: dict[int, int], end: int) -> Iterator[Markup]:
+    """Yield a bar for each operation.  Without a completion, it reaches the end of the diagram."""
+    ends = {mark.op.invoked_at: y[mark] for mark in marks if mark.op is not None and mark.kind != "invoke"}
+    for mark in marks:
+        if mark.kind == "invoke" and mark.op is not None:
+            yield signs.bar(x[mark.op.node], y[mark], ends.get(mark.line, end))
 
 
 def _arrows(marks: list[Mark], y: dict[Mark, float], x: dict[int, int]) -> Iterator[Markup]:
-    begins = {one.commit: one for one in marks if one.kind == "write"}
+    begins = {one.commit: one for one in marks if one.kind == "invoke"}
     for mark in marks:
         if mark.kind == "arrival" and mark.node is not None:
             begin = begins[mark.commit]
             left = x[begin.node or 0]
             right = x[mark.node] + (-7 if x[mark.node] > left else 7)
-            yield tag("line", x1=left, y1=y[begin], x2=right, y2=y[mark], class_="arrow", marker_end="url(#tip)")
+            yield signs.arrow(left, y[begin], right, y[mark])
 
 
 def _message_arrows(marks: list[Mark], y: dict[Mark, float], x: dict[int, int]) -> Iterator[Markup]:
@@ -212,32 +247,26 @@ def _message_arrows(marks: list[Mark], y: dict[Mark, float], x: dict[int, int]) 
         if message not in arrivals:
             right += -LABEL if right > left else LABEL
         bottom = arrivals.get(message, top + LINE)
-        if message.fate in LOST:
-            yield tag("line", x1=left, y1=top, x2=right, y2=bottom, class_="lost")
-            yield tag("path", d=f"M{right - 5} {bottom - 5}l10 10m0 -10l-10 10", class_="cross")
-        else:
-            yield tag("line", x1=left, y1=top, x2=right, y2=bottom, class_="arrow", marker_end="url(#tip)")
+        yield (signs.lost if message.fate in LOST else signs.arrow)(left, top, right, bottom)
 
 
 def _wrapped(mark: Mark, column: int) -> list[tuple[int, str]]:
-    """The words of a mark in lines that fit into a column, each with its index in `mark.lines`."""
-    room = int((column - LABEL - 10) / LETTER)
-    return [
-        (part, line)
-        for part, text in enumerate(mark.lines)
-        for line in wrap(text, room, max_lines=2 if mark.message else LINES_MAX, placeholder="…")
-    ]
+    """The words of a mark in lines that fit into a column, each with its index in `mark.lines`.
+
+    A long text loses its middle, because the value of a message usually stands at its end.
+    """
+    room = int((column - LABEL - 10) / (SMALL_LETTER if mark.message else LETTER))
+    return [(part, line) for part, text in enumerate(mark.lines) for line in wrap(clip(text, room * LINES_MAX), room)]
 
 
 def _symbol(mark: Mark, x: int, y: float, order: dict[int, int], column: int) -> Markup:
     lines = _wrapped(mark, column)
-    top = y + 4 - LINE * (len(lines) - 1) / 2
+    top = y - 5 - LINE * (len(lines) - 1) if mark.kind == "send" else y + 4 - LINE * (len(lines) - 1) / 2
     left = x + (22 if mark.kind == "arrival" else 14)  # the tip of an arrow needs room
     label = [
         tag("tspan", line, x=left, y=top + LINE * at, class_=f"line{part}") for at, (part, line) in enumerate(lines)
     ]
-    symbol = tag("circle", cx=x, cy=y, r=10 if mark.number else 2 if mark.message else 5)
-    number = tag("text", str(order[mark.number]), x=x, y=y + 4.5, class_="number") if mark.number else None
-    title = ", ".join(mark.lines) + (f" (line {mark.number})" if mark.number else "")
-    kind = f"{mark.kind} against" if mark.number else mark.kind
-    return tag("g", tag("title", title), symbol, number, tag("text", *label), class_=kind)
+    symbol = signs.number(x, y, order[mark.number]) if mark.number else signs.point(mark.kind, x, y)
+    title = ", ".join(mark.lines) + (f" (line {mark.line})" if mark.line else "")
+    kind = f"{mark.kind} against" if mark.cited else mark.kind
+    return tag("g", tag("title", title), symbol, tag("text", *label), class_=kind)

@@ -90,9 +90,14 @@ def _trends(night: Compared) -> Iterator[Markup]:
 
 
 def _untested(overview: Overview) -> Iterator[Markup]:
-    if rows := untested_rows(overview):
+    rows = untested_rows(overview)
+    if rows or overview.left_out:
         yield tag("h2", "Not tested")
+    if rows:
         yield table(["subject", "what", "campaigns"], rows)
+    for subject, reasons in overview.left_out.items():
+        title = tag("summary", f"Faults and campaigns that the last search of {subject} left out")
+        yield tag("details", title, tag("ul", *(tag("li", reason) for reason in reasons)))
 
 
 def _repeated_tries(overview: Overview) -> Iterator[Markup]:

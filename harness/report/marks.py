@@ -6,15 +6,19 @@ import re
 from collections.abc import Container, Iterable, Iterator
 from typing import Any, NamedTuple
 
+from checkers import words
 from checkers.evidence.evidence import Evidence, Told
 from checkers.evidence.operations import Operation
+from checkers.evidence.spans import FOREVER
 from checkers.history import FaultEntry, HistoryError, NodeEvent, SetRead, as_set_read
 from checkers.verdict import Anomaly
+from harness.backends.simulator.backend import CLIENT_LATENCY_NS
 from harness.backends.simulator.messages import Message
 from harness.explain.event_words import lasting_skews
+from harness.fit.fit import SIMULATOR
 
-LETTERS = 20
-"""A longer value is cut."""
+LETTERS = 36
+"""A longer value loses its middle."""
 OPERATIONS_MAX = 30
 """Of a run with more operations, only those that the anomaly names are drawn, and the reads before them."""
 FAULTS_MAX = 12
@@ -44,8 +48,15 @@ class Mark(NamedTuple):
     commit: str | None = None
     fault: str = ""
     message: Message | None = None
-    completed: int = 0
-    """The time of an operation's answer."""
+    line: int = 0
+    """Its line in history.jsonl, which orders the events of one instant."""
+    op: Operation | None = None
+    """The operation whose invocation or completion this is."""
+    cited: bool = False
+    """Whether the anomaly names the event or its operation."""
+
+    def __hash__(self) -> int:
+        return hash((self.t, self.kind, self.node, self.line, self.message))
 
 
 def marks_of(evidence: Evidence, anomaly: Anomaly | None) -> list[Mark]:
@@ -56,12 +67,16 @@ def marks_of(evidence: Evidence, anomaly: Anomaly | None) -> list[Mark]:
     named = [one for one in asked if not numbers.isdisjoint(_numbers(one))]
     small = sum(not one.invoke.final for one in asked) <= OPERATIONS_MAX
     if small:
-        drawn = [one for one in asked if not one.invoke.final or data.get("object") in (None, one.invoke.object)]
+        finals = [op for op in asked if op.final and data.get("object") in (None, op.object)]
+        decided = bool(named) and not any(op.final for op in named)  # the contradiction came before the final reads
+        drawn = [op for op in asked if op.invoke.by_client and not op.final] + ([] if decided else finals)
     else:
         drawn = [before for one in named for before in _read_before(one, asked)]
     written = [one.invoke.value for one in named if one.writes]
     values = _Values(evidence, data.get("element", written[0] if written else None))
-    marks = [_operation(one, values, numbers) for one in {one.invoke.op: one for one in (*drawn, *named)}.values()]
+    operations = {op.invoke.op: op for op in (*drawn, *named)}.values()
+    marks = [mark for op in operations for mark in _operation(op, values, numbers)]
+    marks += _early_answers(evidence, marks)
     begin, end = (0, evidence.end) if small else _span(evidence, marks, numbers)
     nodes = {one.index for one in evidence.header.nodes} if small else {one.node for one in marks}
     marks += [one for one in node_events(evidence, numbers, nodes) if begin <= one.t <= end]
@@ -69,11 +84,11 @@ def marks_of(evidence: Evidence, anomaly: Anomaly | None) -> list[Mark]:
     marks += arrivals if len(arrivals) <= ARRIVALS_MAX else []
     marks += _faults(evidence, begin, end)
     marks += [
-        Mark(phase.t, "phase", ("the load is over" if not evidence.faults else "all faults are lifted",))
-        for _, phase in evidence.phases
-        if phase.phase == "quiesce" and phase.t <= end
+        Mark(phase.t, "phase", ("the load is over" if not evidence.faults else "all faults are lifted",), line=line)
+        for line, phase in evidence.phases
+        if phase.phase == "quiesce" and phase.t <= max((mark.t for mark in marks), default=end)
     ]
-    return sorted(marks, key=lambda one: one.t)
+    return sorted(marks, key=lambda mark: (mark.t, mark.line))
 
 
 def _numbers(operation: Operation) -> tuple[int, int]:
@@ -138,25 +153,51 @@ class _Values:
 
 def short(value: Any) -> str:
     """A value as text of at most LETTERS letters."""
-    text = value if isinstance(value, str) else repr(value)
-    return text if len(text) <= LETTERS else text[: LETTERS - 1] + "…"
+    return words.clip(value if isinstance(value, str) else words.short(value), LETTERS)
 
 
-def _operation(one: Operation, values: _Values, numbers: set[int]) -> Mark:
-    invoke, complete = one.invoke, one.complete
-    argument = "" if invoke.value is None else f" {short(invoke.value)}"
-    what = invoke.object if invoke.level == "local" else f"{invoke.object}, {invoke.level}"
-    if not one.ok:
-        said = (f"{invoke.action}{argument}", "refused" if complete.outcome == "fail" else "no answer")
-    elif one.writes:
-        said = (f"{invoke.action}{argument}", what)
-    else:
-        said = (f"{invoke.action}s {values.read(one)}", what)
-    number = next((number for number in _numbers(one)[::-1] if number in numbers), 0)
-    kind = "failed" if not one.ok else "write" if one.writes else "final" if invoke.final and not number else "read"
-    return Mark(
-        invoke.t, kind, said, invoke.node, number, complete.commit if one.writes else None, completed=complete.t
+def _operation(op: Operation, values: _Values, numbers: set[int]) -> Iterator[Mark]:
+    """Yield the invocation, and the completion if there is one.  The last of them has the operation's number."""
+    argument = "" if op.value is None else f" {short(op.value)}"
+    request = f"{'final ' if op.final else ''}{op.action}{argument}"
+    target = op.object if op.invoke.level == "local" else f"{op.object}, {op.invoke.level}"
+    number = next((number for number in _numbers(op)[::-1] if number in numbers), 0)
+    commit = op.complete.commit if op.writes else None
+    begin = Mark(
+        op.start_ns, "invoke", (request, target), op.node, 0, commit, line=op.invoked_at, op=op, cited=number > 0
     )
+    if op.end_ns == FOREVER:
+        yield begin._replace(lines=(request, f"{target}, never completed"), number=number)
+        return
+    if not op.ok:
+        outcome = "refused" if op.outcome == "fail" else "no answer"
+    elif op.writes:
+        outcome = "acknowledged" if op.result in (None, op.value) else f"acknowledged, returns {short(op.result)}"
+    else:
+        outcome = f"returns {values.read(op)}"
+    kind = "ok" if op.ok else "failed"
+    yield begin
+    yield Mark(op.end_ns, kind, (outcome, request), op.node, number, line=op.completed_at, op=op, cited=number > 0)
+
+
+def _early_answers(evidence: Evidence, marks: Iterable[Mark]) -> list[Mark]:
+    """When a node sent each answer that a fault overtook.  Else a node would seem to acknowledge after its crash.
+
+    Only the simulator knows how long an answer takes.
+    """
+    begins = [event.t for _, event in evidence.faults if event.stage == "injected"]
+    answers = [mark for mark in marks if mark.kind == "ok" and evidence.header.backend == SIMULATOR.backend]
+    return [
+        Mark(
+            sent,
+            "event",
+            (f"sends the {'acknowledgement' if mark.op and mark.op.writes else 'result'}", mark.lines[1]),
+            mark.node,
+            cited=mark.cited,
+        )
+        for mark in answers
+        if (sent := mark.t - CLIENT_LATENCY_NS) and any(sent <= begin <= mark.t for begin in begins)
+    ]
 
 
 def _told(evidence: Evidence) -> Iterable[Told]:
@@ -173,8 +214,9 @@ def node_events(evidence: Evidence, numbers: set[int], nodes: Container[int | No
         usual = (told.node, told.name) not in before and told.data.get("to", "healthy") == "healthy"
         before.add((told.node, told.name))
         if told.number in numbers or (told.node in nodes and told.name in ("started", "state") and not usual):
-            words = f"is {told.data.get('to')}" if told.name == "state" else NODE_EVENTS.get(told.name, told.name)
-            yield Mark(told.t, "event", (words,), told.node, told.number if told.number in numbers else 0)
+            text = f"is {told.data.get('to')}" if told.name == "state" else NODE_EVENTS.get(told.name, told.name)
+            cited = told.number in numbers
+            yield Mark(told.t, "event", (text,), told.node, told.number if cited else 0, line=told.number, cited=cited)
 
 
 def _arrivals(evidence: Evidence, writes: Iterable[Mark]) -> Iterator[Mark]:
@@ -184,20 +226,20 @@ def _arrivals(evidence: Evidence, writes: Iterable[Mark]) -> Iterator[Mark]:
         for commit in told.data.get("ids", ()):
             write = by_commit.get(commit)
             if write is not None and write.node != told.node:
-                yield Mark(told.t, "arrival", (f"gets {write.lines[0]}",), told.node, commit=commit)
+                yield Mark(told.t, "arrival", (f"gets {write.lines[0]}",), told.node, commit=commit, line=told.number)
 
 
 def _faults(evidence: Evidence, begin: int, end: int) -> list[Mark]:
     entries = {one.id: one for one in evidence.header.faults}
     lasting = lasting_skews(evidence.header)
     spans: dict[str, list[Mark]] = {}
-    for _, event in evidence.faults:
+    for line, event in evidence.faults:
         entry = entries[event.fault]
         if event.stage == "injected":
-            spans[event.fault] = [Mark(event.t, "injected", (_what(evidence, entry),), fault=entry.id)]
+            spans[event.fault] = [Mark(event.t, "injected", (_what(evidence, entry),), fault=entry.id, line=line)]
         elif event.stage in ("lifted", "skipped") and event.fault in spans:
-            words = "the clock stays wrong" if event.stage == "lifted" and entry.id in lasting else "end"
-            spans[event.fault].append(Mark(event.t, "lifted", (words,), fault=entry.id))
+            text = "the clock stays wrong" if event.stage == "lifted" and entry.id in lasting else "end"
+            spans[event.fault].append(Mark(event.t, "lifted", (text,), fault=entry.id, line=line))
     near = [one for one in spans.values() if one[0].t <= end and one[-1].t >= begin]
     return [mark for one in near[:FAULTS_MAX] for mark in one]
 

@@ -19,10 +19,7 @@ def during(marks: Sequence[Mark], record: Messages) -> list[Message]:
     """The messages that were on their way from the first of `marks` until the last event on a node."""
     if not marks:
         return []
-    begin, end = (
-        marks[0].t,
-        max((max(mark.t, mark.completed) for mark in marks if mark.node is not None), default=marks[-1].t),
-    )
+    begin, end = marks[0].t, max((mark.t for mark in marks if mark.node is not None), default=marks[-1].t)
     return [
         message for message in record.messages if (message.arrived or message.sent) >= begin and message.sent <= end
     ]
@@ -33,7 +30,7 @@ def chosen(marks: Sequence[Mark], messages: Sequence[Message], nodes: Container[
     between = [message for message in messages if message.source in nodes and message.target in nodes]
     if len(between) <= DRAWN_MAX:
         return between
-    urgent_first = sorted(marks, key=lambda mark: mark.kind != "injected" and not mark.number)
+    urgent_first = sorted(marks, key=lambda mark: mark.kind != "injected" and not mark.cited)
     turns = zip_longest(*(islice(_distinct(_around(mark, between)), PER_EVENT) for mark in urgent_first))
     return list(dict.fromkeys(message for turn in turns for message in turn if message is not None))[:DRAWN_MAX]
 
@@ -45,11 +42,13 @@ def _around(mark: Mark, messages: Sequence[Message]) -> Iterable[Message]:
         return (message for message in messages if message.fate != "delivered" and _end(message) >= mark.t)
     if mark.kind == "lifted":
         return later
-    if mark.kind in ("write", "failed") or (mark.kind == "event" and not mark.number):
+    if mark.kind == "invoke" and mark.op is not None and not mark.op.writes and mark.op.ok:
+        end = mark.op.end_ns
+        return (message for message in later if mark.cited and message.source == mark.node and message.sent < end)
+    if mark.kind == "invoke" or (mark.kind == "event" and not mark.number):
         return (message for message in later if message.source == mark.node)
     if mark.kind == "arrival" or mark.number:
-        until = max(mark.t, mark.completed)
-        received = (message for message in messages if message.target == mark.node and _end(message) <= until)
+        received = (message for message in messages if message.target == mark.node and _end(message) <= mark.t)
         return sorted(received, key=_end, reverse=True)[: PER_EVENT if mark.number else 1]
     return ()
 
@@ -83,7 +82,6 @@ def listing(messages: Sequence[Message], drawn: int, full_at: int | None) -> Ite
     yield tag(
         "p",
         f"Messages in this time: {len(messages)} recorded, {lost} lost, {drawn} drawn.",
-        " A dashed line with ✗ is a lost message." if lost else None,
         f" The record was full at {full_at / 1e9:.3f} s." if full_at is not None else None,
         class_="soft",
     )

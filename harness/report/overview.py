@@ -18,6 +18,7 @@ from harness.plan.reading import read_lines
 from harness.report.nights import Compared, by_urgency, compared, sign
 from harness.report.stored import NOT_RECORDED, STOPPED_EARLY, StoredRun, first_anomaly, unknown_notes
 from harness.run.store import COUNTED, RETRY_WORDS, Counted, Retried
+from harness.search.coverage import LEFT_OUT, LeftOut
 from harness.support.output import plain
 
 SUMMARY_BYTES_MAX = 1_000_000
@@ -95,6 +96,8 @@ class Overview(msgspec.Struct):
     runs: list[RunEntry]
     unreadable: list[str]
     night: Compared | None = None
+    left_out: dict[str, list[str]] = {}
+    """By subject, the faults and campaigns that its last search did not test, with the reasons."""
 
     @property
     def subjects(self) -> dict[tuple[str, str], str]:
@@ -117,6 +120,7 @@ class Collector:
         self._unreadable: list[str] = []
         self._night = compared(store)
         self._counted = read_lines(store / COUNTED, Counted)
+        self._left_out = {record.subject: record.lines for record in read_lines(store / LEFT_OUT, LeftOut)}
 
     def take(self, run: StoredRun, page: str) -> None:
         entry = RunEntry(
@@ -157,7 +161,7 @@ class Collector:
             self._failures.values(), key=lambda one: (one.is_shrunk, min(run.when for run in one.runs)), reverse=True
         )
         runs = sorted(self._runs, key=lambda one: one.when, reverse=True)
-        return Overview(failures, _tallies(runs, counted), runs, self._unreadable, self._night)
+        return Overview(failures, _tallies(runs, counted), runs, self._unreadable, self._night, self._left_out)
 
     def _subject_of(self, run: Counted) -> SubjectEntry:
         """A line of 5ee419d names no subject.  Its night may tell the subject, or the stored run with its failure."""

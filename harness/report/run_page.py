@@ -10,9 +10,11 @@ from urllib.parse import quote
 from checkers.cost import ticks
 from checkers.evidence.evidence import Evidence
 from checkers.history import History
+from checkers.values import set_full
 from checkers.verdict import Anomaly, CheckResult, Verdict
 from harness.explain.figures import outcome_words
 from harness.explain.program_log import exceptions_of, relevant_lines, traceback_lines
+from harness.explain.render import LOST, LOST_WRITE, is_repeated
 from harness.explain.summary import hits_on_subject
 from harness.explain.ticks_table import ticks_cells
 from harness.explain.untested import untested
@@ -147,11 +149,16 @@ def _anomalies(run: StoredRun) -> Iterator[Markup]:
     for result in results:
         counts = result.figures.get("anomalies", {})
         for name in dict.fromkeys(one.name for one in result.anomalies):
+            if is_repeated(run.verdict, name):
+                continue
+            also = (
+                f" ({set_full.NAME} calls it {LOST})" if name == LOST_WRITE and is_repeated(run.verdict, LOST) else ""
+            )
             some = [one for one in result.anomalies if one.name == name]
             found = count(counts.get(name, len(some)), "time")
             yield tag(
                 "details",
-                tag("summary", tag("strong", name), f", {found}, found by {result.checker}"),
+                tag("summary", tag("strong", name), f", {found}, found by {result.checker}{also}"),
                 *_examples(some),
                 open="" if some[0] is results[0].anomalies[0] else None,
             )

@@ -99,6 +99,7 @@ def run_all(
     say("")
     shown = [row for row in rows if verbose or row.verdict != "skipped"]
     say_table(("campaign", "what it shows", "verdict", "faults", "virtual s"), map(_cells, shown), numbers_from=3)
+    swept.coverage.store(store)
     say("", *swept.coverage.lines(verbose=verbose), *(f"lost: {job}" for job in swept.lost))
     left_out = ", ".join(row.name for row in late if not row.abandoned)
     abandoned = ", ".join(row.name for row in late if row.abandoned)

@@ -8,19 +8,32 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
 
 import msgspec
 
 from checkers.service.assertions import add_sometimes, never_satisfied
 from harness.explain.program_log import first_tracebacks
 from harness.fit.fit import Where, why_not
+from harness.plan.reading import append_line
 from harness.run.store import RETRY_WORDS, RetryReason
 from harness.search.seed import SeedResult
 
 NAMES_SHOWN = 4
 EXCEPTIONS_MAX = 200
 SKIPS_SHOWN = 3
+LEFT_OUT = "left-out.jsonl"
+FAULTS, SKIPPED = "faults not tested: ", "skipped "
+NOT_STARTED = "could not run"
 NO_EFFECT = "no run showed their effect"
+
+
+class LeftOut(msgspec.Struct, frozen=True):
+    """A line of LEFT_OUT: what one search could not test, with the reasons."""
+
+    subject: str
+    lines: list[str]
 
 
 class Coverage(msgspec.Struct):
@@ -92,17 +105,24 @@ class Coverage(msgspec.Struct):
         lines.append(f"faults that took effect: {', '.join(sorted(self.kinds)) or 'none'}")
         untested = {kind: why or NO_EFFECT for kind, why in self.impossible.items()}
         for reason, kinds in _by_reason(untested, but=self.kinds).items():
-            lines.append(f"faults not tested: {', '.join(kinds)}: {reason}")
+            lines.append(f"{FAULTS}{', '.join(kinds)}: {reason}")
         if self.fitted:
             lines.append(f"fitted to the subject or the backend: {_count(len(self.fitted), 'campaign')}")
         ran = {campaign for runs in self.runs.values() for campaign in runs}
         for reason, names in _by_reason(self.skipped, but=ran).items():
             more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
-            lines.append(f"skipped {', '.join(names[:NAMES_SHOWN])}{more}: {reason}")
+            lines.append(f"{SKIPPED}{', '.join(names[:NAMES_SHOWN])}{more}: {reason}")
         lines += never_satisfied(self.sometimes)
         lines += first_tracebacks(list(self.exceptions.values()))
         repeated = Counter(self.retries).items()
         return [*lines, *(f"repeated tries: {count}, because {RETRY_WORDS[reason]}" for reason, count in repeated)]
+
+    def store(self, store: Path) -> None:
+        """Keep the reasons for skipped campaigns for the report.  The runs name a store that cannot be written."""
+        if self.skipped:
+            lines = [line for line in self.lines() if line.startswith((FAULTS, SKIPPED))]
+            with suppress(OSError):
+                append_line(store / LEFT_OUT, LeftOut(" and ".join(sorted(self.subjects)), lines))
 
     def _note(self, exceptions: dict[str, list[str]]) -> None:
         for cause, traceback in exceptions.items():
@@ -131,8 +151,8 @@ def brief(lines: Iterable[str]) -> list[str]:
     It takes lines, because a nightly run keeps its summary as text.  The report of a store has the reasons.
     """
     lines = list(lines)
-    faults = [line for line in lines if line.startswith("faults not tested: ") and not line.endswith(NO_EFFECT)]
-    skips = [line for line in lines if line.startswith("skipped ")]
+    faults = [line for line in lines if line.startswith(FAULTS) and not line.endswith(NO_EFFECT)]
+    skips = [line for line in lines if line.startswith(SKIPPED) and not line.endswith(NOT_STARTED)]
     folds: dict[str, list[str]] = {}
     if len(faults) > 1:
         kinds = sorted(kind for line in faults for kind in line.split(": ")[1].split(", "))

@@ -13,12 +13,12 @@ import msgspec
 from harness.explain.schedule import targets
 from harness.fit.fit import SIMULATOR, Where, situations_for
 from harness.plan.campaign import Campaign
+from harness.search.coverage import NOT_STARTED as NOT_STARTED
 from harness.search.coverage import Coverage
 from harness.search.seed import IDLE, SeedResult, Try
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 
 T = TypeVar("T")
-NOT_STARTED = "could not run"
 SEEDS_SHOWN = 10
 SEEDS_TO_REACH = 100
 """A sweep with fewer seeds need not reach the situations that its campaign requires."""

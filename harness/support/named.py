@@ -96,4 +96,13 @@ def describe(error: BaseException) -> str:
     """Return the error as one line, with the file and line of the user's code that raised it."""
     frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not frame.filename.startswith(_OURS)]
     place = f" ({Path(frames[-1].filename).name}:{frames[-1].lineno})" if frames else ""
-    return f"{type(error).__name__}: {' '.join(str(error).split())}{place}"
+    return f"{type(error).__name__}: {' '.join(str(error).split())}{place and caused_by(error)}{place}"
+
+
+def caused_by(error: BaseException) -> str:
+    """Return ", caused by KeyError: 1 at file.py:3" for an error that was raised from another one, else ""."""
+    if (cause := error.__cause__) is None:
+        return ""
+    frames = [frame for frame in traceback.extract_tb(cause.__traceback__) if not frame.filename.startswith(_OURS)]
+    place = f" at {Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
+    return f", caused by {type(cause).__name__}: {' '.join(str(cause).split())}{place}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from heapq import heappop, heappush
 from typing import Annotated, Literal
@@ -13,7 +14,7 @@ from knhk_mesh.errors import BadFrame
 from knhk_mesh.formats.frames import FRAME_NAMES, decode_frame
 
 MESSAGES_MAX = 20_000
-LABEL_MAX = 80
+LABEL_MAX, LABEL_END = 80, 40
 
 Fate = Literal["delivered", "dropped", "target down", "target paused", "in flight"]
 Time = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
@@ -78,12 +79,18 @@ def _fate_at(host: Host | None) -> Fate:
 
 
 def text_label(frame: bytes) -> str:
-    """The beginning of a frame that is text, or else its size."""
+    """The beginning and the end of a frame that is text, or else its size.  A value often stands at the end."""
     text = frame[: 4 * LABEL_MAX + 4].decode(errors="replace")
     begin = " ".join(text[:LABEL_MAX].split())
     if not begin or not begin.isprintable() or "\ufffd" in begin:
         return f"{len(frame)} bytes"
-    return begin + "…" * (len(text) > LABEL_MAX)
+    if len(text) <= LABEL_MAX:
+        return begin
+    rest = frame[len(text[:LABEL_MAX].encode()) :]
+    end = rest[-4 * LABEL_END - 4 :].decode(errors="ignore")
+    kept = re.sub(r"\s+", " ", end[-LABEL_END:]).rstrip()
+    gap = "…" if len(end) > LABEL_END else " " * text[LABEL_MAX - 1].isspace()
+    return begin + gap + kept if kept.isprintable() else begin + "…"
 
 
 def reference_label(frame: bytes) -> str:

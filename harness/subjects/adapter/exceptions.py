@@ -14,6 +14,7 @@ from harness.subjects.adapter.log import Tell, storable
 from harness.support.places import HARNESS
 
 REPEATS_MAX, EXCEPTIONS_MAX, FRAMES_MAX = 3, 50, 12
+CAUSES_MAX, CAUSE_FRAMES_MAX = 3, 3
 FROM_FAULTS = (OSError, EOFError)
 """TimeoutError is an OSError."""
 HANDLER = "a connection handler"
@@ -48,7 +49,7 @@ class Exceptions:
     def unhandled(self, what: str, raised: BaseException, at: int, task: asyncio.Task[Any] | None = None) -> None:
         for error in _leaves(raised):
             lines, expected = traceback_of(error), self._is_expected(error)
-            counts, key = self._counts[task is not None and not expected], f"{type(error)}{lines[:-1]}"
+            counts, key = self._counts[task is not None and not expected], f"{type(error)}{_places(error)}"
             if counts[key] >= REPEATS_MAX or counts.total() >= EXCEPTIONS_MAX:
                 continue
             counts[key] += 1
@@ -97,15 +98,33 @@ def _frames(error: BaseException) -> list[traceback.FrameSummary]:
     return [frame for frame in traceback.extract_tb(error.__traceback__) if is_theirs(frame.filename)][-FRAMES_MAX:]
 
 
-def traceback_of(error: BaseException) -> list[str]:
-    """Return the lines of the traceback, without the frames of asyncio and of the harness."""
-    error = next(_leaves(error))
-    lines = [f'File "{frame.filename}", line {frame.lineno}, in {frame.name}: {frame.line}' for frame in _frames(error)]
+def _places(error: BaseException) -> list[str]:
+    return [f'File "{frame.filename}", line {frame.lineno}, in {frame.name}: {frame.line}' for frame in _frames(error)]
+
+
+def _summary(error: BaseException) -> str:
     try:
         text = " ".join(str(error).split())
     except Exception:
         text = "its __str__ fails"
-    return [storable(line) for line in (*lines, f"{type(error).__name__}: {text}")]
+    return f"{type(error).__name__}: {text}"
+
+
+def traceback_of(error: BaseException) -> list[str]:
+    """Return the lines of the traceback, without the frames of asyncio and of the harness.
+
+    As in Python's tracebacks, the causes come first.  The last line names `error`.
+    """
+    error = next(_leaves(error))
+    lines = [*_places(error), _summary(error)]
+    for _ in range(CAUSES_MAX):
+        earlier = error.__cause__ or (None if error.__suppress_context__ else error.__context__)
+        if earlier is None:
+            break
+        link = "this caused" if error.__cause__ else "while this was handled"
+        error = next(_leaves(earlier))
+        lines = [*_places(error)[-CAUSE_FRAMES_MAX:], f"{_summary(error)}; {link}:", *lines]
+    return [storable(line) for line in lines]
 
 
 def mark_tasks() -> None:

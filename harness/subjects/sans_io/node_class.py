@@ -21,6 +21,7 @@ from harness.plan.workloads.workload import as_json
 from harness.subjects.sans_io.watchdog.detect import NOT_THEIRS, watch_calls_of
 from harness.subjects.sans_io.watchdog.interrupt import Hung, guarded
 from harness.support.errors import BadInput
+from harness.support.named import caused_by
 
 CALLS = ("start", "receive", "timer", "persisted", "submit")
 EFFECTS_MAX = 10_000
@@ -251,4 +252,4 @@ def _said(error: BaseException) -> str:
         return said
     places = [one for one in traceback.extract_tb(error.__traceback__) if not one.filename.startswith(NOT_THEIRS)]
     where = f" ({Path(places[-1].filename).name}:{places[-1].lineno})" if places else ""
-    return f"{type(error).__name__}: {said}{where}"
+    return f"{type(error).__name__}: {said}{where and caused_by(error)}{where}"

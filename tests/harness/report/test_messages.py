@@ -65,7 +65,7 @@ def test_each_message_has_its_fate_and_the_run_is_the_same(run, fault, fate):
     assert {message.fate for message in recorded if message.sent < last_writes} == {"delivered", fate}
     assert all(0.49e9 <= message.sent <= 1.5e9 for message in recorded if message.fate == fate)
     assert execute(result.plan, subject=read_subject(Path("subject.toml"))).trace_hash == result.trace_hash
-    page = run_page(read_run(result.path))
+    page = run_page(read_run(result.path)).partition('class="legend"')[0]
     assert 0 < page.count('class="lost"') <= page.count('class="send"') <= DRAWN_MAX
 
 
@@ -103,7 +103,7 @@ def test_equal_frames_that_overtake_each_other_keep_their_times():
 
 @pytest.mark.parametrize(
     ("frame", "label"),
-    [(b"", "0 bytes"), (b"\x00a", "2 bytes"), (b"\x93ab", "3 bytes"), ("☃".encode() * 999, "☃" * 80 + "…")],
+    [(b"", "0 bytes"), (b"\x00a", "2 bytes"), (b"\x93ab", "3 bytes"), ("☃".encode() * 999, "☃" * 80 + "…" + "☃" * 40)],
     ids=range(4),
 )
 def test_any_frame_has_a_short_label(frame, label):

@@ -107,7 +107,7 @@ def test_a_schedule_has_the_failing_read_and_the_leaders(run, where):
     name = found.outcome.plan.objects[0].name
     reader = without_questions(found.outcome.plan).operations[-1].node
     assert texts[:2] == ["(node 0 has become leader)", f"node 0: write 1 to {name}: done"]
-    assert texts[reader + 1 : reader + 3] == [f"(node {reader} has become leader)", f"node {reader}: read {name}: None"]
+    assert texts[reader + 1 : reader + 3] == [f"(node {reader} has become leader)", f"node {reader}: read {name}: null"]
     plan = found.outcome.plan
     assert size(plan) == 2 < len(plan.operations)
     assert fingerprint(plan, found.outcome.verdict) == f"{TARGET}: write, read"
