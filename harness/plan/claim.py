@@ -74,6 +74,8 @@ def _check_cluster(plan: Plan, source: str) -> None:
     for one in plan.faults:
         wanted = one.fault.wiring() or cluster.wiring
         require(wanted == cluster.wiring, source, "cluster.wiring", f'{one.id} ({one.what}) needs wiring = "{wanted}"')
+        votes = not isinstance(one.fault, Member) or plan.electable > max(2, *one.fault.nodes)
+        require(votes, source, "faults", f"{one.id} needs a node of the first role, and three or more of these")
         alone = isinstance(one.fault, Disconnect) and cluster.nodes == 1
         require(not alone, source, "faults", f"{one.id} disconnects the only node: this would show nothing")
 

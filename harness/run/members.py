@@ -43,7 +43,7 @@ UNANSWERED_NS = SECOND
 
 async def wait_for_turn(faults: Faults, node: int | None = None) -> None:
     """Wait until `node` is a member and one more node may be out, or until the heal."""
-    count = faults.plan.cluster.nodes
+    count = faults.plan.electable
     while faults.healed_at is None:
         out = [other for other in range(count) if other in faults.recorder.excused]
         if node not in out and len(out) < (count - 1) // 2:
@@ -58,7 +58,7 @@ class MemberChange:
         self._fault, self._injection, self._faults = fault, injection, faults
         self._backend, self._recorder = faults.backend, faults.recorder
         (self._node,) = fault.nodes
-        self._nodes = injection.nodes
+        self._nodes = range(faults.plan.electable)
         self._next = injection.random.choice(self._nodes)
         self._unanswered: set[int] = set()
         self._counts = {"requests": 0, "unknown": 0}

@@ -70,8 +70,10 @@ class Host:
 
     @property
     def members(self) -> list[Host]:
-        """The members when this node was last added, with this one.  Until then, all nodes."""
-        return [node for node in self.nodes if node.number in self._joined or not self._joined]
+        """The members when this node was last added, with this one.  Until then, all nodes of the first role."""
+        if self._joined:
+            return [node for node in self.nodes if node.number in self._joined]
+        return self.of_role(self._all[0].role)
 
     @property
     def nodes(self) -> list[Host]:

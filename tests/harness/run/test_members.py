@@ -128,3 +128,12 @@ def test_actions_of_a_workload_are_no_changes_of_members(raft, tmp_path):
 def test_a_change_that_is_not_possible_is_bad_input(raft, nodes, named, said):
     with pytest.raises(BadInput, match=said):
         run(raft, with_faults({**REPLACE, "nodes": named}, nodes=nodes))
+
+
+def test_the_members_are_the_nodes_of_the_first_role(raft):
+    raft.file.write_text(f"{raft.file.read_text()}\n[roles.voter]\nnodes = 3\n[roles.other]\nnodes = 2\n")
+    subject = read_subject(raft.file)
+    plan = plan_for(SWARM, 25, Where(subject=subject), source="x")
+    assert {fault.fault.nodes for fault in plan.faults if fault.id.startswith("member")} <= {(0,), (1,), (2,)}
+    with pytest.raises(BadInput, match="first role"):
+        run(subject, with_faults({**REPLACE, "nodes": [4]}, nodes=5))
