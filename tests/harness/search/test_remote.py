@@ -79,7 +79,8 @@ def kill_during_a_run(pids, killed):
                 below = worker.children(recursive=True)
                 if any("knhk_mesh" in process.cmdline() for process in below):
                     killed += below
-                    return worker.kill()
+                    worker.kill()
+                    return
 
 
 def test_a_killed_worker_leaves_nothing_and_its_seed_runs_again(tmp_path, monkeypatch, capsys):
@@ -93,12 +94,12 @@ def test_a_killed_worker_leaves_nothing_and_its_seed_runs_again(tmp_path, monkey
     )
     monkeypatch.setattr(ClusterLoop, "_next_batch", only_once(ClusterLoop._next_batch))
     before, killed = leftover_directories(), []
-    options = {"n_workers": 1, "threads_per_worker": 1, "host": "127.0.0.1", "dashboard_address": "127.0.0.1:0"}
+    options = {"n_workers": 2, "threads_per_worker": 1, "host": "127.0.0.1", "dashboard_address": "127.0.0.1:0"}
     with distributed.LocalCluster(**options) as cluster:
         pids = [nanny.pid for nanny in cluster.workers.values()]
         threading.Thread(target=kill_during_a_run, args=(pids, killed), daemon=True).start()
         arguments = ["--backend", "local", "--dask", cluster.scheduler_address, "--keep-all", "--store", str(tmp_path)]
-        code = main(["sweep", str(tmp_path / "tiny.toml"), str(tmp_path / "torn.toml"), "--for", "3m", *arguments])
+        code = main(["sweep", str(tmp_path / "tiny.toml"), str(tmp_path / "torn.toml"), "--for", "60s", *arguments])
     output = capsys.readouterr()
     assert code in (EXIT_VALID, EXIT_UNKNOWN) and "seeds: 1," in output.out  # a busy machine makes the run unknown
     assert "can run 1 of 2 campaigns" in output.err and "skipped torn: " in output.out
