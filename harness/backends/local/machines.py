@@ -145,9 +145,11 @@ class LocalMachines(Machines):
 
     async def kill(self, node: int, *, wipe: bool) -> None:
         self.killed.add(node)
+        if node in self._slow_syncs and node in self.processes:  # first the signal, so that no delayed sync happens
+            await asyncio.to_thread(self.processes[node].signal, signal.SIGKILL)
+        await self.delay_syncs(node, 0)  # strace would hold the dying process until its delay ends
         if node in self.processes:
             await asyncio.to_thread(self.processes[node].kill)
-        await self.delay_syncs(node, 0)
         if watch := self._disk_watches.get(node):
             async with self._disk_locks[node]:
                 await asyncio.to_thread(watch.stopped, wiped=wipe)
@@ -174,6 +176,7 @@ class LocalMachines(Machines):
 
     async def terminate(self, node: int) -> str | None:
         self.killed.add(node)
+        await self.delay_syncs(node, 0)
         process = self.processes[node]
         (code,) = await self._end(process)
         return f"exit {code} after SIGTERM: {process.last_words()}" if code and self._contract else None
@@ -200,7 +203,7 @@ class LocalMachines(Machines):
         return await asyncio.to_thread(disks.errors_in, self.home(node) / LOG)
 
     async def delay_syncs(self, node: int, delay_ms: float) -> None:
-        def change() -> None:  # a cancelled task does not end this thread, so `remove` knows each strace
+        def change() -> None:  # a cancelled task does not end this thread, so `stop` knows each strace
             if (former := self._slow_syncs.pop(node, None)) is not None:
                 self.delayed_syncs[node] += former.stop()
             if delay_ms and (pids := self.processes[node].members()):
@@ -240,6 +243,7 @@ class LocalMachines(Machines):
         return node in self.processes and node not in self._slow_syncs and self.processes[node].stopped()
 
     async def stop(self) -> dict[int, str]:
+        await asyncio.gather(*(self.delay_syncs(node, 0) for node in [*self._slow_syncs]), return_exceptions=True)
         if self._directory is not None and self.plan.machines.must_write:  # a node may write when it gets SIGTERM
             watches = self._disk_watches
             self.unused_disks = [node for node in sorted(self._lost_power & {*watches}) if not watches[node].written()]
@@ -257,7 +261,6 @@ class LocalMachines(Machines):
 
     async def remove(self, artifacts: Path | None) -> None:
         self.shortage.look(self._directory)  # a last time, before the directory is removed
-        await asyncio.gather(*(self.delay_syncs(node, 0) for node in [*self._slow_syncs]), return_exceptions=True)
         services, self.services = self.services, {}
         await self._end(*services.values())
         directory, self._directory = self._directory, None

@@ -6,6 +6,7 @@ happens.  So nothing stays frozen or throttled after the harness, as it would wi
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 import sys
@@ -21,7 +22,11 @@ from harness.backends.local.processes import Process
 from harness.support.errors import HostError
 
 CALLS = "fsync,fdatasync,msync,syncfs,?sync_file_range"
+BEGUN = re.compile(rb"\w*sync\w*\(")
+"""strace names a call when its delay begins.  A long delay may outlast the fault."""
 WAIT_S = 5.0
+DETACH_S = 0.3
+"""strace may hang on a killed process.  After this time it is killed, too, and the kernel detaches it."""
 WHAT = "strace"
 
 
@@ -45,9 +50,9 @@ class SlowSyncs:
         return self._strace.exit_code() is None
 
     def stop(self) -> int:
-        """Let all calls continue, and return how many were delayed to the end."""
-        self._strace.terminate(WAIT_S)
-        return self._strace.log.read_bytes().count(b"(DELAYED)")
+        """Let all calls continue, and return how many were delayed."""
+        self._strace.terminate(DETACH_S)
+        return len(BEGUN.findall(self._strace.log.read_bytes()))
 
 
 def why_no_slow_disk() -> str | None:

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import time
 from contextlib import closing
 
 import pytest
@@ -85,10 +86,11 @@ def test_a_sync_goes_on_when_strace_is_killed(tmp_path):
     with subprocess.Popen([sys.executable, "-ISc", program, tmp_path], stdin=subprocess.PIPE) as child:
         syncs = SlowSyncs([child.pid], 60_000, tmp_path / "log")
         child.stdin.close()
-        with pytest.raises(subprocess.TimeoutExpired):
-            child.wait(0.3)
+        while b"fsync(" not in (tmp_path / "log").read_bytes():
+            assert child.poll() is None
+            time.sleep(0.01)
         os.kill(syncs._strace.pid, 9)
-        assert child.wait(30) == 0 == syncs.stop()
+        assert (child.wait(30), syncs.stop()) == (0, 1)
 
 
 @needs_strace
@@ -103,6 +105,18 @@ def test_syncs_of_a_server_are_delayed_also_after_a_pause_and_a_restart(tmp_path
                 cluster[0].invoke("add", value)
         cluster[0].invoke("add", 4)
     assert proofs(cluster.result)["slow-disk"]["syncs"] == 3 and not anomalies(cluster.result)
+
+
+@needs_strace
+@needs_namespaces
+def test_a_server_is_killed_while_a_sync_hangs(tmp_path):
+    with closing(knhk.Cluster(1, subject=a_server(tmp_path).file, backend="local", store=tmp_path)) as cluster:
+        cluster[0].invoke("add", 1)
+        with cluster.fault("slow-disk", nodes=[0], delay_ms=60_000):
+            with pytest.raises(knhk.OperationFailed):
+                cluster[0].invoke("add", 2)
+            cluster.kill(0).stop()
+    assert proofs(cluster.result)["slow-disk"]["syncs"] == proofs(cluster.result)["kill"]["bit"] == 1
 
 
 @needs_namespaces
