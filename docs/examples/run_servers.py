@@ -13,6 +13,8 @@ import msgspec
 
 import knhk
 from harness.backends.namespaces.programs import search_path
+from harness.fit.fit import Where, why_not
+from harness.subjects.subject import read_subject
 
 HERE = Path(__file__).resolve().parent
 HOLDS, FAILED, SKIPPED = "as expected", "FAILED", "skipped"
@@ -24,6 +26,7 @@ class Run(msgspec.Struct, forbid_unknown_fields=True):
     finds: str = ""
     seeds: int = 1
     build: str = ""
+    needs: str = ""
 
 
 class Example(msgspec.Struct, forbid_unknown_fields=True):
@@ -54,6 +57,8 @@ def install(example: Example) -> None:
 
 def judge(name: str, run: Run, seed: int) -> tuple[str, str]:
     try:
+        if run.needs and (reason := why_not(Where("local", read_subject(HERE / name / run.subject)))[run.needs]):
+            return SKIPPED, reason
         if run.build:
             fetch.build_image(HERE / name / run.build, search_path())
         result = knhk.run(run.campaign, subject=HERE / name / run.subject, seed=seed)

@@ -80,6 +80,11 @@ def test_an_example_without_its_tool_is_skipped_aloud(runner, monkeypatch, capsy
     assert "skipped     cometbft: go is not installed" in capsys.readouterr().out
 
 
+def test_a_run_is_skipped_aloud_without_the_fault_that_its_finding_needs(runner):
+    outcome, reason = runner.judge("nats", runner.Run("outages", finds="lost-write", needs="torn write"), 1)
+    assert outcome == runner.SKIPPED and "torn" in reason
+
+
 def test_an_example_for_a_later_python_is_skipped_aloud(runner, monkeypatch, capsys):
     monkeypatch.setattr(runner, "EXAMPLES", {"db": runner.Example([runner.Run("halves")], python=(4, 0))})
     assert runner.main([]) == 0
