@@ -19,6 +19,7 @@ from harness.backends.namespaces.programs import Launch
 from harness.backends.real.configuration import DATA
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
+from harness.support import confined
 
 
 class ImageMachines(LocalMachines):
@@ -90,7 +91,6 @@ def _give(path: Path, owner: Holder) -> None:
     if owner.user == 0:  # such a program may have given its files to another user
         return
     os.chown(path, owner.user, owner.group)
-    for _, folders, files, parent in os.fwalk(path) if path.is_dir() else ():
-        for name in folders + files:
-            with suppress(FileNotFoundError):
-                os.chown(name, owner.user, owner.group, dir_fd=parent, follow_symlinks=False)
+    for entry in confined.entries(path) if path.is_dir() else ():
+        with suppress(FileNotFoundError), confined.directory(path, entry.parent) as parent:
+            os.chown(entry.name, owner.user, owner.group, dir_fd=parent, follow_symlinks=False)
