@@ -21,6 +21,7 @@ from harness.support.errors import HostError
 from harness.support.places import ROOT
 
 START_SECONDS = 60.0
+NO_ANSWER = ("info", "no answer")
 GRACE_SECONDS = 1.0
 """The process ends a call at its time-out, unless an async method blocks the event loop."""
 
@@ -39,12 +40,13 @@ class ClientProcess:
             self.process = Programs(launch, log=log, descriptors=[theirs.fileno()])
         self.methods: Sequence[str] = ()
         self._numbers = count()
-        self._waiting: dict[int, asyncio.Future[list[Any]]] = {}
+        self._waiting: dict[int, asyncio.Future[Sequence[Any]]] = {}
         self._listening: asyncio.Task[None] | None = None
 
     async def connect(self) -> None:
         self._channel = await Channel.on(self._socket)
         self._listening = asyncio.ensure_future(self._listen())
+        self._listening.add_done_callback(self._give_up)
 
     async def open(self, adapter: Path, host: Host) -> None:
         await self.connect()
@@ -61,15 +63,16 @@ class ClientProcess:
         if self._listening is None or self._listening.done():
             return Answer("fail", error="the client's process does not run")
         number = next(self._numbers)
-        answered = self._waiting[number] = asyncio.get_running_loop().create_future()
+        loop = asyncio.get_running_loop()
+        answered = self._waiting[number] = loop.create_future()
+        timer = None if timeout_s is None else loop.call_later(timeout_s, self._answer, number, NO_ANSWER)
         try:
-            self._channel.send(number, *message)
-            await asyncio.wait([answered, self._listening], timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+            self._channel.post(number, *message)
+            outcome, result = await answered
         finally:
             del self._waiting[number]
-        if not answered.done():
-            return Answer("info", error="no answer")
-        outcome, result = answered.result()
+            if timer:
+                timer.cancel()
         if outcome == "wrong":
             raise WrongAdapter(result)
         try:
@@ -81,10 +84,18 @@ class ClientProcess:
         with suppress(EOFError, ConnectionError):
             while True:
                 number, *answer = await self._channel.receive()
-                if number in self._waiting:
-                    self._waiting[number].set_result(answer)
-                elif number is None and self.tell:
+                if number is not None:
+                    self._answer(number, answer)
+                elif self.tell:
                     self.tell(*answer)
+
+    def _answer(self, number: int, answer: Sequence[Any]) -> None:
+        if (answered := self._waiting.get(number)) and not answered.done():
+            answered.set_result(answer)
+
+    def _give_up(self, _listening: object) -> None:
+        for number in self._waiting:
+            self._answer(number, NO_ANSWER)
 
     async def close(self) -> None:
         await asyncio.to_thread(self.process.kill)

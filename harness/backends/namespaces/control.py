@@ -277,7 +277,7 @@ class AdapterControl(NodeControl):
         if op.action != "read" and op.object and self._machines.is_in_setup(instance):
             await self._machines.end_setup(instance)  # the node serves, whatever `ready` says
         try:
-            return Answer("ok", checked(op, answer.value, self._host(instance)))
+            return Answer("ok", checked(op, answer.value, None if op.object else self._host(instance)))
         except WrongAdapter as error:
             raise WrongAdapter(f"{self._machines.subjects[instance].adapter_file.name}: {error}") from None
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import signal
 import time
 from collections import Counter
@@ -29,6 +30,7 @@ from harness.backends.real.looks import Looks
 from harness.backends.real.own_load import OwnLoad
 from harness.backends.real.starvation import EVERY_S, Starvation, processor_ticks
 from harness.backends.real.telemetry import Receiver
+from harness.backends.real.timers import Timers
 from harness.backends.real.twins import TWIN_EVENTS
 from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan
@@ -78,6 +80,7 @@ class RealBackend:
         self._threads = ThreadPoolExecutor(thread_name_prefix="knhk")
         self._loop.set_default_executor(self._threads)
         self._begun = time.monotonic_ns()
+        self._timers = Timers(self._loop, self._punctual)
         self._ended = 0
         self._drifts: list[int] = []
         self._tasks: set[asyncio.Task[None]] = set()
@@ -170,7 +173,7 @@ class RealBackend:
     def call_at(self, at: int, call: Callable[[], None]) -> None:
         """Call `call` at the time `at`, and record how late this was."""
         due = max(at, self.now())
-        self._loop.call_at((self._begun + due) / 1e9, self._punctual, due, call)
+        self._timers.at(self._begun + due, due, call)
 
     def _punctual(self, due: int, call: Callable[[], None]) -> None:
         if self._stopped:
@@ -268,7 +271,11 @@ class RealBackend:
 
         Raises an error that a callback has raised, KeyboardInterrupt for one of `ending_signals`, and RunBroken.
         """
-        self._loop.run_forever()
+        gc.freeze()  # each full collection would otherwise stop the load to look at the whole plan
+        try:
+            self._loop.run_forever()
+        finally:
+            gc.unfreeze()
         self._check()
 
     def _check(self) -> None:

@@ -9,7 +9,7 @@ import pickle
 import socket
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from harness.subjects.adapter.adapter import WrongAdapter
 from harness.subjects.adapter.results import Flags
@@ -17,21 +17,37 @@ from harness.subjects.adapter.results import Flags
 RESULT_BYTES_MAX = 16 * 1024 * 1024
 
 
-class Channel(NamedTuple):
-    reader: asyncio.StreamReader
-    writer: asyncio.StreamWriter
+class Channel:
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.reader, self.writer = reader, writer
+        self._posted: list[bytes] = []
 
     @classmethod
     async def on(cls, end: socket.socket) -> Channel:
         return cls(*await asyncio.open_unix_connection(sock=end))
 
     def send(self, *message: Any) -> None:
-        raw = pickle.dumps(message)
-        self.writer.write(len(raw).to_bytes(4) + raw)
+        self.writer.write(_framed(message))
+
+    def post(self, *message: Any) -> None:
+        """Send all messages of this turn of the event loop together, because each write wakes the other process."""
+        if not self._posted:
+            asyncio.get_running_loop().call_soon(self._flush)
+        self._posted.append(_framed(message))
+
+    def _flush(self) -> None:
+        posted, self._posted = self._posted, []
+        if not self.writer.is_closing():
+            self.writer.write(b"".join(posted))
 
     async def receive(self) -> Any:
         """Raises EOFError or ConnectionError if the other process has ended."""
         return pickle.loads(await self.reader.readexactly(int.from_bytes(await self.reader.readexactly(4))))
+
+
+def _framed(message: tuple[Any, ...]) -> bytes:
+    raw = pickle.dumps(message)
+    return len(raw).to_bytes(4) + raw
 
 
 async def answer_calls(channel: Channel, invoke: Callable[..., Awaitable[tuple[str, Any]]], adapter: str) -> None:
@@ -43,7 +59,7 @@ async def answer_calls(channel: Channel, invoke: Callable[..., Awaitable[tuple[s
             outcome, result = await invoke(name, action, arguments, timeout_s)
             if outcome == "ok":
                 result = as_json(result if wanted else flags.kept(action, result), action)
-            channel.send(number, outcome, result)
+            channel.post(number, outcome, result)
         except WrongAdapter as error:
             channel.send(number, "wrong", f"{adapter}: {error}")
 
@@ -56,6 +72,8 @@ async def answer_calls(channel: Channel, invoke: Callable[..., Awaitable[tuple[s
 
 def as_json(result: Any, action: str) -> bytes:
     """Return the result of an action as JSON.  A set becomes a list.  Raises WrongAdapter."""
+    if result is None:
+        return b"null"
     try:
         raw = json.dumps(result, allow_nan=False, default=_plain).encode()
     except (TypeError, ValueError, RecursionError) as error:

@@ -10,8 +10,9 @@ import asyncio
 import inspect
 import threading
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
+from queue import SimpleQueue
 from typing import Any
 
 from harness.subjects.adapter.adapter import Host, Refused, WrongAdapter, bind, outcome_of
@@ -21,31 +22,72 @@ THREADS_MAX = 2000
 """A call that never returns keeps its thread."""
 CLOSE_SECONDS = 1.0
 
+_Outcome = tuple[Any, BaseException | None]
+_Calls = SimpleQueue[tuple[Callable[[], Any], asyncio.Future[_Outcome]] | None]
+
 
 class _Session:
     """One `Client` object with its thread."""
 
     def __init__(self) -> None:
         self.client: Any = None
-        self._thread = ThreadPoolExecutor(1)
+        self._calls: _Calls | None = None
+        self._methods: dict[tuple[str, int], tuple[Callable[..., Any], bool]] = {}
+
+    def method(self, action: str, arguments: list[Any]) -> tuple[Callable[..., Any], bool]:
+        """Return the action's method, and whether it is async.  Checking a signature is slow.  Raises WrongAdapter."""
+        key = action, len(arguments)
+        if key not in self._methods:
+            call = bind(self.client, action, arguments)
+            method = getattr(self.client, action.replace("-", "_"), None) or (lambda *_: call())
+            self._methods[key] = method, inspect.iscoroutinefunction(method)
+        return self._methods[key]
 
     async def call(self, function: Callable[[], Any], *, on_loop: bool = False) -> Any:
-        if on_loop or inspect.iscoroutinefunction(function):
-            result = function()
-        else:
-            result = await asyncio.get_running_loop().run_in_executor(self._thread, function)
-        return await result if inspect.isawaitable(result) else result
+        result = function() if on_loop else await self._in_thread(function)
+        return await result if result is not None and inspect.isawaitable(result) else result
+
+    async def _in_thread(self, function: Callable[[], Any]) -> Any:
+        """An executor takes several locks and two futures for each call, which would halve the clients' speed."""
+        if self._calls is None:
+            self._calls = SimpleQueue()
+            threading.Thread(target=_work, args=(self._calls,), daemon=True).start()
+        done: asyncio.Future[_Outcome] = asyncio.get_running_loop().create_future()
+        self._calls.put((function, done))
+        result, error = await done
+        if error is not None:
+            raise error
+        return result
 
     async def open(self, kind: type, host: Host) -> None:
         is_async = bool(inspect.getmembers(kind, inspect.iscoroutinefunction))
         self.client = await self.call(lambda: kind(host), on_loop=is_async)
         if hasattr(kind, "open"):
-            await self.call(bind(self.client, "open", []))
+            method, is_async = self.method("open", [])
+            await self.call(method, on_loop=is_async)
 
     async def close(self) -> None:
         with suppress(Exception):
-            await asyncio.wait_for(self.call(self.client.close), CLOSE_SECONDS)
-        self._thread.shutdown(wait=False)
+            close = self.client.close
+            await asyncio.wait_for(self.call(close, on_loop=inspect.iscoroutinefunction(close)), CLOSE_SECONDS)
+        if self._calls is not None:
+            self._calls.put(None)
+
+
+def _work(calls: _Calls) -> None:
+    while (call := calls.get()) is not None:
+        function, done = call
+        try:
+            outcome: _Outcome = function(), None
+        except BaseException as error:
+            outcome = None, error
+        with suppress(RuntimeError):  # the loop has ended
+            done.get_loop().call_soon_threadsafe(_resolve, done, outcome)
+
+
+def _resolve(done: asyncio.Future[_Outcome], outcome: _Outcome) -> None:
+    if not done.cancelled():
+        done.set_result(outcome)
 
 
 class Clients:
@@ -68,8 +110,8 @@ class Clients:
             async with asyncio.timeout(timeout_s) as limit:
                 if session.client is None:
                     await session.open(self.kind, self._host)
-                call, sent = bind(session.client, action, arguments), True
-                result, usable = await session.call(call), True
+                (method, is_async), sent = session.method(action, arguments), True
+                result, usable = await session.call(partial(method, *arguments), on_loop=is_async), True
                 self.dials.look()
                 return "ok", result
         except WrongAdapter:

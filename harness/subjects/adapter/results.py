@@ -42,8 +42,8 @@ class Flags:
         return False if result is False else None
 
 
-def checked(op: Op, result: Any, host: Host) -> Any:
-    """Return the value for the history.  Raises WrongAdapter."""
+def checked(op: Op, result: Any, host: Host | None) -> Any:
+    """Return the value for the history.  Only an operation without an object needs `host`.  Raises WrongAdapter."""
     type, action = op.type, op.action
     if not has_result(op):
         if result is False and op.void and action != "delete":  # many libraries say so that the key was absent
@@ -51,7 +51,7 @@ def checked(op: Op, result: Any, host: Host) -> Any:
         return None
     if type in BUNDLED and action == "read":
         return _as(BUNDLED[type].read.shape, result, action, BUNDLED[type].read.rule)
-    names = {node.ip: node.name for node in host.nodes}
+    names = {node.ip: node.name for node in (host.nodes if host and not type else ())}
     if (type, action) == ("", "members"):
         members = _as(list[str], result, action, "members are a list of names or IP addresses")
         return sorted({names.get(member, member) for member in members})
