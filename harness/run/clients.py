@@ -99,6 +99,8 @@ class Client:
         self._processes = 0
         self._queue: deque[Batch] = deque()
         self._closed = False
+        self._paced = False  # whether the queue also has requests whose time has not come
+        self._wakes_at = -1
         self._known: dict[str, Any] = {}
         self._current: Batch = ()
         self._workload = workload_of(None)  # that of the current request
@@ -116,9 +118,23 @@ class Client:
         self._queue.append(request)
         self.go_on()
 
+    def follow(self, requests: Iterable[Batch]) -> None:
+        """Take all planned requests at once.  A busy client then needs no timer, so overload costs nothing."""
+        self._paced = True
+        self._queue.extend(sorted(requests, key=lambda request: request[0].at_ns))
+        self._wake_at(self._queue[0][0].at_ns)
+
+    def _wake_at(self, at_ns: int) -> None:
+        if at_ns != self._wakes_at:
+            self._wakes_at = at_ns
+            self._backend.call_at(at_ns, self.go_on)
+
     def go_on(self) -> None:
         """Begin the next queued request, unless the client is busy or paused."""
         while self._queue and not self._current and not self._pauses.nodes.get(self._node_for(self._queue[0][0])):
+            if self._paced and (at_ns := self._queue[0][0].at_ns) > self._backend.now():
+                self._wake_at(at_ns)
+                return
             self._invoke(self._queue.popleft())
 
     def _node_for(self, operation: PlannedOperation) -> int:
@@ -138,7 +154,8 @@ class Client:
     def close(self) -> int:
         """Begin no more operations.  Return how many queued operations were dropped."""
         self._closed = True
-        abandoned = sum(len(request) for request in self._queue if not request[0].closed)
+        now = self._backend.now()
+        abandoned = sum(len(batch) for batch in self._queue if not batch[0].closed and batch[0].at_ns <= now)
         self._queue.clear()
         return abandoned
 
@@ -277,17 +294,30 @@ class Clients:
         self._clients: dict[str, Client] = {}
         self._waited_for: dict[str, Client] = {}
 
-    def schedule(self, operations: Iterable[PlannedOperation], wanted: Callable[[Batch], bool] = bool) -> None:
-        """Let each operation begin at its time, if it is still `wanted` then."""
+    def schedule(
+        self, operations: Iterable[PlannedOperation], wanted: Callable[[Batch], bool] = bool, *, real_time: bool = False
+    ) -> None:
+        """Let each operation begin at its time, if it is still `wanted` then.
+
+        In virtual time, an open load has one timer for each request, because their order is part of a replay.
+        """
 
         def offer(batch: Batch) -> None:
             if wanted(batch):
                 self.named(batch[0].client).offer(batch)
 
-        for batch in requests_of(operations):
-            self._backend.call_at(batch[0].at_ns, partial(offer, batch))
+        batches = requests_of(operations)
+        paced = {batch[0].client for batch in batches if wanted is bool and (real_time or batch[0].closed)}
+        followed: dict[str, list[Batch]] = {}
+        for batch in batches:
+            if batch[0].client in paced:
+                followed.setdefault(batch[0].client, []).append(batch)
+            else:
+                self._backend.call_at(batch[0].at_ns, partial(offer, batch))
             if batch[0].leader and self._following:
                 self._following.start()
+        for name, requests in followed.items():
+            self.named(name).follow(requests)
 
     def pause_holder(self) -> Future[int]:
         """Pause the clients of the node on which a client next begins a turn, and return this node."""

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from harness.backends.backend import Backend
+from harness.backends.registry import has_virtual_time
 from harness.plan.limits import SECOND
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan
@@ -86,7 +87,7 @@ class Runner:
 
     async def _planned_load(self) -> None:
         self.faults.schedule()
-        self.clients.schedule(self.plan.operations)
+        self.clients.schedule(self.plan.operations, real_time=not has_virtual_time(self.backend.name))
         self._show_progress()
         await until(self.backend, self.plan.load_ns)
 
