@@ -69,7 +69,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         writers += len(writing)
         late += _late_writes(holds)
     unknown = [f"{writers} holders have written, at least 2 are needed"] if writers < 2 else []
-    figures = {"holders": writers, "late_writes": late}
+    figures = {"holders": writers, "late_writes": late} | ({"too_few_answers": True} if unknown else {})
     return result(NAME, anomalies, unknown=unknown, notes=[] if late else [NOT_TESTED], figures=figures)
 
 
@@ -125,7 +125,7 @@ def _stale_tokens(holds: list[_Hold]) -> Iterator[Anomaly]:
 
 
 def _running_max(holds: list[_Hold], key: _Bound) -> list[_Hold]:
-    return list(accumulate(holds, lambda best, hold: max(best, hold, key=lambda hold: key(hold) or 0)))
+    return list(accumulate(holds, lambda best, hold: hold if (key(hold) or 0) > (key(best) or 0) else best))
 
 
 def _late_writes(holds: list[_Hold]) -> int:

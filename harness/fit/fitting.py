@@ -34,6 +34,8 @@ LARGE_REGISTERS, LARGE_REGISTER_BYTES = 24, 8000
 """These stand in for a set of large values.  They are few, because each is read within the deadline."""
 KEYS_PER_NODE = 12
 """If owned keys stand in for a type.  Some of so many are not written again after a fault, which would hide a loss."""
+TURNS_RATE = 60.0
+"""If a lock stands in for a type, each node has one client.  Many slow ones would each hold it for most of the run."""
 RESTART_S = 2.0
 """The time for a real node to start and to take writes again, before its next power loss."""
 OTHER_TYPES = 0.3
@@ -109,6 +111,8 @@ class Fitting:
             keys = KEYS_PER_NODE if has[chosen].owned else 1
             if spec.value_bytes and has[chosen].linearizable:
                 keys, spec = LARGE_REGISTERS, replace(spec, value_bytes=max(spec.value_bytes, LARGE_REGISTER_BYTES))
+            if has[chosen].turn:
+                spec = replace(spec, clients=None, rate=max(spec.rate, TURNS_RATE))
             removes = (spec.removes or min(REMOVES, (1 - spec.reads) / 2)) if has[chosen].removes else 0.0
             workloads[index] = replace(
                 spec, type=chosen, removes=removes, objects=spec.objects if chosen in WORKLOADS else keys

@@ -165,10 +165,9 @@ def run_seed(
 def _is_idle(verdict: Verdict) -> bool:
     """Whether the run is unknown because too few operations succeeded.  `convergence` may follow from that."""
     unknown = {found.checker: found for found in verdict.results if found.validity == "unknown"}
-    if "exposure" in unknown and not unknown["exposure"].figures.get("too_few_answers"):
-        return False
     causes = unknown.keys() - {"convergence"}
-    return verdict.validity == "unknown" and bool(causes) and causes <= {"progress", "exposure"}
+    idle = (name == "progress" or unknown[name].figures.get("too_few_answers") for name in causes)
+    return verdict.validity == "unknown" and bool(causes) and all(idle)
 
 
 def run_batch(

@@ -64,5 +64,12 @@ def test_a_stale_holder_shrinks_to_two_turns_and_the_pause(tmp_path):
     assert len(shrinker.plan.faults) == 1
 
 
+def test_a_lease_that_stands_in_for_a_register_changes_hands_often(tmp_path):
+    source = Path(__file__).with_name("lease_server.py").read_text()
+    where = Where(subject=read_subject(a_program(tmp_path, source, type="lease")))
+    plan = plan_for(read_campaign(bundled()["swarm-consensus"]), 0, where, source="x")
+    assert sum(op.action == "release" and op.client == "w0c0" for op in plan.operations) >= 15
+
+
 def test_a_short_sweep_begins_with_the_paused_holders():
     assert min(map(read_campaign, bundled().values()), key=_rank).name == "lease"
