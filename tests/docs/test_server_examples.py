@@ -27,7 +27,8 @@ def plan_of(campaign, subject):
 def test_an_adapter_is_one_page_and_fits_its_campaigns(name):
     for run in TABLE[name]["runs"]:
         subject = read_subject(EXAMPLES / name / run.get("subject", "subject.toml"))
-        assert len(subject.adapter_file.read_text().splitlines()) <= (50 if subject.is_asyncio else 80)
+        files = {subject.on_node(role.nodes[0]).adapter_file for role in subject.layout} | {subject.adapter_file}
+        assert sum(len(file.read_text().splitlines()) for file in files) <= (50 if subject.is_asyncio else 80)
         assert lacks(plan_of(run["campaign"], subject), subject) == []
 
 
