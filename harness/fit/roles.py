@@ -7,6 +7,7 @@ role that it hits.  A fault that finds no nodes or links is left out, and a camp
 from __future__ import annotations
 
 from collections.abc import Sequence
+from math import inf
 from random import Random
 
 from msgspec.structs import replace
@@ -22,6 +23,9 @@ from harness.plan.limits import SECOND
 
 TRANSIENT = ("kill", POWER_LOSS, "pause", "skew", "disk", "slow-disk", "disconnect", "upgrade")
 """A node comes back from these with all that it has synced.  After other faults on nodes, its peers must stand in."""
+STOPS = ("partition", "kill", POWER_LOSS, "pause")
+GAP_S = 0.25
+"""A shorter time between two faults lets no client through."""
 
 
 class Unfit(Exception):
@@ -63,6 +67,8 @@ def onto_roles(campaign: Campaign, roles: Sequence[Role], seed: int) -> tuple[Ca
     lost_kinds = {word_for(spec) for spec, _ in lost if spec.required}.difference(map(word_for, faults))
     if lost and not swarm and (not faults or (lost_kinds and not any(spec.required for spec in faults))):
         raise Unfit((required or [lost[0][1]])[0])
+    if len(roles[0].nodes) < 3 and size > 1 and _leave_no_gap(faults, campaign.load_s):
+        raise Unfit("its faults leave no gap, so it needs a majority of the first role that serves meanwhile")
     takers = loaded(roles, range(size))
     workloads = tuple(
         replace(
@@ -81,6 +87,23 @@ def onto_roles(campaign: Campaign, roles: Sequence[Role], seed: int) -> tuple[Ca
         swarm=swarm,
     )
     return fitted, [f"no {why}" for _, why in lost]
+
+
+def _leave_no_gap(faults: Sequence[FaultSpec], load_s: float) -> bool:
+    """Whether required faults that can each stop a single server follow each other for half of the load."""
+    spans = [
+        (start, start + spec.duration_s if spec.duration_s else load_s)
+        for spec in faults
+        if spec.required and word_for(spec) in STOPS
+        for start in ((spec.start_s or 0) + repeat * (spec.every_s or 0) for repeat in range(spec.times))
+    ]
+    begin, end = 0.0, -inf
+    for start, stop in sorted(spans):
+        if start > end + GAP_S:
+            begin, end = start, stop
+        elif 2 * ((end := max(end, stop)) - begin) >= load_s:
+            return True
+    return False
 
 
 def _moved(spec: FaultSpec, written: int, roles: Sequence[Role], seed: int) -> FaultSpec:
@@ -120,7 +143,8 @@ def _on_nodes(spec: NodesSpec, written: int, roles: Sequence[Role], random: Rand
     if not transient:
         among = [role for role in among if role is roles[0] and len(role.nodes) >= 3]
         if not among:
-            raise FaultError("", "it needs three nodes of the first role, so that a majority stays")
+            why = "it needs three nodes of the first role, so that a majority stays"
+            raise Unfit(f"{word}: {why}") if spec.required else FaultError("", why)
     role = roles[0] if spec.leader else random.choice(among)
     count = len(role.nodes)
     minority = min(hit, max(1, (count - 1) // 2))

@@ -248,6 +248,8 @@ def _as_server(subject: Subject) -> Subject:
         roles[name] = msgspec.structs.replace(table, is_asyncio=table.is_asyncio or has_start)
     is_asyncio = _has_start(subject, subject.adapter, source, "adapter") or subject.is_asyncio
     is_asyncio = all(table.is_asyncio for table in roles.values()) if roles else is_asyncio
+    is_mixed = len({table.is_asyncio for table in roles.values()}) > 1
+    require(not (is_mixed and subject.image), source, "image", "cannot run a role that is an asyncio program")
     has_user = subject.user or any(table.user for table in roles.values())
     require(not (has_user and subject.image), source, "user", "stands beside image, which names its own user")
     require(len({*subject.ports.values()}) == len(subject.ports), source, "ports", "a port has two names")

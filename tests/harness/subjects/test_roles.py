@@ -181,6 +181,13 @@ def test_bundled_campaigns_fit_a_single_server_or_say_why_not(tmp_path):
         assert any(why in reason for reason in lacking(bundled(name, single), "local", single)[0])
 
 
+def test_faults_without_a_gap_need_a_majority_that_serves(tiers, tmp_path):
+    assert not bundled("lagging-follower", tiers).unsuited
+    lone = a_server(tmp_path, toml="roles.db = { load = false }\nroles.worker = { nodes = 3 }")
+    assert "leave no gap" in bundled("lagging-follower", lone).unsuited
+    assert not bundled("halves", lone).unsuited
+
+
 def two_tiers(directory, store):
     for name, source in (("store", STORE), ("front", FRONT), ("server", AS_SERVER)):
         (directory / f"{name}.py").write_text(source)
