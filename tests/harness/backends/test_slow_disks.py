@@ -16,7 +16,9 @@ from tests.harness.aio.programs_here import a_program, run_alone
 from tests.harness.backends.test_real_churn import anomalies, proofs
 from tests.harness.namespaces.servers_here import a_server, needs_namespaces
 
-needs_strace = pytest.mark.skipif(not strace().ok, reason=f"needs strace: {strace().seen}")
+needs_strace = pytest.mark.skipif(
+    not strace().ok, reason=f"needs root or the right to trace, and strace: {strace().seen}"
+)
 PROGRAM = """
 import os
 
