@@ -111,6 +111,7 @@ def test_the_campaigns_cover_the_sizes_and_the_faults():
     campaigns.append(read_campaign(ROOT / "docs/examples/etcd/toxics.toml"))  # a toxic names a port of its subject
     kinds = {type(fault).__name__ for campaign in campaigns for fault in campaign.faults}
     assert kinds == {kind.spec.__name__ for kind in KINDS.values()}
+    campaigns += [read_campaign(bundled()["damaged-files"]).drawn(seed, "")[0] for seed in range(20)]
     fates = {fault.disk for campaign in campaigns for fault in campaign.faults if hasattr(fault, "disk")}
     assert fates == {"keep", "lose-unsynced", "torn", "wipe", "bit-flip", "truncated", "lost-file"}
 
