@@ -3,7 +3,7 @@
 from redis.asyncio import Redis
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
-from redis.exceptions import LockNotOwnedError
+from redis.exceptions import LockNotOwnedError, RedisError
 
 from knhk import Refused
 
@@ -20,12 +20,21 @@ class Worker:
     async def ready(self):
         return await self.redis.ping()
 
+    async def _lock(self, key):
+        try:  # a request that was never sent has a known outcome; many unknown ones would explain any lost write
+            await self.redis.ping()
+        except RedisError as error:
+            raise Refused(f"no connection: {error}") from None
+        return self.redis.lock(key)
+
     async def acquire(self, key, owner):
-        if not await self.redis.lock(key).acquire(blocking=False, token=str(owner)):
+        lock = await self._lock(key)
+        if not await lock.acquire(blocking=False, token=str(owner)):
             raise Refused("the lock is held")
 
     async def release(self, key, owner):
+        lock = await self._lock(key)
         try:  # the owner is the token, so a restarted worker can release, too
-            await self.redis.lock(key).do_release(str(owner).encode())
+            await lock.do_release(str(owner).encode())
         except LockNotOwnedError:
             raise Refused("not the holder") from None
