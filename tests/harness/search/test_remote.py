@@ -2,9 +2,11 @@
 
 import threading
 import time
+from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from unittest.mock import Mock
 
 import psutil
 import pytest
@@ -15,9 +17,10 @@ from harness.fit.fit import Where
 from harness.plan.campaign import parse_campaign
 from harness.run.store import HISTORY, RunDirectory
 from harness.run.where import where_to
-from harness.search import remote_worker
+from harness.search import remote, remote_worker
 from harness.search.remote import unpack
 from harness.search.remote_worker import HARNESS, digests, examine, run_and_pack
+from harness.search.results import Swept
 from harness.search.seed import SeedResult
 from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID, BadInput
 from tests.harness.search.test_timed_sweep import TINY
@@ -115,3 +118,16 @@ def only_once(next_batch):
         return next_batch(self, course, left_s)
 
     return last_batch
+
+
+def test_a_worker_that_cannot_start_the_nodes_is_avoided_only_if_another_can(tmp_path):
+    pytest.importorskip("distributed")
+    what, machines = ("tiny", "local"), remote.RemoteMachines(None, [], tmp_path, Swept(), None)
+    for address in "ab":
+        machines._workers[address] = remote._Worker(address, 1, None, remote_worker.Abilities({what: ""}, {}))
+    avoided = []
+    for worker in machines._workers.values():
+        worker.tasks[future := Future()] = Mock(**{"result.side_effect": BadInput("tiny", "", "no such program")})
+        machines._collect(worker, gone=False)
+        avoided.append((machines.avoid(future.exception(), what), worker.can(what)))
+    assert avoided == [(True, False), (False, True)]
