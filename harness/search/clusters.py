@@ -121,7 +121,8 @@ class ClusterLoop(Loop):
         if queue is self._batches and not future.cancelled():
             if (error := future.exception()) is None:
                 (run,) = future.result()
-                if reason := "neighbours" if run.in_doubt and guest.had_neighbours else run.retry:
+                reason: RetryReason | None = "neighbours" if run.in_doubt and guest.had_neighbours else run.retry
+                if reason is not None:
                     job.course.spent_s += run.wall_s
                     self._undecided[job.name] = run
                     return self._try_alone(job, reason, run.kept)

@@ -167,7 +167,7 @@ class RemoteMachines:
     def _welcome(self, worker: _Worker, abilities: Abilities) -> None:
         worker.abilities = abilities
         for backend, faults in abilities.faults.items():
-            self._swept.coverage.allow(backend, faults)
+            self._swept.coverage.allow(backend, dict(faults))
         able = sum(not reason for reason in abilities.reasons.values())
         say(f"dask worker {worker.address} can run {able} of {len(abilities.reasons)} campaigns", file=sys.stderr)
 
