@@ -9,7 +9,7 @@ import msgspec
 from harness.explain.schedule import folded
 from harness.nightly.night import Part
 from harness.report.html import SIGNS, Markup, asset, command, data, joined, lines, page, table, tag, validity
-from harness.report.nights import Compared, by_urgency, sign
+from harness.report.nights import LEGEND, Compared, by_urgency, sign
 from harness.report.overview import (
     Failure,
     Overview,
@@ -58,6 +58,7 @@ def _parts(night: Compared) -> Iterator[Markup]:
     parts, skipped = by_urgency(night.parts)
     yield tag("h2", "What ran")
     yield table(["part", "result"], map(_part, parts))
+    yield tag("p", LEGEND, class_="soft")
     if skipped:
         reasons = tag("ul", *(tag("li", f"{part.name}: {part.said}") for part in skipped))
         yield tag("details", tag("summary", f"Skipped campaigns, for {count(len(skipped), 'reason')}"), reasons)

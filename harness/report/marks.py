@@ -238,7 +238,8 @@ def _faults(evidence: Evidence, begin: int, end: int) -> list[Mark]:
         if event.stage == "injected":
             spans[event.fault] = [Mark(event.t, "injected", (_what(evidence, entry),), fault=entry.id, line=line)]
         elif event.stage in ("lifted", "skipped") and event.fault in spans:
-            text = "the clock stays wrong" if event.stage == "lifted" and entry.id in lasting else "end"
+            lasts = event.stage == "lifted" and entry.id in lasting
+            text = "the clock stays wrong" if lasts else f"end of {_what(evidence, entry)}"
             spans[event.fault].append(Mark(event.t, "lifted", (text,), fault=entry.id, line=line))
     near = [one for one in spans.values() if one[0].t <= end and one[-1].t >= begin]
     return [mark for one in near[:FAULTS_MAX] for mark in one]
@@ -253,7 +254,7 @@ def _what(evidence: Evidence, fault: FaultEntry) -> str:
 
 def _sides(evidence: Evidence, fault: FaultEntry) -> str:
     """The nodes on each side of a cut, such as ": 0 1 | 2 3".  Empty if the fault does not divide the nodes."""
-    if fault.fault != "cut":
+    if fault.fault != "cut" or "|" in fault.what:  # a partition into named groups has its sides already
         return ""
     cut = {frozenset(link) for link in fault.links}
     sides: list[list[int]] = []

@@ -16,6 +16,7 @@ from harness.report.stored import NOT_RECORDED
 NIGHTS_MAX = 30
 """Earlier nights are not compared."""
 SIGNS = {True: "✓", False: "✗", None: "–"}
+LEGEND = "✗ failed. ✓ passed. ◐ passed, but the time was too short for a part of it. – has no verdict."
 
 
 class Trend(msgspec.Struct, frozen=True):

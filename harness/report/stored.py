@@ -11,12 +11,13 @@ from typing import NamedTuple
 import msgspec
 
 from checkers.evidence.evidence import Evidence
-from checkers.history import FIRST_LINE, Header, HistoryError, SubjectEntry
+from checkers.history import FIRST_LINE, Header, History, HistoryError, SubjectEntry
 from checkers.service.crashes import TASK_FAILED
 from checkers.verdict import Anomaly, CheckResult, Verdict
 from harness.backends.simulator.messages import Messages
+from harness.explain.event_words import EventWords
 from harness.explain.render import failing_anomalies
-from harness.explain.schedule import EVENTS_SHOWN, SHRINK_BADLY, fingerprint, schedule_lines, size
+from harness.explain.schedule import EVENTS_SHOWN, SHRINK_BADLY, final_lines, fingerprint, schedule_lines, size
 from harness.explain.untested import NOT_TESTED
 from harness.plan.plan import Plan
 from harness.plan.reading import decode, read_bytes
@@ -74,8 +75,15 @@ class StoredRun(NamedTuple):
 
     @property
     def schedule(self) -> list[str]:
-        """The smallest schedule as lines of text, folded if it is long.  Empty if there is none."""
-        return [one.strip() for one in schedule_lines(self.smallest.plan)] if self.smallest is not None else []
+        """The smallest schedule as lines of text with its results, folded if it is long.  Empty if there is none."""
+        if self.smallest is None:
+            return []
+        plan, evidence, anomaly = self.smallest.plan, self.smallest.evidence, first_anomaly(self.smallest)
+        if evidence is None or anomaly is None:
+            return [line.strip() for line in schedule_lines(plan)]
+        words = EventWords(History(evidence.header, evidence.events))
+        lines = [*schedule_lines(plan, words, cited=anomaly.events), *final_lines(words, anomaly.events)]
+        return [line.strip() for line in lines]
 
     @property
     def is_shrunk(self) -> bool:

@@ -46,7 +46,12 @@ def lost_write(tmp_path_factory):
 
 def test_a_lost_write_is_acknowledged_before_the_power_loss(lost_write):
     shown = "|".join(labels(run_page(read_run(lost_write))))
-    assert re.search(r"^add \d+\|.*acknowledg.*power loss.*final read.*returns \{\}", shown)
+    assert re.search(r"^add \d+\|.*acknowledg.*\|kill by power loss.*end of kill.*final read.*returns \{\}", shown)
+
+
+def test_the_schedule_of_the_index_has_the_results(lost_write):
+    schedule = read_run(lost_write).schedule
+    assert schedule[0].endswith(": done") and schedule[-1].endswith("read gset0: {}")
 
 
 def test_the_legend_has_the_signs_in_use_and_the_cross_means_only_invalid(lost_write):
