@@ -22,7 +22,7 @@ from harness.report.marks import Mark, marks_of
 from harness.report.messages import LOST, chosen, during, listing, message_marks
 from harness.report.overview import count
 
-PAGE, GUTTER, HEAD, GAP, LINE = 1120, 96, 34, 6, 15
+PAGE, GUTTER, HEAD, ROW, WIDE_ROW, LINE, GAP = 1120, 96, 34, 45, 30, 15, 6
 COLUMN_MIN, COLUMN_MAX = 146, 340
 COLUMNS_MAX = (PAGE - GUTTER) // COLUMN_MIN
 LABEL, LETTER, SMALL_LETTER, LINES_MAX = 26, 8.4, 7.0, 5
@@ -115,7 +115,7 @@ def _extent(mark: Mark, bands: dict[Mark, _Band], column: int) -> tuple[int, int
     lines = len(bands[mark].lines if mark in bands else mark.lines if mark.node is None else _wrapped(mark, column))
     if mark.kind == "send":
         return LINE * lines + GAP, GAP
-    half = LINE * lines // 2 + GAP + (2 if mark.node is None else 0)
+    half = (WIDE_ROW + LINE * (lines - 1) if mark.node is None else ROW + LINE * (lines - 2)) // 2
     return half, half
 
 
@@ -212,7 +212,9 @@ def _bands(evidence: Evidence, marks: list[Mark], x: dict[int, int], column: int
 
 def _shades(bands: dict[Mark, _Band], y: dict[Mark, float], end: int) -> Iterator[Markup]:
     """Yield a rectangle for each fault.  It shades the columns of the fault while the fault is in force."""
-    lifted = {one.fault: y[one] + 12 for one in bands if one.kind == "lifted"}
+    lifted = {
+        one.fault: y[one] + 4.5 + LINE * len(band.lines) / 2 for one, band in bands.items() if one.kind == "lifted"
+    }
     for mark, (_, parts, lines) in bands.items():
         if mark.kind == "injected":
             top, bottom = y[mark] - 6 - LINE * len(lines) / 2, lifted.get(mark.fault, end)

@@ -128,7 +128,7 @@ def test_the_report_is_also_json_and_markdown(store):
     directory = write_report(store).parent
     (failure,) = json.loads((directory / "report.json").read_text())["failures"]
     summary = (directory / "summary.md").read_text()
-    assert failure["name"] == "wrong-value" and len(failure["schedule"]) == 2
+    assert failure["name"] == "wrong-value" and [line.count(": done") for line in failure["schedule"]] == [1, 1, 0, 0]
     assert failure["repeat"] in summary and "| baseline | sim | 1 | 1 | 0 |" in summary
 
 
