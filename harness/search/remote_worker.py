@@ -66,8 +66,8 @@ def digests(courses: Iterable[tuple[Campaign, Where]]) -> dict[str, str]:
         subject = where.subject
         folders.update(subject.python_path, campaign.python_path)
         if subject.file is not None:
-            named = (subject.file.parent / name for name in (subject.adapter, *subject.command) if name[:1] != "/")
-            files.update([subject.file, *filter(os.path.isfile, named)])
+            named = [subject.file.parent / word for word in subject.command if word[:1] != "/"]
+            files.update(filter(os.path.isfile, [subject.file, subject.adapter_file, *named]))
     files.update(file.resolve() for folder in folders for file in Path(folder).glob("*.py"))
     ours = sorted(file for package in PACKAGES for file in (ROOT / package).rglob("*.py"))
     return {HARNESS: _digest(ours)} | {str(file): _digest([file]) for file in sorted(files)}
