@@ -12,16 +12,14 @@ from faults.kinds.member import Member
 from faults.kinds.pause_holder import PauseHolder
 from faults.kinds.small_frames import SmallFrames
 from faults.kinds.toxic import PortToxic
-from harness.backends.local.machines import LocalMachines
-from harness.backends.local.processes import Process
 from harness.backends.namespaces.control import AdapterControl
+from harness.backends.namespaces.holders import OnClientProcesses
 from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.namespaces.toxics import OnToxics
 from harness.backends.real import handlers
 from harness.backends.real.churn import Holds
 from harness.backends.real.frame_limit import OnSmallFrames
 from harness.backends.real.handler import Handler
-from harness.backends.real.holders import OnHolders
 
 
 class OnPackets(Handler):
@@ -57,14 +55,6 @@ class OnMembers(Holds):
         cast(AdapterControl, self.control).joined |= dict.fromkeys(fault.nodes, fault.members)
         await self.take_back(name, fault)
         return {}
-
-
-class OnClientProcesses(OnHolders):
-    def clients_of(self, node: int) -> Process | None:
-        return cast(AdapterControl, self.control).clients_of(node)
-
-    def is_node(self, process: Process, node: int) -> bool:
-        return process is cast(LocalMachines, self.machines).processes.get(node)
 
 
 HANDLERS: handlers.Handlers = {

@@ -42,7 +42,6 @@ from harness.backends.real.contract import ContractControl
 from harness.backends.real.disk_faults import OnDisks, OnRestores, OnSlowDisks
 from harness.backends.real.frame_limit import OnSmallFrames
 from harness.backends.real.handler import Handler, Means, seen_on
-from harness.backends.real.holders import OnHolders
 from harness.backends.real.proof import CountedProof, LinkProof, ObservedProof
 from harness.backends.real.twins import OnTwins
 from harness.backends.real.wiring import Relay
@@ -155,6 +154,19 @@ class OnPauses(Handler):
 
     async def take_back(self, name: str, fault: Pause) -> None:
         await self.states.undo_each(fault.nodes, partial(self.states.let_go, name))
+
+
+class OnHolders(Handler):
+    """Under the node contract, the clients are the run's own.  These already send nothing during their pause."""
+
+    async def inject(self, name: str, fault: PauseHolder) -> Proof:
+        return {}
+
+    async def lift(self, name: str, fault: PauseHolder) -> Proof:
+        return {"bites": 1}
+
+    async def take_back(self, name: str, fault: PauseHolder) -> None:
+        pass
 
 
 class OnKills(Handler):

@@ -4,32 +4,28 @@ from __future__ import annotations
 
 import asyncio
 import signal
+from typing import cast
 
 from faults.fault import Proof
 from faults.kinds.pause_holder import IN_NODE, PauseHolder
+from harness.backends.local.machines import LocalMachines
 from harness.backends.local.processes import Process, stop_or_continue
+from harness.backends.namespaces.control import AdapterControl
 from harness.backends.real.handler import Handler, Means
 from harness.support.errors import HostError
 
 WAIT_S = 5.0
 
 
-class OnHolders(Handler):
+class OnClientProcesses(Handler):
     def __init__(self, means: Means) -> None:
         super().__init__(means)
         self._stopped: dict[str, Process] = {}
 
-    def clients_of(self, node: int) -> Process | None:
-        """Return the process in which the node's clients run.  Under the node contract, they are the harness's own."""
-        return None
-
-    def is_node(self, process: Process, node: int) -> bool:
-        return False
-
     async def inject(self, name: str, fault: PauseHolder) -> Proof:
-        if (process := self.clients_of(fault.node)) is None:
-            return {}
-        if self.is_node(process, fault.node):
+        if (process := cast(AdapterControl, self.control).clients_of(fault.node)) is None:
+            raise HostError("the clients' process does not run")
+        if process is cast(LocalMachines, self.machines).processes.get(fault.node):
             return IN_NODE
         self._stopped[name] = process
         await self._signal(process, signal.SIGSTOP)
