@@ -123,7 +123,8 @@ class _Check:
         if (
             self._subject.kind.own_clients and self._subject.networked and self._nodes > 1
         ):  # a class may need no messages, as one that makes ids
-            remedy = "give each node its peers, and let it listen on node.ip; for a single server, use --nodes 1"
+            single = "for a single server, use --nodes 1, and put nodes = 1 into the subject's file"
+            remedy = f"give each node its peers, and let it listen on node.ip; {single}"
             alone = [f"no node sent a packet to another: {remedy}"]
             working.append(tell("packets", alone if traffic and not any(traffic) else []))
         return all(working)
