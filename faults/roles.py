@@ -17,6 +17,7 @@ from faults.grudges import groups
 from faults.kinds import ALIASES, KINDS, kind_of
 from faults.kinds.kill import POWER_LOSSES, KillSpec
 from faults.kinds.kind import BaseFault, BaseSpec, FaultError, LinksFault, LinksSpec, NodesFault, NodesSpec, some_links
+from faults.kinds.pause_holder import PauseHolderSpec
 
 POWER_LOSS = "power-loss"
 _WORD_OF = {kind: word for word, kind in ALIASES.items()}
@@ -84,6 +85,9 @@ def role_named(roles: Sequence[Role], name: str) -> Role:
 
 def draw_among(spec: BaseSpec, roles: Sequence[Role], regions: Sequence[str], random: Random) -> tuple[BaseFault, str]:
     """Do what `spec.draw` does, in a cluster that may have roles.  Raises FaultError or ValueError."""
+    for taker in roles if isinstance(spec, PauseHolderSpec) else ():
+        if taker.load and not (taker.allows("pause") or taker.allows(word_for(spec))):
+            raise FaultError("", f'may hit the role {taker.name}, which does not have "pause" in faults')
     if not isinstance(spec, NodesSpec | LinksSpec) or not (roles or spec.role):
         return spec.draw(regions, random)
     role, word = role_named(roles, spec.role) if spec.role else None, word_for(spec)

@@ -136,6 +136,7 @@ def test_the_leader_is_of_the_first_role(tiers):
         ({"faults": [{"fault": "pause", "nodes": [3]}]}, 'role proxy, which does not have "pause"'),
         ({"faults": [{"fault": "kill", "role": "proxy", "leader": True}]}, "first role, db"),
         ({"faults": [{"fault": "kill", "role": "proxy", "pick": 3}]}, "3 of 2 nodes"),
+        ({"faults": [{"fault": "pause-holder"}]}, "may hit the role proxy"),
         ({"swarm": {"role": "web"}}, "swarm.role: no role"),
         ({"swarm": {"role": "witness"}}, "swarm.kinds: no role has"),
     ],
