@@ -125,7 +125,10 @@ def _stale_tokens(holds: list[_Hold]) -> Iterator[Anomaly]:
 
 
 def _running_max(holds: list[_Hold], key: _Bound) -> list[_Hold]:
-    return list(accumulate(holds, lambda best, hold: hold if (key(hold) or 0) > (key(best) or 0) else best))
+    def greater(best: _Hold, hold: _Hold) -> _Hold:
+        return hold if (key(hold) or 0) > (key(best) or 0) else best
+
+    return list(accumulate(holds, greater))
 
 
 def _late_writes(holds: list[_Hold]) -> int:
