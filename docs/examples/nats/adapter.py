@@ -8,6 +8,7 @@ from nats.js.errors import NoStreamResponseError, NotFoundError
 from knhk import Refused
 
 NO_MESSAGE = 10037
+BRIEF = {"ack_policy": "none", "mem_storage": True, "num_replicas": 1, "inactive_threshold": 1}
 
 
 def files(node):
@@ -58,16 +59,19 @@ class Client:
             raise Refused("no server listens for the stream") from None
 
     async def read(self, key):
-        """Read from any replica, up to the leader's last message.  So a replica that only lags loses nothing."""
+        """Read from one replica, up to the leader's last message.  So a replica that only lags loses nothing."""
         try:
             last = await self.js.get_last_msg("sets", f"sets.{key}")
         except NotFoundError as error:
             if error.err_code == NO_MESSAGE:
                 return set()
             raise
-        inbox = await self.connection.subscribe(self.connection.new_inbox())
-        brief = {"ack_policy": "none", "mem_storage": True, "num_replicas": 1, "inactive_threshold": 1}
-        await self.js.add_consumer("sets", filter_subject=last.subject, deliver_subject=inbox.subject, **brief)
+        while True:  # NATS puts each consumer on a random replica
+            to = self.connection.new_inbox()
+            consumer = await self.js.add_consumer("sets", filter_subject=last.subject, deliver_subject=to, **BRIEF)
+            if consumer.cluster.leader == self.node.name or not self.node.options.get("own_replica"):
+                break
+        inbox = await self.connection.subscribe(to)
         messages = [await inbox.next_msg()]
         while messages[-1].metadata.sequence.stream < last.seq:
             messages.append(await inbox.next_msg())

@@ -86,9 +86,8 @@ def test_a_long_run_of_another_campaign_leaves_the_second_worker_to_the_swarms()
 
 
 def test_ten_minutes_of_one_real_cluster_reach_the_campaigns_that_find_most():
-    campaigns = sorted(
-        map(campaign, bundled().keys() - {"swarm-gossip", "swarm-members"}), key=lambda one: (_rank(one), one.name)
-    )
+    general = [one for one in map(campaign, bundled()) if not one.swarm and not one.fit.keep_types]
+    campaigns = sorted([*general, campaign("swarm-consensus")], key=_rank)
     courses = [Course(one, Where("local"), iter(())) for one in campaigns]
     _favour_swarms(courses)
     work, order = _NewSeeds(courses, seconds=600), []
