@@ -126,3 +126,11 @@ def test_a_correct_raft_whose_followers_refuse_is_valid_under_dense_faults(tmp_p
     (tmp_path / "refusing_raft.py").write_text((EXAMPLES / "raft/raft.py").read_text().replace(taken, refusing))
     where = example("raft", python="refusing_raft:Node", file=tmp_path / "subject.toml", invariants=())
     assert swept(campaign("swarm-consensus"), where, [2, 3, 15, 17, 127]).passed == 5
+    assert swept(campaign("deposed-leader"), where, [0, 1]).passed == 2
+
+
+def test_a_leader_that_reads_without_a_quorum_is_found_when_it_is_deposed(tmp_path):
+    code = (EXAMPLES / "raft/raft.py").read_text()
+    (tmp_path / "lone_raft.py").write_text(code.replace("reads.append((self.round + 1,", "reads.append((0,"))
+    where = example("raft", python="lone_raft:Node", file=tmp_path / "subject.toml", invariants=())
+    assert swept(campaign("deposed-leader"), where, [0]).failed == {"invalid": 1}
