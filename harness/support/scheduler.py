@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pathlib import Path
+import os
 from typing import NamedTuple
 
 
@@ -16,7 +16,11 @@ class ThreadTimes(NamedTuple):
 def thread_times(pid: int, thread: int) -> ThreadTimes:
     """Return Linux's scheduler statistics for the thread with this native id; zeros if there are none."""
     try:
-        ran, waited, *_ = Path(f"/proc/{pid}/task/{thread}/schedstat").read_text().split()
+        file = os.open(f"/proc/{pid}/task/{thread}/schedstat", os.O_RDONLY)  # a run reads hundreds per second
+        try:
+            ran, waited, *_ = os.read(file, 256).split()
+        finally:
+            os.close(file)
         return ThreadTimes(int(ran), int(waited))
     except (OSError, ValueError):
         return ThreadTimes(0, 0)

@@ -86,10 +86,10 @@ class OwnLoad:
         found, processors = {}, set[int]()
         for pid, process in self._members.items():
             with suppress(psutil.Error, OSError), process.oneshot():
-                threads = [] if pid == os.getpid() else [thread.id for thread in process.threads()]
+                threads = [] if pid == os.getpid() else map(int, os.listdir(f"/proc/{pid}/task"))  # noqa: PTH208
                 times = {thread: thread_times(pid, thread) for thread in threads}
                 found[pid] = Usage(process.ppid(), int(sum(process.cpu_times()[:4]) * 1e9), times)
-                processors.update(process.cpu_affinity() or ())
+                processors.update(os.sched_getaffinity(pid))
         self.processors = processors
         return found
 
