@@ -5,10 +5,11 @@
 Other faults go on meanwhile, so a request can fail or have an unknown outcome.  These rules keep a correct system
 correct:
 
-- A disk is wiped only after a confirmed removal, and only once.  A joiner may have voted before it ends.
+- A disk is wiped only after a confirmed removal.  A joiner may have voted before it ends.
 - Only a minority is out at a time.  A further change waits, because an added node votes before it runs.
 - An unanswered request may still be on its way, and could undo the next change.  So its node must answer another one.
 - The node is excused from the first request until it is ready again.  A joiner that ends meanwhile is started again.
+  A wiped one is first replaced anew: it may have stored its old identity, as told by a peer that was cut off.
 
 After the heal, each step has a limited time.  If a request stays unconfirmed, the members are not known, and neither is
 the verdict.  A joiner that is not ready by then loses its excuse, and the checkers judge it.
@@ -86,14 +87,17 @@ class MemberChange:
     async def stop(self, _: object) -> Proof:
         if self._fault.back == "never":
             return {**self._counts}
+        await self._add()
+        starts = await self._join()
+        return {**self._counts, "starts": starts}
+
+    async def _add(self) -> None:
         await self._injection.apply(self._fault)
         await self._settle(REMOVE_MEMBER)
         if not await self._request(ADD_MEMBER, self._limit()):
             await self._start_node()  # the others may need its vote
             raise self._unconfirmed(ADD_MEMBER)
         self._faults.removed.discard(self._node)
-        starts = await self._join()
-        return {**self._counts, "starts": starts}
 
     async def _request(self, method: str, gives_up: Callable[[], bool]) -> bool:
         """Ask the members in turn until one confirms.  The node itself is asked, too: it may be the leader."""
@@ -141,8 +145,15 @@ class MemberChange:
             if not self._has_ended(since):
                 self._tell(EXPECTED, "it is a member again")
                 return starts
-            await self._injection.apply(replace(self._fault, back="kept"))
             await sleep(self._backend, RESTART_NS)
+            await (self._replace() if self._fault.back == "wiped" else self._injection.apply(self._fault))
+
+    async def _replace(self) -> None:
+        await self._settle(ADD_MEMBER)
+        if not await self._request(REMOVE_MEMBER, self._limit()):
+            raise self._unconfirmed(REMOVE_MEMBER)
+        self._faults.removed.add(self._node)
+        await self._add()
 
     async def _start_node(self) -> None:
         members = tuple(node for node in self._nodes if node == self._node or node not in self._faults.removed)
@@ -153,8 +164,10 @@ class MemberChange:
         return answer.outcome == "ok" and answer.value is not False
 
     def _has_ended(self, since: int) -> bool:
+        """Whether the joiner has crashed, or another fault has killed it and started it again."""
         events = self._recorder.history.events[since:]
-        return any(type(event) is NodeEvent and (event.node, event.name) == (self._node, "crashed") for event in events)
+        names = [event.name for event in events if type(event) is NodeEvent and event.node == self._node]
+        return "crashed" in names or names.count("started") > 1
 
     async def _ask(self, node: int, op: Op) -> Answer:
         done: Future[dict[int, Answer]] = Future()

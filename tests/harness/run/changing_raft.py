@@ -166,7 +166,10 @@ class Raft(asyncio.DatagramProtocol):
 
 
 async def start(node):
-    if node.joins and node.options.get("bug") == "cannot-join":
+    if node.joins and node.options.get("bug") == "old-identity" and not (node.shared / "misled").exists():
+        (node.shared / "misled").touch()
+        (node.data / "old-identity").touch()
+    if node.joins and (node.options.get("bug") == "cannot-join" or (node.data / "old-identity").exists()):
         raise RuntimeError("cannot join")
     raft = Raft(node)
     loop = asyncio.get_running_loop()

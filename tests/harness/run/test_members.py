@@ -111,6 +111,11 @@ def test_a_joiner_that_ends_even_after_the_heal_has_crashed(raft):
     assert [crash.node for crash in outcome.evidence.crashes] == [1] and len(told(outcome, "crashed")) > 2
 
 
+def test_a_joiner_that_has_stored_its_old_identity_is_replaced_anew(raft):
+    outcome = run(raft, with_faults(REPLACE), bug="old-identity")
+    assert outcome.verdict.validity == "valid" and told(outcome, "crashed") == [("crashed", 1)]
+
+
 def test_a_subject_without_the_methods_skips_the_campaign_aloud():
     for subject in (REFERENCE, read_subject(EXAMPLES / "raft/subject.toml")):
         assert f"{subject.name} has no add_member and remove_member" in needs(SWARM, Where(subject=subject), source="x")
