@@ -148,8 +148,8 @@ class WorkloadSpec(Shares, frozen=True, kw_only=True):
     `removes` are shares of these operations.  `stable` is the share of writes that ask for a certificate.  `quorum` is
     the share of reads that first reconcile with a quorum.  The clients are spread over `nodes`, by default over all
     correct nodes.  With `value_bytes`, each written value is a unique string of this size, so the state grows fast.
-    With `closed`, each client sends as fast as it gets answers, and `rate` is only a limit.  With `writers`, all but the
-    last so many clients leave out their writes.
+    With `closed`, each client sends as fast as it gets answers, and `rate` is only a limit.  With `writers`, only the
+    clients of the last so many `nodes` write.
     """
 
     type: str

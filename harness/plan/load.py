@@ -78,7 +78,7 @@ def plan_workload(
         own = nodes if route == "move" else [nodes[client % len(nodes)]]
         while at < load_ns and (draft := next(operations, None)):
             action, value, seen = draft
-            if client < clients - (spec.writers or clients) and not workload.is_read(action, value):
+            if spec.writers and client % len(nodes) < len(nodes) - spec.writers and not workload.is_read(action, value):
                 at += gap_ns
                 continue
             node, again = _nodes(client, action, own, moves)

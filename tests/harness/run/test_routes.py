@@ -44,8 +44,8 @@ def test_clients_move_unless_the_table_or_the_workload_says_stay():
     assert nodes_a_client(cursors) == 1 and not any(op.leader for op in cursors)
 
 
-def test_only_the_last_clients_write_if_the_table_has_writers():
-    operations = [op for op in plan(type="register", clients=4, writers=1, route="stay").operations if op.object]
+def test_only_the_clients_of_the_last_nodes_write_if_the_table_has_writers():
+    operations = [op for op in plan(type="register", clients=8, writers=1, route="stay").operations if op.object]
     assert {op.node for op in operations if op.action != "read"} == {3}
     assert {op.node for op in operations} == {0, 1, 2, 3}
 
