@@ -41,6 +41,8 @@ LARGE_S = 60.0
 """A large campaign that was not named begins no run in the last LARGE_S, so that the sweep ends in time."""
 LARGE_SHARE = 4
 """A large campaign gets the time of so many short ones."""
+FIRST_SHARE = 8
+"""On real nodes, a `first` campaign gets the time of so many others.  Its bugs may show only in some of its runs."""
 SHRINK_SHARE = 0.25
 SWARM_SHARE = 0.8
 """The share of the time for swarms, which find most bugs."""
@@ -112,11 +114,13 @@ def _rank(campaign: Campaign) -> tuple[bool, bool, bool]:
     return fit.enabled, not fit.first, not (fit.keep_types if fit.first else aimed)
 
 
-def _is_due(course: Course) -> bool:
-    return course.campaign.fit.first and not course.begun and not has_virtual_time(course.where.backend)
+def _is_first(course: Course) -> bool:
+    return course.campaign.fit.first and not has_virtual_time(course.where.backend)
 
 
 def _favour_swarms(courses: Sequence[Course]) -> None:
+    for course in filter(_is_first, courses):
+        course.weight = FIRST_SHARE
     swarms = [course for course in courses if course.campaign.swarm]
     others = sum(course.weight for course in courses if not course.campaign.swarm)
     for course in swarms if others else ():
@@ -167,7 +171,7 @@ class _NewSeeds(Work):
         ahead = sum(course.spent_s for course in swarms) < min(AHEAD_S, AHEAD_SHARE * self.seconds)
         crowded = sum(course.busy for course in others) > (1 - SWARM_SHARE) * sum(course.busy for course in courses)
         party = swarms if swarms and (ahead or crowded) else min(filter(None, (swarms, others)), key=_used)
-        if any(map(_is_due, others)) and not (swarms and ahead):
+        if any(_is_first(course) and not course.begun for course in others) and not (swarms and ahead):
             party = others
         return min(party, key=lambda course: (course.spent_s + _next_run_s(course)) / course.weight)
 

@@ -96,6 +96,7 @@ def test_ten_minutes_of_one_real_cluster_reach_the_campaigns_that_find_most():
         course.spent_s, course.begun = course.spent_s + 60, course.begun + 1
         order.append(course.campaign.name)
     assert order == ["swarm-consensus", "lagging-follower", "long-splits", "outages", *["swarm-consensus"] * 6]
+    assert {course.weight for course in courses if course.campaign.fit.first} == {8}
 
 
 def with_swarm(type, **swarm):
