@@ -8,8 +8,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Iterator
 from fractions import Fraction
 from functools import lru_cache
 from math import inf, isfinite, nan
@@ -19,7 +18,6 @@ from checkers.linear.model import FrozenDict
 from checkers.linear.values import FALSE, TRUE, decimal, plain
 
 DEPTH_MAX = 100
-_BLOCK = 1 << 16
 _SPACE = r"(?:[\s,]++|;[^\n]*+)*+"
 _ATOM = r'[^\s,;"\\()\[\]{}]'
 _TOKEN = re.compile(rf'{_SPACE}("(?:[^"\\]++|\\.)*+"|#[_{{]|\\.\w*+|{_ATOM}++|.|\Z)', re.DOTALL)
@@ -56,37 +54,6 @@ def first(text: str) -> Any:
     return None if value is _END else value
 
 
-def flat_lines(
-    text: str, keys: tuple[str, ...], *, absent: Mapping[str, Any] = FrozenDict()
-) -> Iterator[tuple[int, list[list[Any]]]]:
-    """Yield (end offset, a column for each key) for blocks of lines, as long as each line is one flat map.
-
-    This is the form of most long histories, and no Python code runs for a line whose values were seen before.
-    A map without a key gets the key's value in `absent`, or None.
-    """
-    wanted = "|".join(f"{re.escape(key)} ({_SIMPLE})" for key in keys)
-    line = re.compile(rf"^\{{(?::(?>{wanted}|[\w?-]++ (?:{_SIMPLE}))[ ,]*+)*\}}\r?\n", re.MULTILINE)
-    begin = 0
-    while end := text.rfind("\n", begin, begin + _BLOCK) + 1:
-        found = line.findall(text, begin, end)
-        if len(found) != text.count("\n", begin, end):
-            return
-        try:
-            yield end, list(map(_column, zip(*found, strict=True), map(absent.get, keys)))
-        except EdnError:  # `items` finds its place
-            return
-        begin = end
-
-
-def _column(words: tuple[str, ...], absent: Any) -> list[Any]:
-    if len(words[-1]) > 6 and "".join(words).isdecimal():  # times do not repeat, and would only flush the cache
-        with suppress(ValueError):
-            return list(map(int, words))
-    if absent is not None and "" in words:
-        return [_simple(word) if word else absent for word in words]
-    return list(map(_simple, words))
-
-
 def items(text: str, offset: int = 0) -> Iterator[tuple[int, Any]]:
     """Yield (offset, value) of values that follow each other, or that stand in one list or vector.  Raises EdnError."""
     token, begin, end = _token(text, offset)
@@ -95,7 +62,7 @@ def items(text: str, offset: int = 0) -> Iterator[tuple[int, Any]]:
         if flat := _FLAT.match(text, end):
             begin, end = flat.start(1), flat.end()
             try:
-                value: Any = {key: _simple(word) for key, word in _PAIR.findall(text, begin, end)}
+                value: Any = {key: simple(word) for key, word in _PAIR.findall(text, begin, end)}
             except EdnError as error:
                 raise EdnError(str(error), begin) from None
         else:
@@ -109,12 +76,15 @@ def items(text: str, offset: int = 0) -> Iterator[tuple[int, Any]]:
 
 
 @lru_cache(maxsize=4096)
-def _simple(word: str) -> Any:
+def simple(word: str) -> Any:
+    """Return the value of an atom, or of a vector without strings and commas.  Raises EdnError."""
     if not word:
         return None
     if word.isdecimal() and len(word) < 100:
         return int(word)
-    return tuple(map(_simple, word[1:-1].split())) if word[0] == "[" else _atom(word, 0)
+    if word[0] != "[":
+        return _atom(word, 0)
+    return first(word) if "[" in word[1:] else tuple(map(simple, word[1:-1].split()))
 
 
 def _token(text: str, offset: int) -> tuple[str, int, int]:

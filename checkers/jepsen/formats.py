@@ -11,7 +11,7 @@ from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
-from itertools import chain, count, islice, repeat
+from itertools import islice
 from typing import Any
 
 from checkers.history import HistoryError
@@ -23,7 +23,7 @@ Row = tuple[int, Any, Any, Any, Any, Any, Any, Any]
 MISSING: Any = object()
 """The value of an event without this field."""
 
-_FIELDS = ("process", "type", "f", "value", "key", "time", "final?")
+_DECODER = json.JSONDecoder(parse_float=decimal)
 _TYPES = "invoke|ok|fail|info"
 _JSON = re.compile(r'\s*+(\[?)\s*+(?=\{\s*+")')
 _EDN = re.compile(r"[\s,]*+(?:[;{(#]|\[[\s,]*+[;{#\]]|\Z)")
@@ -96,18 +96,8 @@ def _in_utf8(event: Row) -> Row:
 
 def _rows(text: str, reading: Reading) -> Iterator[Row]:
     if found := _JSON.match(text):
-        return _numbered(text, _json(text, found.end(), "]" if found[1] else ""), reading, 0)
-    return chain.from_iterable(_edn(text, reading)) if _EDN.match(text) else _log(text, reading)
-
-
-def _edn(text: str, reading: Reading) -> Iterator[Iterable[Any]]:
-    line, offset = 1, 0
-    names = tuple(name for name in _FIELDS if name in _FIELDS[:4] or f":{name} " in text)
-    for end, columns in edn.flat_lines(text, names, absent={"value": MISSING}):
-        named = dict(zip(names, columns, strict=True))
-        yield zip(count(line), *(named.get(name, repeat(None)) for name in _FIELDS))
-        line, offset = line + len(columns[0]), end
-    yield _numbered(text, edn.items(text, offset), reading, offset)
+        return _numbered(text, json_items(text, found.end(), "]" if found[1] else ""), reading)
+    return _numbered(text, edn.items(text), reading) if _EDN.match(text) else _log(text, reading)
 
 
 def row(line: int, event: Any) -> Row:
@@ -119,8 +109,8 @@ def row(line: int, event: Any) -> Row:
     return line, get("process"), get("type"), get("f"), value, key if key is None else strict(key), get("time"), final
 
 
-def _numbered(text: str, events: Iterable[tuple[int, Any]], reading: Reading, begin: int) -> Iterator[Row]:
-    line, counted, whole = _line(text, begin), begin, False
+def _numbered(text: str, events: Iterable[tuple[int, Any]], reading: Reading) -> Iterator[Row]:
+    line, counted, whole = 1, 0, False
     try:
         for offset, event in events:
             line, counted, whole = line + text.count("\n", counted, offset), offset, True
@@ -134,7 +124,7 @@ def _numbered(text: str, events: Iterable[tuple[int, Any]], reading: Reading, be
     except (RecursionError, ValueError):
         raise HistoryError(f"line {line}: this or the next event is nested too deeply, or has a huge number") from None
     # A missing bracket or quote also reaches the end of the text, but across further events.
-    if not (begin or whole) or not at_end or any(islice(_EVENT.finditer(text, counted), 1 + whole, None)):
+    if not whole or not at_end or any(islice(_EVENT.finditer(text, counted), 1 + whole, None)):
         raise HistoryError(problem)
     reading.notes.append(_cut_off(_line(text, len(text.rstrip()))))
 
@@ -143,10 +133,10 @@ def _cut_off(line: int) -> str:
     return f"line {line}: the last line is cut off; the verdict is about the whole events before the cut"
 
 
-def _json(text: str, offset: int, closer: str) -> Iterator[tuple[int, Any]]:
-    decode = json.JSONDecoder(parse_float=decimal).raw_decode
+def json_items(text: str, offset: int, closer: str) -> Iterator[tuple[int, Any]]:
+    """Yield (offset, value) of the values before `closer`; "" is the end.  Raises JSONDecodeError."""
     while text[offset : offset + 1] != closer:
-        event, end = decode(text, offset)
+        event, end = _DECODER.raw_decode(text, offset)
         yield offset, event
         offset = _COMMA.match(text, end).end()  # type: ignore[union-attr]
     if text[offset + 1 :].strip():

@@ -20,10 +20,11 @@ import psutil
 from msgspec.structs import replace
 
 from checkers.history import HistoryError, no_search_for_cycles
-from checkers.jepsen.formats import Reading, Row, decode, row, rows
+from checkers.jepsen.formats import Reading, Row, decode, row
 from checkers.jepsen.invariants import INVARIANTS, each_key
 from checkers.jepsen.pairing import pair
 from checkers.jepsen.readings import Question, answer, require_values, with_other_readings
+from checkers.jepsen.streams import stream
 from checkers.linear.decide import linearizable
 from checkers.linear.model import Call, Model
 from checkers.linear.models import MODELS
@@ -110,33 +111,36 @@ def _events(
 ) -> Iterator[Row]:
     if not isinstance(history, str | os.PathLike):
         return starmap(row, enumerate(history, 1))
-    text = read_text(Path(history), reading.notes)
-    events = rows(text, reading)
-    return events if progress is None else _shown(events, text.count("\n") + 1, progress)
-
-
-def _shown(events: Iterator[Row], lines: int, progress: Progress) -> Iterator[Row]:
-    for number, event in enumerate(events):
-        if not number % 20_000:
-            progress(event[0] / lines, f"reading line {event[0]:,} of {lines:,}")
-        yield event
+    return stream(_chunks(Path(history), reading.notes, progress), reading)
 
 
 def read_text(path: Path, notes: list[str] | None = None) -> str:
     """Return the text of a file, which may be gzipped.  With `notes`, the gzip may be cut off.  Raises BadInput."""
-    data = bytearray()
+    return decode(b"".join(_chunks(path, notes, None)))
+
+
+def _chunks(path: Path, notes: list[str] | None, progress: Progress | None) -> Iterator[bytes]:
+    """Each chunk but the last ends with a line."""
+    data, total, lines = bytearray(), 0, 0
     try:
         with path.open("rb") as file:
-            stream = gzip.GzipFile(fileobj=file) if file.peek(2)[:2] == b"\x1f\x8b" else file
-            while chunk := stream.read1(1 << 16):
+            size = os.fstat(file.fileno()).st_size
+            source = gzip.GzipFile(fileobj=file) if file.peek(2)[:2] == b"\x1f\x8b" else file
+            while chunk := source.read1(1 << 16):
                 data += chunk
-                require(len(data) <= TEXT_BYTES_MAX, str(path), "", f"has more than {TEXT_BYTES_MAX >> 20} MiB of text")
+                total += len(chunk)
+                require(total <= TEXT_BYTES_MAX, str(path), "", f"has more than {TEXT_BYTES_MAX >> 20} MiB of text")
+                if b"\n" in chunk:
+                    if progress is not None:
+                        progress(min(1, file.tell() / size) if size else 0, f"reading line {lines + 1:,}")
+                    end, lines = data.rindex(b"\n") + 1, lines + chunk.count(b"\n")
+                    yield bytes(data[:end])
+                    del data[:end]
+        yield bytes(data)
     except (OSError, EOFError, zlib.error) as error:
-        if notes is None or not isinstance(error, EOFError) or b"\n" not in data:
+        if notes is None or not isinstance(error, EOFError) or not lines:
             raise BadInput(str(path), "", f"cannot be read: {getattr(error, 'strerror', None) or error}") from None
-        del data[data.rindex(b"\n") + 1 :]
         notes.append("the gzip file is cut off; the verdict is about the whole lines before the cut")
-    return decode(data)
 
 
 def _judge(

@@ -1,0 +1,174 @@
+"""Reads a history with one event in each line, in JSON or EDN, a block at a time.  Most long histories are such.
+
+The result is that of `formats.rows`, which needs the whole text and is several times slower.  That reader gets each
+unusual line.  From the first block with anything but whole events, it gets the rest, so all errors and notes are its.
+"""
+
+from __future__ import annotations
+
+import re
+from codecs import BOM_UTF8
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from functools import cache
+from itertools import chain, count, islice, repeat
+from typing import Any, Literal
+
+import msgspec
+
+from checkers.history import HistoryError
+from checkers.jepsen import edn
+from checkers.jepsen.formats import MISSING, Reading, Row, decode, json_items, row, rows
+from checkers.linear.values import decimal
+
+_Atom = int | str | None
+_Plain = _Atom | tuple[_Atom | tuple[_Atom | tuple[_Atom, ...], ...], ...]
+"""The values that msgspec decodes to their final form: without booleans, decimals and maps."""
+_Steps = tuple[tuple[Literal["r", "w", "append"], _Atom, _Atom | tuple[_Atom, ...]], ...]
+"""The usual transaction.  A Literal is one string for all steps, which saves much memory."""
+
+
+class _Event(msgspec.Struct, gc=False):
+    process: Any = None
+    type: Any = None
+    f: Any = None
+    value: _Plain = MISSING
+    key: _Atom = None
+    time: Any = None
+    marked_final: Any = msgspec.field(default=None, name="final?")
+    final: Any = None
+
+
+class _Transaction(_Event, gc=False):
+    f: Literal["txn"] | None = None
+    value: _Steps = MISSING
+
+
+_EVENTS = [msgspec.json.Decoder(kind, float_hook=decimal) for kind in (_Transaction, _Event)]
+_COLUMNS = [msgspec.json.Decoder(list[kind]) for kind in (_Steps | None, _Plain)]  # type: ignore[valid-type]
+_NOT_READ = (ValueError, RecursionError, msgspec.DecodeError, edn.EdnError, HistoryError)
+
+_JSON_START = re.compile(rb'\s*+\{\s*+"')
+_EDN_START = re.compile(rb"(?:\s|;.*+)*+(?:#[a-z][\w.]*+ ?)?\{:")
+_EDN_KEYS = ("process", "type", "f", "value", "key", "time", "final?", "final")
+_KEYWORD = re.compile(r":([A-Za-z][\w-]*+)")
+
+
+def stream(chunks: Iterable[bytes], reading: Reading) -> Iterator[Row]:
+    """Yield the events in the bytes of a file, which may be split anywhere.  Raises HistoryError."""
+    return chain.from_iterable(_blocks(iter(chunks), reading))
+
+
+def _blocks(chunks: Iterator[bytes], reading: Reading) -> Iterator[Iterable[Row]]:
+    data, line = bytearray(), 1
+    last, events_in_last = "", 0
+    start = None
+    for chunk in chunks:
+        data += chunk
+        if b"\n" not in chunk:
+            continue
+        end = data.rindex(b"\n") + 1
+        block = data[:end] if last else data[:end].removeprefix(BOM_UTF8)
+        start = start or (_JSON_START if _JSON_START.match(block) else _EDN_START)
+        if not start.match(block) or b"\x1b" in block:
+            break
+        try:
+            text = block.decode().replace("\r\n", "\n") if b"\r" in block else block.decode()
+            events = [] if "\r" in text else (_json if start is _JSON_START else _edn)(text, line)
+        except _NOT_READ:
+            break
+        if not events:
+            break
+        yield events
+        last, events_in_last, line = text, len(events), line + text.count("\n")
+        del data[:end]
+    for chunk in chunks:
+        data += chunk
+    if not last:
+        yield rows(decode(data), reading)
+    elif data:  # the last block again tells the format, and that a whole event precedes a torn one
+        before = "\n" * (line - 1 - last.count("\n")) + last
+        yield islice(rows(before + data.decode("utf-8", "surrogateescape"), reading), events_in_last, None)
+
+
+def _json(text: str, first: int) -> list[Row]:
+    lines = text.count("\n")
+    if text.count("}\n{") == lines - 1:  # in JSON, this stands only between two events
+        for decoder in _EVENTS:
+            with suppress(*_NOT_READ):
+                if len(events := decoder.decode_lines(text)) == lines:
+                    return _json_rows(events, first)
+    found: list[Row] = []
+    for line, words in enumerate(text.split("\n"), first):
+        try:
+            found += _json_rows([_EVENTS[-1].decode(words)], line)
+        except _NOT_READ:
+            found += [row(line, event) for _, event in json_items(words.strip(), 0, "")]
+    return found
+
+
+def _json_rows(events: Iterable[_Event], first: int) -> list[Row]:
+    return [
+        (
+            line,
+            event.process,
+            event.type,
+            event.f,
+            event.value,
+            event.key,
+            event.time,
+            event.marked_final or event.final,
+        )
+        for line, event in enumerate(events, first)
+    ]
+
+
+@cache
+def _edn_lines(keys: tuple[str, ...]) -> Callable[[str], list[tuple[str, ...]]]:
+    """Return a function that finds in each line the words of these keys' values, or else the whole line.
+
+    The values of other keys are never read, so they may only have forms that cannot be wrong.
+    """
+    vector = r"\[[\w :-]*+\]"
+    for _ in range(2):
+        vector = rf"\[[\w :-]*+(?:{vector}[\w :-]*+)*+\]"
+    string = r'"[^"\\\n]*+"'
+    wanted = "|".join(rf"{re.escape(key)} ([\w:.+/?!-]++|{vector}|{string})" for key in keys)
+    atom = rf"(?:\d{{1,99}}+|[:A-Za-z][\w:.+/?!-]*+|{string})(?=[ ,\]}}])"
+    other = rf"(?!(?:{'|'.join(map(re.escape, keys))}) )[\w?-]++ (?:{atom}|\[(?:{atom} ?)*+\])"
+    return re.compile(rf"(?:#[a-z][\w.]*+ ?)?\{{(?::(?>{wanted}|{other})[ ,]*+)*\}}\n|(.*+\n)", re.ASCII).findall
+
+
+def _edn(text: str, first: int) -> list[Row]:
+    keys = tuple(key for key in _EDN_KEYS if key in _EDN_KEYS[:4] or f":{key} " in text)
+    lines = _edn_lines(keys)(text)
+    *words, unusual = zip(*lines, strict=True)
+    if any(unusual):  # a line that failed late may have left words in its groups
+        *words, _ = zip(*(("",) * len(found) if found[-1] else found for found in lines), strict=True)
+    columns: dict[str, Iterable[Any]] = dict(zip(keys, map(_column, words), strict=True))
+    if "" in words[3]:
+        columns["value"] = [value if word else MISSING for word, value in zip(words[3], columns["value"], strict=True)]
+    if "final?" in keys or "final" in keys:
+        marks = zip(*(columns.get(key, repeat(None)) for key in _EDN_KEYS[-2:]), strict=False)
+        columns["final?"] = [marked or final for marked, final in marks]
+    found: list[Any] = list(zip(count(first), *(columns.get(key, repeat(None)) for key in _EDN_KEYS[:-1])))
+    if not any(unusual):
+        return found
+    mixed: list[Row] = []
+    for event, whole in zip(found, unusual, strict=True):
+        # After the offset 0, a vector is a wrong event, and not the history.
+        mixed += [row(event[0], item) for _, item in edn.items(f" {whole}", 1)] if whole else [event]
+    return mixed
+
+
+def _column(words: tuple[str, ...]) -> list[Any]:
+    """Short words repeat, and are cached.  Long numbers and vectors become JSON, which msgspec reads at once."""
+    if len(words[0]) > 8 or len(words[-1]) > 8 or words[-1].isdecimal():
+        text = ",".join([word or "nil" for word in words] if "" in words else words)
+        parts = _KEYWORD.split(text)
+        if '"' not in text and "null" not in text and "nil" not in "".join(parts[1::2]):
+            text = '"'.join(parts).replace(" ", ",").replace("nil", "null")
+            for decoder in _COLUMNS:
+                with suppress(msgspec.DecodeError):
+                    return decoder.decode(f"[{text}]")
+    return list(map(edn.simple, words))
