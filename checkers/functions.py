@@ -10,15 +10,11 @@ import msgspec
 
 from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, Unknown, result
 
 CheckFunction = Callable[..., Iterable[Anomaly]]
 RESERVED = ("anomalies", "bypassed")
 """The verdict itself reads these figures."""
-
-
-class Unknown(Exception):
-    """A checker raises this if the history cannot decide its question.  The message says what is missing."""
 
 
 def checker_of(function: CheckFunction, name: str) -> Checker:

@@ -19,6 +19,10 @@ _SEVERITY: dict[Validity, int] = {"valid": 0, "unknown": 1, "invalid": 2}
 ANOMALIES_A_NAME_MAX = 20
 
 
+class Unknown(Exception):
+    """A checker raises this if the history cannot decide its question.  The message says what is missing."""
+
+
 class Anomaly(msgspec.Struct, frozen=True):
     """A violation.  `events` are the lines in history.jsonl that show it.  `data` is for programs."""
 

@@ -15,7 +15,6 @@ import msgspec
 
 from harness.plan.bundled import bundled, campaign_file
 from harness.plan.reading import decode, read_bytes
-from harness.subjects.subject import default_backend, read_subject
 from harness.support.errors import BadInput, require
 
 PYPROJECT = "pyproject.toml"
@@ -73,6 +72,8 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
 
         `subject` is the one that an option names instead.
         """
+        from harness.subjects.subject import default_backend, read_subject  # slow, and `check` needs no subject
+
         return default_backend(read_subject(subject or self.subject), of_project=subject is None)
 
 

@@ -10,11 +10,10 @@ from knhk_hidden import hidden_package
 if TYPE_CHECKING:
     from checkers.evidence.evidence import Evidence
     from checkers.evidence.operations import Operation
-    from checkers.functions import Unknown
     from checkers.history import History
     from checkers.laws import OneOf, Replica, laws
     from checkers.linear.model import Model
-    from checkers.verdict import Anomaly, Verdict
+    from checkers.verdict import Anomaly, Unknown, Verdict
     from faults.fault import Fault, Nemesis
     from harness.api.campaigns import campaign, replay, run, shrink
     from harness.api.cluster import CheckFailed, Cluster
@@ -57,11 +56,10 @@ __all__ = [
 _MODULES = {
     "checkers.evidence.evidence": ("Evidence",),
     "checkers.evidence.operations": ("Operation",),
-    "checkers.functions": ("Unknown",),
     "checkers.history": ("History",),
     "checkers.laws": ("OneOf", "Replica", "laws"),
     "checkers.linear.model": ("Model",),
-    "checkers.verdict": ("Anomaly", "Verdict"),
+    "checkers.verdict": ("Anomaly", "Unknown", "Verdict"),
     "faults.fault": ("Fault", "Nemesis"),
     "harness": ("node",),
     "harness.api.campaigns": ("campaign", "replay", "run", "shrink"),

@@ -19,11 +19,10 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from checkers.functions import Unknown
 from checkers.linear.explain import show
 from checkers.linear.model import Call
 from checkers.linear.values import amount, show_amount
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, Unknown, result
 
 RANGES_MAX = 2_000_000
 """The work for the sums that the adds of unknown outcome allow."""

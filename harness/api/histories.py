@@ -16,7 +16,6 @@ from itertools import starmap
 from pathlib import Path
 from typing import Any
 
-import psutil
 from msgspec.structs import replace
 
 from checkers.history import HistoryError, no_search_for_cycles
@@ -170,6 +169,8 @@ class _Limits:
             return f"{self._seconds:g} s"
         if now - self._looked < LOOK_EVERY_S:
             return None
+        import psutil  # a short search never gets here, and starts sooner without it
+
         self._looked, resident = now, psutil.Process().memory_info().rss
         self._resident = self._resident or resident
         if self._progress is not None:

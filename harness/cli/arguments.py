@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -104,6 +105,29 @@ class Given(argparse.Action):
 
     def __call__(self, parser: argparse.ArgumentParser, namespace: Any, value: Any, option: str | None = None) -> None:
         vars(namespace).update({self.dest: value, f"{self.dest}_given": True})
+
+
+class Version(argparse.Action):
+    """Looks the version up only when it is asked for."""
+
+    def __call__(self, parser: argparse.ArgumentParser, namespace: Any, value: Any, option: str | None = None) -> None:
+        from harness.run.versions import versions
+
+        say(f"knhk {versions()['knhk-harness']}")
+        parser.exit()
+
+
+class _Backends:
+    """The names of the backends.  Their registry imports all of them, which most commands do not need."""
+
+    def __iter__(self) -> Iterator[str]:
+        from harness.backends.registry import BACKENDS
+
+        return iter(BACKENDS)
+
+
+def add_backend(parser: argparse.ArgumentParser, **more: Any) -> None:
+    parser.add_argument("--backend", **more).choices = _Backends()  # add_argument would list them at once
 
 
 def add_subject(parser: argparse.ArgumentParser, default: str = "the project's, else the reference mesh") -> None:

@@ -16,7 +16,6 @@ from checkers.linear.models import MODELS
 from checkers.linear.values import decimal
 from checkers.verdict import CheckResult, Verdict, worst
 from harness.api.histories import MEMORY_MB, SECONDS, check, model_named
-from harness.explain.render import verdict_lines
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, require
 from harness.support.output import record, say
 from harness.support.progress import state_of
@@ -83,6 +82,8 @@ def check_files(paths: list[Path], arguments: Namespace) -> int:
             continue
         say(f"{path}: {found.validity}", *(f"  {line}" for line in _lines(found)))
         if arguments.verbose:
+            from harness.explain.render import verdict_lines
+
             say(*verdict_lines(Verdict(found.validity, [found]))[1:2])
         record({"file": path, **msgspec.structs.asdict(found)})
     validities = [found.validity for found in results.values()]

@@ -3,6 +3,8 @@
 Exit codes: 0 valid, or as the campaign expects; 1 invalid; 2 unknown; 64 wrong usage or bad input; 70 the harness
 crashed; 130 interrupted; 141 the reader of the output has gone.  For bad input, the harness prints one line on stderr
 with the file and the place.
+
+A command imports its modules when it runs, because all of them together take longer than the check of a small file.
 """
 
 from __future__ import annotations
@@ -11,14 +13,17 @@ import argparse
 import sys
 import traceback
 from collections.abc import Sequence
+from importlib import import_module
 from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
-from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.cli import commands, history_commands, search_commands, setup_commands
+from harness.cli import history_commands
 from harness.cli.arguments import (
     SHELLS,
     Commands,
     Given,
+    Version,
+    add_backend,
     add_campaign,
     add_for,
     add_subject,
@@ -27,13 +32,27 @@ from harness.cli.arguments import (
     seconds_or_duration,
     seed_range,
 )
-from harness.fit.fit import Where
 from harness.project import Project, find_project
-from harness.run.versions import versions
-from harness.run.where import where_to
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_CRASH, EXIT_INTERRUPTED, EXIT_INVALID, BadInput, require
 from harness.support.output import json_output, say, take_any_encoding
 from harness.support.places import ROOT
+
+
+class _Later:
+    """A module of commands, which is imported when one of them is called."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __getattr__(self, command: str) -> Any:
+        return getattr(import_module(f"harness.cli.{self._name}"), command)
+
+
+if TYPE_CHECKING:
+    from harness.cli import commands, search_commands, setup_commands
+    from harness.fit.fit import Where
+else:
+    commands, search_commands, setup_commands = map(_Later, ("commands", "search_commands", "setup_commands"))
 
 WITHOUT_PROJECT = ("init", "clean", "doctor", "completion", "bench")
 """These commands work even if the project's settings are wrong."""
@@ -47,6 +66,8 @@ def _subject(options: argparse.Namespace) -> Path | None:
 
 
 def _where(options: argparse.Namespace) -> Where:
+    from harness.run.where import where_to
+
     backend = options.backend if "backend_given" in options else options.project.backend(options.subject)
     return where_to(backend, _subject(options), options.transport)
 
@@ -83,6 +104,8 @@ def _campaigns(options: argparse.Namespace) -> int:
 
 
 def _mutants(options: argparse.Namespace) -> int:
+    from harness.backends.registry import has_virtual_time
+
     simulated = has_virtual_time(options.backend)
     seeds = options.seeds or (200 if simulated else 3)
     if options.shrink:
@@ -135,7 +158,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     """Return the parser for all commands and their options, with the defaults of `project`."""
     project = project or Project()
     parser = Commands(prog="knhk", description="Run a distributed system under faults and judge what happened.")
-    parser.add_argument("--version", action="version", version=f"knhk {versions()['knhk-harness']}")
+    parser.add_argument("--version", action=Version, nargs=0, default=argparse.SUPPRESS, help="print the version")
     parser.set_defaults(project=project)
 
     init = parser.add("init", "write an example, a campaign and their settings; overwrites nothing")
@@ -280,12 +303,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     mutants.add_argument("names", nargs="*", help="planted bugs; default: all")
     add_campaign(mutants, "--campaign", help="hunt with this campaign, not with those that the bugs name")
     mutants.add_argument("--bugs", type=Path, default=BUGS, help="directory of the planted bugs")
-    mutants.add_argument(
-        "--backend",
-        choices=tuple(BACKENDS),
-        default="sim",
-        help="local and docker run only the bugs that show on real nodes",
-    )
+    add_backend(mutants, default="sim", help="local and docker run only the bugs that show on real nodes")
     mutants.add_argument(
         "--seeds", type=positive, default=None, help="most seeds for each bug; default 200, on real nodes 3"
     )
@@ -306,7 +324,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     subject.add_argument(
         "--transport", choices=("quic", "tcp"), default=None, help="default: the first that the file names"
     )
-    subject.add_argument("--backend", choices=tuple(BACKENDS), help="for an adapter or a class (default: as for run)")
+    add_backend(subject, help="for an adapter or a class (default: as for run)")
     subject.add_argument(
         "--nodes", type=int, metavar="N", help="for an adapter or a class; 1 for a single server (default: 3)"
     )
