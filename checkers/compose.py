@@ -40,6 +40,7 @@ from checkers.service import (
 from checkers.service.errors import error_notes
 from checkers.types import TYPES, type_named
 from checkers.values import (
+    bank,
     convergence,
     counter,
     durability,
@@ -72,6 +73,7 @@ _ALL = (
     register.CHECKER,
     last_writes.CHECKER,
     owned_keys.CHECKER,
+    bank.CHECKER,
     linearizable.CHECKER,
     leases.CHECKER,
     sessions.CHECKER,
@@ -242,10 +244,8 @@ def _without_checker(evidence: Evidence) -> list[str]:
     header = evidence.header
     if any(":" in entry.name or entry.name in (linearizable.CHECKER.name, leases.NAME) for entry in header.checks):
         return []
-    workloads = {entry.workload for entry in header.objects if entry.type not in TYPES and not entry.checker} - {""}
-    if any(entry.name == owned_keys.NAME for entry in header.checks):
-        workloads.discard(owned_keys.TYPE)
-    return [f"{name} has no checker, so its results were not judged" for name in sorted(workloads)]
+    workloads = {entry.workload for entry in header.objects if entry.type not in TYPES and not entry.checker}
+    return [f"{name} has no checker, so its results were not judged" for name in sorted(workloads) if ":" in name]
 
 
 def _told_breaches(evidence: Evidence) -> list[str]:

@@ -43,8 +43,19 @@ class EqualReads:
         self.alone: list[str] = []
         self._evidence = evidence
         self._agreeing: list[Operation] = []
-        times = [self._compare(entry, op.action, op.value) for entry in objects for op in entry.compared]
+        times = [self._compare(entry, *read) for entry in objects for read in self._compared(entry)]
         self.since = None if None in times else max(filter(None, times), default=None)
+
+    def _compared(self, entry: ObjectEntry) -> list[tuple[str, Any]]:
+        """The header names some reads.  A run may add final ones with other arguments, such as all written keys."""
+        reads = [(op.action, op.value) for op in entry.compared]
+        named = [(op.action, op.value) for op in entry.finals]
+        for action in dict.fromkeys(action for action, _ in reads):
+            for op in self._evidence.ops(action, object=entry.name):
+                if op.final and (action, op.value) not in named:
+                    named.append((action, op.value))
+                    reads.append((action, op.value))
+        return reads
 
     def _compare(self, entry: ObjectEntry, action: str, argument: Any) -> int | None:
         core, heal = self._evidence.header.core, self._evidence.begun("heal") or 0

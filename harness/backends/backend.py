@@ -22,6 +22,7 @@ class Op(msgspec.Struct, frozen=True):
 
     An operation without an object and a type is about the node itself.  `also` has the further writes of a batch.
     `spread`, `void` and `refusable` say that the action is in these fields of its workload.
+    `nameless` is the workload's.
     """
 
     object: str
@@ -34,6 +35,7 @@ class Op(msgspec.Struct, frozen=True):
     spread: bool = False
     void: bool = False
     refusable: bool = False
+    nameless: bool = False
 
 
 class Answer(msgspec.Struct, frozen=True):

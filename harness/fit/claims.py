@@ -81,6 +81,11 @@ def with_durable_keys(plan: Plan, subject: Subject) -> Plan:
     return plan
 
 
+def with_consistency(plan: Plan, subject: Subject) -> Plan:
+    """Judge transactions by the consistency model that the subject claims."""
+    return _with_defaults(plan, "transactions", consistency=subject.consistency) if subject.consistency else plan
+
+
 def with_plain_kills(plan: Plan, subject: Subject) -> Plan:
     """Turn each power loss into a kill, if the subject claims no durability.  A script's power loss needs no writes."""
     if subject.claims_durability:

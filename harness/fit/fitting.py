@@ -322,6 +322,8 @@ class Fitting:
 def _claim(type: str) -> str:
     """Return what the checkers demand of a type, as a clause."""
     workload = workload_named(type)
+    if workload.claim:
+        return workload.claim
     if workload.linearizable:
         return f"each {type} is linearizable"
     if workload.owned:

@@ -25,6 +25,7 @@ from harness.support.errors import BadInput, require
 from harness.support.named import describe, is_reference, load
 
 PLAIN = Workload()
+_HOOKS = ("then", "only_reads", "knows", "chooses", "covering_reads", "numbered_write")
 _IN_PLANS = ("type", "operations", "reads", "final_reads", "converges", "checker", "anomalies", "removes")
 """A plan has all that follows from these fields.  So it runs without the code of a workload that sets no others."""
 
@@ -40,7 +41,7 @@ def workload_named(name: str, source: str = "", place: str = "") -> Workload:
     require(bool(workload.type), source, place, f'{name} has no type: say knhk.Workload(type="...")')
     known = not isinstance(workload.checker, str) or workload.checker in CHECKERS
     require(known, source, place, f'{name}: no checker "{workload.checker}"; one of {", ".join(CHECKERS)}')
-    hooks = {field: getattr(workload, field) for field in ("then", "only_reads", "knows", "chooses")}
+    hooks = {field: getattr(workload, field) for field in _HOOKS}
     return replace(workload, **{field: partial(_call, name, field, hook) for field, hook in hooks.items() if hook})
 
 
@@ -48,9 +49,11 @@ def _call(name: str, field: str, hook: Callable[..., Any], first: Any, *others: 
     """Call a user's function with copies of what the plan and the history hold.  Raises BadInput."""
     try:
         found = hook(first, *deepcopy(others))
+        if field == "covering_reads":
+            return [(action, as_json(value, name)) for action, value in found]
     except Exception as error:
         raise BadInput(name, field, describe(error)) from None
-    if field != "chooses" or found is None:
+    if field != "numbered_write" and (field != "chooses" or found is None):
         return found
     fits = isinstance(found, tuple) and len(found) == 2 and isinstance(found[0], str)
     require(fits, name, field, f"returned {found!r:.60}, and not (action, value) or None")

@@ -10,7 +10,7 @@ Each client has its own random streams, so a change in one workload does not cha
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import count
+from itertools import count, islice
 from operator import attrgetter
 from random import Random
 
@@ -25,7 +25,7 @@ from harness.plan.plan import PlannedOperation
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.elements import elements, padded
 from harness.plan.workloads.workload import Draft, Workload, as_json
-from harness.support.errors import BadInput
+from harness.support.errors import BadInput, require
 from harness.support.named import describe
 
 MOVES = 0.15
@@ -34,6 +34,8 @@ RETRIES = 0.5
 """The share of the writes that a client sends again if the outcome is unknown."""
 VALUES_APART = 10**9
 """A user's workload gets unique integers as values.  Those of two workloads are so far apart."""
+NUMBERS_APART = 10**7
+"""The same for the numbers that `arrange` gets."""
 SKEW = 3
 """Of three objects, the first gets 69 % of the operations."""
 
@@ -105,7 +107,26 @@ def plan_workload(
             )
             at += gap_ns * (0.5 + random.random())
     planned.sort(key=attrgetter("at_ns"))
+    planned = _arranged(planned, workload, spec, count(index * NUMBERS_APART + 1))
     return [replace(one, id=first_id + number) for number, one in enumerate(planned)]
+
+
+def _arranged(
+    planned: list[PlannedOperation], workload: Workload, spec: WorkloadSpec, numbers: Iterator[int]
+) -> list[PlannedOperation]:
+    """Return the operations with the values that the workload gives them when it sees all clients.  Raises BadInput."""
+    if workload.arrange is None:
+        return planned
+    values = {}
+    for name in dict.fromkeys(op.object for op in planned):
+        drafts = [(op.action, op.value) for op in planned if op.object == name]
+        try:
+            found = list(islice(workload.arrange(drafts, numbers), len(drafts) + 1))
+        except Exception as error:
+            raise BadInput(spec.type, "arrange", describe(error)) from None
+        require(len(found) == len(drafts), spec.type, "arrange", "must yield one value for each operation")
+        values[name] = iter(as_json(found, spec.type))
+    return [replace(op, value=next(values[op.object])) for op in planned]
 
 
 def _nodes(client: int, action: str, nodes: Sequence[int], random: Random) -> tuple[int, int | None]:

@@ -272,6 +272,7 @@ def _op(operation: PlannedOperation, process: str, also: tuple[Op, ...] = ()) ->
 def declared(op: Op, workload: Workload) -> Op:
     """Return `op` with what a backend must know of its workload.  A bundled type is always called in the same way."""
     of, action = BUNDLED.get(op.type, workload), op.action
+    op = replace(op, nameless=True) if of.nameless else op
     return replace(op, spread=action in of.spread, void=action in of.void, refusable=action in of.refusable)
 
 

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Hashable, Sequence
 from msgspec.structs import replace
 
 from checkers.evidence.evidence import Evidence
-from checkers.history import Complete, Invoke
+from checkers.history import Complete, Invoke, ObjectEntry
 from checkers.service.membership import WITHIN_S
 from checkers.values.equal_reads import canonical
 from faults.kinds.leave import Leave
@@ -54,7 +54,17 @@ class Observer:
 
     def probes(self) -> list[Op]:
         """Return the operations to which converged nodes give equal answers."""
-        return [Op(entry.name, entry.type, op.action, op.value) for entry in self.plan.objects for op in entry.compared]
+        objects = self.plan.objects
+        reads = [Op(entry.name, entry.type, op.action, op.value) for entry in objects for op in entry.compared]
+        return reads + [op for entry in objects if entry.compared for op in self._covering_reads(entry)]
+
+    def _covering_reads(self, entry: ObjectEntry) -> list[Op]:
+        """Return the final reads that follow from what clients have sent.  A shrunk plan so gets fewer of them."""
+        if not (covering := workload_of(entry).covering_reads):
+            return []
+        invoked = (event for event in self.recorder.history.events if isinstance(event, Invoke) and event.by_client)
+        sent = [(event.action, event.value) for event in invoked if event.object == entry.name]
+        return [Op(entry.name, entry.type, action, value) for action, value in covering(sent)]
 
     def state(self, probe: Op, answer: Answer) -> Hashable:
         """Return the part of an ok answer that must be equal."""
@@ -96,6 +106,7 @@ class Observer:
         """
         objects, probes = self.plan.objects, self.probes()
         last = [(Op(entry.name, entry.type, op.action, op.value), op.reads) for entry in objects for op in entry.finals]
+        last += [(op, True) for entry in objects for op in self._covering_reads(entry)]
         if any(workload_of(entry).owned for entry in objects) and self._backend.now() < self._due:
             await sleep(self._backend, self._due - self._backend.now())  # the other objects were equal sooner
         while True:

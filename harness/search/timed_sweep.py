@@ -118,6 +118,10 @@ def _is_first(course: Course) -> bool:
     return course.campaign.fit.first and not has_virtual_time(course.where.backend)
 
 
+def _is_calm(campaign: Campaign) -> bool:
+    return campaign.fit.first and not (campaign.faults or campaign.swarm)
+
+
 def _favour_swarms(courses: Sequence[Course]) -> None:
     for course in filter(_is_first, courses):
         course.weight = FIRST_SHARE
@@ -134,7 +138,8 @@ def _used(courses: Sequence[Course]) -> float:
 def _next_run_s(course: Course) -> float:
     if not has_virtual_time(course.where.backend):
         # Real runs differ little, so their campaigns keep their order.  A first batch counts for BATCH_S.
-        return 1.0 if course.campaign.load_s > LONG_S and not _is_due(course) else 0.0
+        is_due = _is_first(course) and not course.begun
+        return 1.0 if course.campaign.load_s > LONG_S and not is_due else 0.0
     return course.longest_s or (FIRST_LARGE_RUN_S if course.margin_s else FIRST_RUN_S)
 
 
@@ -165,7 +170,10 @@ class _NewSeeds(Work):
         The swarms are one party and all others the other, so the swarms have their share from the first seconds on.
         They have that share of the busy workers, too, because a run of another campaign may take minutes.
         On real nodes that share would leave a short sweep too little for the `first` campaigns, so these do not wait.
+        One without faults even comes before the swarms, because faults would only obscure its bugs.
         """
+        if calm := next((course for course in courses if _is_calm(course.campaign) and not course.begun), None):
+            return calm
         swarms = [course for course in courses if course.campaign.swarm]
         others = [course for course in courses if not course.campaign.swarm]
         ahead = sum(course.spent_s for course in swarms) < min(AHEAD_S, AHEAD_SHARE * self.seconds)

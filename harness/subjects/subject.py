@@ -79,6 +79,7 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     nodes: Annotated[int, limits.NODES] | None = None
     roles: dict[str, RoleTable] = {}
     user: str = ""
+    consistency: str = ""
 
     def __hash__(self) -> int:
         return hash((self.name, self.file))  # `options` cannot be hashed

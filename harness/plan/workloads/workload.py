@@ -97,6 +97,16 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     """Whether each client must stay on its node, whatever the campaign says.  A client with a cursor must."""
     turn: tuple[str, str] | None = None
     """The actions that take an object and give it back.  From one to the other, a client keeps its node and object."""
+    arrange: Callable[[Sequence[tuple[str, Any]], Iterator[int]], Iterable[Any]] | None = None
+    """From (all clients' (action, value) on an object by planned time, unique numbers) to the values that they send."""
+    covering_reads: Callable[[Sequence[tuple[str, Any]]], Iterable[tuple[str, Any]]] | None = None
+    """From the (action, value) that clients have sent to an object, to further final reads."""
+    numbered_write: Callable[[int], tuple[str, Any]] | None = None
+    """From a unique number to a write that is possible at any time, if the number cannot be the whole value."""
+    nameless: bool = False
+    """Whether an adapter's methods get no object's name."""
+    claim: str = ""
+    """What the checker demands, as a clause."""
 
     def __post_init__(self) -> None:
         for name in ("reads", "final_reads", "refusable", "void", "spread"):
@@ -139,6 +149,8 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
 
     def new_write(self, number: int) -> tuple[str, Any]:
         """Return `a_write` with `number` as its value, if it takes any element."""
+        if self.numbered_write:
+            return self.numbered_write(number)
         action, value = self.a_write
         if action in self.writes and self.writes[action] is not ELEMENT:
             return action, value

@@ -165,7 +165,7 @@ def arguments_of(op: Op, host: Host | None = None) -> list[Any]:
     if host is not None and not op.object and op.action in (ADD_MEMBER, REMOVE_MEMBER):
         return [node for node in host.nodes if node.number == op.value]
     values = [] if op.value is None else op.value if op.spread else [op.value]
-    return [op.object, *values] if op.object else values
+    return [op.object, *values] if op.object and not op.nameless else values
 
 
 def bind(client: object, action: str, arguments: list[Any]) -> Callable[[], Any]:

@@ -1,0 +1,71 @@
+"""Judges banks whose accounts begin at 0.  Each read has a total of 0, and the transfers explain the final ones.
+
+Cannot see: a stale read, write skew, or lost transfers that those of unknown outcome could make up for.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any, TypeGuard
+
+from checkers.checker import Checker, Options
+from checkers.evidence.evidence import Evidence
+from checkers.evidence.operations import Operation
+from checkers.verdict import Anomaly, CheckResult, result
+
+NAME = "bank"
+WRONG_TOTAL, WRONG_BALANCE, NIL_BALANCE = "wrong-total", "wrong-balance", "nil-balance"
+
+
+def check(evidence: Evidence, _options: Options) -> CheckResult:
+    anomalies: list[Anomaly] = []
+    unknown, judged = [], 0
+    for name in (entry.name for entry in evidence.header.objects if entry.type == NAME):
+        operations = [op for op in (*evidence.operations, *evidence.unfinished) if op.object == name]
+        reads = [op for op in operations if op.action == "read" and op.ok]
+        anomalies += filter(None, map(_wrong_total, reads))
+        finals = {op.node: op for op in reads if op.final and op.node in evidence.header.core}
+        if absent := evidence.unread(name, finals):
+            unknown.append(f"{name}: no final read of core nodes {absent}")
+        transfers = [op for op in operations if op.action == "transfer" and op.outcome != "fail"]
+        for read in finals.values():
+            anomalies += _wrong_balance(read, transfers)
+        judged += len(reads)
+    return result(NAME, anomalies, unknown=unknown, figures={"reads": judged})
+
+
+def _are_balances(value: Any) -> TypeGuard[dict[Any, int]]:
+    return isinstance(value, dict) and all(type(balance) is int for balance in value.values())
+
+
+def _wrong_total(read: Operation) -> Anomaly | None:
+    where, data = f"{read.object}: node {read.node} read {read.result!r:.200}", {"object": read.object}
+    if not _are_balances(read.result):
+        return Anomaly(NIL_BALANCE, f"{where}, which is no map from accounts to integers", [read.number], data)
+    total = sum(read.result.values())
+    return Anomaly(WRONG_TOTAL, f"{where}, with a total of {total} and not 0", [read.number], data) if total else None
+
+
+def _wrong_balance(read: Operation, transfers: list[Operation]) -> Iterator[Anomaly]:
+    """Yield the first account whose final balance no choice among the transfers of unknown outcome can reach."""
+    if not _are_balances(read.result):
+        return
+    least: Counter[str] = Counter()
+    most: Counter[str] = Counter()
+    for op in transfers:
+        is_certain = op.ok and op.number < read.invoked_at
+        for account, change in ((op.value["from"], -op.value["amount"]), (op.value["to"], op.value["amount"])):
+            least[str(account)] += change if is_certain else min(change, 0)
+            most[str(account)] += change if is_certain else max(change, 0)
+    balances = {str(account): balance for account, balance in read.result.items()}
+    for account in sorted({*least, *balances}):
+        if not (low := least[account]) <= (found := balances.get(account, 0)) <= (high := most[account]):
+            expected = f"{low}" if low == high else f"{low} to {high}"
+            message = f"{read.object}: account {account} ends with {found} on node {read.node}"
+            data = {"object": read.object}
+            yield Anomaly(WRONG_BALANCE, f"{message}, but its transfers add up to {expected}", [read.number], data)
+            return
+
+
+CHECKER = Checker(name=NAME, check=check, anomalies=(WRONG_TOTAL, WRONG_BALANCE, NIL_BALANCE), usual=lambda run: False)
