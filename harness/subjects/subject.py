@@ -15,7 +15,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from checkers.compose import CHECKERS
-from checkers.history import ObjectEntry
+from checkers.history import FinalOp, ObjectEntry
 from faults.roles import Role, role_of
 from harness.node import FRAME_BYTES_MAX
 from harness.plan import limits
@@ -363,14 +363,14 @@ def lacks(plan: Plan, subject: Subject) -> list[str]:
     return reasons + [f"{subject.name} does not offer {offer}" for offer in sorted(wanted - {"", *subject.offers})]
 
 
-def first_reads(plan: Plan, subject: Subject) -> list[tuple[str, str, str, Any]]:
-    """Return (object, type, action, value) of the reads by which a server may show that it is ready."""
+def first_reads(plan: Plan, subject: Subject) -> list[tuple[ObjectEntry, FinalOp]]:
+    """Return the reads by which a server may show that it is ready."""
     reads = [(entry, op) for entry in plan.objects for op in entry.compared]
     for name, workload in subject.workloads.items():
         entry = object_of(workload.sample(), name)
         if entry.has_code and (workload.owned or plan.is_open):  # a script has not named its objects yet
             reads += [(entry, op) for op in entry.finals if op.reads]
-    return [(entry.name, entry.type, op.action, op.value) for entry, op in reads]
+    return reads
 
 
 def frame_limit(cluster: PlannedCluster) -> int:

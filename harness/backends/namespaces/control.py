@@ -23,6 +23,7 @@ from harness.backends.namespaces.programs import Launch, Programs, find_program
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.configuration import DATA
 from harness.backends.real.hosts import ASK_SECONDS, NodeControl, for_all
+from harness.plan.custom import workload_of
 from harness.plan.plan import nodes_under
 from harness.subjects.adapter.adapter import (
     READY,
@@ -66,7 +67,10 @@ class AdapterControl(NodeControl):
         self.joined: dict[int, tuple[int, ...]] = {}
         """For each node that was added to the running cluster, the members at that time."""
         self._timeout_s = plan.operation_timeout_ns / 1e9
-        self._reads = [Op(*read, client=HARNESS) for read in first_reads(plan, subject)]
+        self._reads = [
+            Op(entry.name, entry.type, op.action, op.value, client=HARNESS, nameless=workload_of(entry).nameless)
+            for entry, op in first_reads(plan, subject)
+        ]
         self._scripted = plan.is_open
         self._idle = {node for role in plan.roles if not role.serves for node in role.nodes}
         self._recipes: dict[Path, Recipe] = {}

@@ -21,7 +21,7 @@ SPREAD_S = 1.0
 
 def read_back(trial: Trial) -> Iterator[str]:
     """One client must read nothing at first, and then its write, under that key alone."""
-    for item in (item for item in trial.items if item.read and item.workload.example[0]):
+    for item in (item for item in trial.items if item.workload.a_read and item.workload.example[0]):
         before = trial.read(trial.writer, item)
         if before.ok and before.value != item.workload.empty:
             causes = "is the result a constant, or does data of an earlier run lie outside the node's disk?"

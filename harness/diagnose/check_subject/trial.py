@@ -38,6 +38,18 @@ class Item(NamedTuple):
     read: str
 
 
+def keyed(workload: Workload) -> tuple[tuple[str, Any], tuple[str, Any]] | None:
+    """Return a write and the read that shows it, for a type whose reads must name their keys."""
+    if workload.a_read or not (workload.numbered_write and workload.covering_reads):
+        return None
+    write = workload.numbered_write(1000)
+    return next(((write, read) for read in workload.covering_reads([write])), None)
+
+
+def read_action(workload: Workload) -> str:
+    return pair[1][0] if (pair := keyed(workload)) else workload.a_read
+
+
 def is_lock(workload: Workload) -> bool:
     return {"acquire", "release"} <= {*workload.refusable}
 
@@ -52,7 +64,7 @@ class Trial:
         self.nodes = loaded(self.subject.layout, self.all_nodes)
         """The nodes that take operations."""
         self.wait_s = max(WAIT_S, self.subject.deadline_s)
-        self.items = [Item(type, of.sample(writer), of, of.a_read) for type, of in self.subject.workloads.items()]
+        self.items = [Item(type, of.sample(writer), of, read_action(of)) for type, of in self.subject.workloads.items()]
         self._values = count(1001)
 
     def call(self, node: int, item: Item | None, action: str, value: Any = None) -> Reply:
@@ -64,14 +76,15 @@ class Trial:
             return Reply(error.outcome, str(error))
 
     def read(self, node: int, item: Item) -> Reply:
-        return self.call(node, item, item.read)
+        pair = keyed(item.workload)
+        return self.call(node, item, item.read, pair[1][1] if pair else None)
 
     def write(self, item: Item) -> tuple[str, Any] | None:
         """Write a new value, as the type's workload would.  Return (action, value) if a node has acknowledged it."""
         workload = item.workload
         drafts = islice(workload.operations(Shares(reads=0), Random(0), self._values), DRAFTS_MAX)
         plain = (draft[:2] for draft in drafts if not workload.is_read(*draft[:2]) and draft[2:] in ((), (None,)))
-        if (write := next(plain, None)) is None:
+        if (write := pair[0] if (pair := keyed(workload)) else next(plain, None)) is None:
             return None
         nodes = [self.writer] if workload.owned else sorted(self.nodes, key=lambda node: node != self.writer)
 
