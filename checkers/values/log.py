@@ -131,7 +131,10 @@ def check(evidence: Evidence, _options: Options) -> CheckResult:
         empty_polls += sum(op.invoked_at > first for op, _ in polls)
     if empty_polls >= EMPTY_POLLS_MAX and not figures["entries_polled"]:
         unknown.append(f"{empty_polls} polls came after a write, and none returned an entry")
-    return result(NAME, anomalies, unknown=unknown[:REASONS_SHOWN], figures=figures)
+    tried = [op for operations in logs.values() for op in operations if op.action in (DELETE, COMPACT)]
+    untested = sorted({op.action for op in tried} - {op.action for op in tried if op.ok})
+    notes = [f"never succeeded, so not tested: {', '.join(untested)}"] if untested else []
+    return result(NAME, anomalies, unknown=unknown[:REASONS_SHOWN], notes=notes, figures=figures)
 
 
 def _cursor(op: Operation) -> int:

@@ -99,6 +99,8 @@ class Store:
 
 
 class Node:
+    state_machine, actions = Store, ("read", "write", "cas")
+
     def __init__(self, config, records):
         self.config, self.name, self.peers = config, config.name, config.peers
         self.majority = (len(self.peers) + 1) // 2 + 1
@@ -114,7 +116,7 @@ class Node:
         self.held = deque()  # (records to wait for, Send)
 
         self.role, self.leader, self.election_at = FOLLOWER, None, 0
-        self.store = Store(self.snapshot)
+        self.store = self.state_machine(self.snapshot)
         self.commit_index = self.applied_index = self.snapshot_index
         self.chunks_of, self.chunks = None, {}  # a snapshot that is arriving
         self.votes = set()
@@ -168,8 +170,8 @@ class Node:
             return [node.Answer(request, self.leader)]
         if request.action == "digest":
             return [node.Answer(request, self.store.values)]
-        if request.action not in ("read", "write", "cas"):
-            return [node.Refuse(request, f"a register has no action {request.action}")]
+        if request.action not in self.actions:
+            return [node.Refuse(request, f"there is no action {request.action}")]
         if not self.fits_a_frame([request.object, request.value]):
             return [node.Refuse(request, "the value is too large for a frame")]
         self.take_request(request)
@@ -459,7 +461,7 @@ class Node:
 
     def install_snapshot(self, index, term, snapshot):
         self.save_snapshot(index, term, snapshot)
-        self.store = Store(snapshot)
+        self.store = self.state_machine(snapshot)
         self.commit_index = self.applied_index = index
         self.answer_requests()
 

@@ -61,6 +61,7 @@ WORKLOAD = Workload(
     final_reads=(READ,),
     checker=NAME,
     removes=True,
+    removes_offer="compaction",
     empty=[],
     example=([(SEND, 7)], [[1, 7]]),
     knows=_knows,
