@@ -18,6 +18,8 @@ SEE_PLANTED_BUGS = ("backends/simulator/kind.py", "backends/docker/kind.py", "se
 PACKAGE = "harness.plan.workloads"
 SHARED = (f"{PACKAGE}.workload", f"{PACKAGE}.elements", f"{PACKAGE}.owned_keys.Keys")
 """These describe no single workload.  `Keys` is a table of the subject's file."""
+HOMONYMS = {"log": ("explain/event_words.py", "subjects/adapter/log.py", "subjects/adapter/node.py")}
+"""In these files, a workload's name is that of a node's event."""
 
 
 def complaints(root: Path) -> list[str]:
@@ -26,8 +28,9 @@ def complaints(root: Path) -> list[str]:
     found = []
     for path in sorted(harness.rglob("*.py")):
         name = path.relative_to(harness).as_posix()
+        meant = {module for module in modules if name not in HOMONYMS.get(module, ())}
         for node in ast.walk(ast.parse(path.read_text())):
-            problems = [] if name.startswith(WORKLOAD_HOMES) else [*_workloads(node, modules)]
+            problems = [] if name.startswith(WORKLOAD_HOMES) else [*_workloads(node, meant)]
             problems += [] if name.startswith(KIND_HOMES) else _kinds(node, name)
             found += [f"harness/{name}:{node.lineno}: {problem}" for problem in problems]
     return found

@@ -126,6 +126,9 @@ class Fitting:
     def _fit_keys(self) -> None:
         name, keys, workloads = self._subject.name, self._subject.owned_keys, list(self.campaign.workloads)
         for index, spec in enumerate(workloads):
+            if spec.removes and (offer := workload_named(spec.type).removes_offer) not in ("", *self._subject.offers):
+                workloads[index] = replace(spec, removes=0.0)
+                self._leave_out(f"no removes: {name} does not offer {offer}", workloads=tuple(workloads))
             if workload_named(spec.type).owned and spec.removes and not keys.deletes:
                 workloads[index] = replace(spec, removes=0.0)
                 self._leave_out(f"no deletes: {name} has none", workloads=tuple(workloads))

@@ -19,7 +19,7 @@ from checkers.linear.runs import checker_of_model
 from faults.fault import Fault
 from faults.kinds.custom import Custom, CustomSpec
 from harness.plan.reading import decode
-from harness.plan.workloads import BUNDLED, WORKLOADS
+from harness.plan.workloads import BUNDLED, BY_TYPE, WORKLOADS
 from harness.plan.workloads.workload import Workload, as_json
 from harness.support.errors import BadInput, require
 from harness.support.named import describe, is_reference, load
@@ -66,7 +66,7 @@ def workload_of(entry: ObjectEntry | None) -> Workload:
         return WORKLOADS[entry.type] if entry else PLAIN
     if entry.has_code:
         return workload_named(entry.workload)
-    return replace(BUNDLED.get(entry.type, PLAIN), reads=entry.reads, knows=None, refusable=(), linearizable=False)
+    return replace(BY_TYPE.get(entry.type, PLAIN), reads=entry.reads, knows=None, refusable=(), linearizable=False)
 
 
 def check_type(name: str, source: str, place: str) -> None:

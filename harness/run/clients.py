@@ -26,7 +26,7 @@ from harness.backends.backend import Answer, Connection, Op
 from harness.plan.custom import workload_of
 from harness.plan.limits import OPERATIONS_MAX
 from harness.plan.plan import Plan, PlannedOperation, requests_of
-from harness.plan.workloads import BUNDLED, WORKLOADS
+from harness.plan.workloads import BY_TYPE, WORKLOADS
 from harness.plan.workloads.workload import Workload
 from harness.run.recorder import Recorder
 from harness.run.tasks import Future, sleep
@@ -271,7 +271,7 @@ def _op(operation: PlannedOperation, process: str, also: tuple[Op, ...] = ()) ->
 
 def declared(op: Op, workload: Workload) -> Op:
     """Return `op` with what a backend must know of its workload.  A bundled type is always called in the same way."""
-    of, action = BUNDLED.get(op.type, workload), op.action
+    of, action = BY_TYPE.get(op.type, workload), op.action
     op = replace(op, nameless=True) if of.nameless else op
     return replace(op, spread=action in of.spread, void=action in of.void, refusable=action in of.refusable)
 

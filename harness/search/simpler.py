@@ -9,7 +9,7 @@ from faults.planned import At, PlannedFault
 from harness.plan.limits import MILLISECOND
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, PlannedOperation, fault_nodes
-from harness.plan.workloads import BUNDLED, WORKLOADS
+from harness.plan.workloads import BY_TYPE, WORKLOADS
 from harness.search.other_leader import reworded
 
 LOAD_NS_MIN = 100 * MILLISECOND
@@ -112,11 +112,11 @@ def small_values(plan: Plan) -> Plan:
     numbers: dict[object, int] = {}
 
     def small(one: PlannedOperation) -> PlannedOperation:
-        if one.action == "cas" and isinstance(one.value, list) and one.type in BUNDLED:
+        if one.action == "cas" and isinstance(one.value, list) and one.type in BY_TYPE:
             old, new = (small(msgspec.structs.replace(one, value=value, action="")).value for value in one.value)
             return msgspec.structs.replace(one, value=[old, new])
         plain = int | str if one.type in WORKLOADS else int
-        if not isinstance(one.value, plain) or one.type not in BUNDLED:  # a user's value may have a meaning
+        if not isinstance(one.value, plain) or one.type not in BY_TYPE:  # a user's value may have a meaning
             return one
         return msgspec.structs.replace(one, value=numbers.setdefault(one.value, len(numbers) + 1))
 

@@ -12,7 +12,7 @@ from harness.plan.limits import FRAME_BYTES
 
 Offer = Literal[
     "events", "visibility", "clock", "peers", "ticks", "failpoints", "stable", "byzantine", "telemetry", "work",
-    "discovery", "members", "leader", "member-changes",
+    "discovery", "members", "leader", "member-changes", "compaction",
 ]  # fmt: skip
 NO_SMALL_FRAMES = f"knhk_mesh needs frames of at least {FRAME_BYTES.ge} bytes"
 
@@ -56,7 +56,7 @@ CLASS = SubjectKind(
     "class",
     "a Python class",
     "the class",
-    offers=("discovery", "members", "leader"),
+    offers=("discovery", "members", "leader", "compaction"),
     triggers=("persist", "send"),
     in_python=True,
     hosted=True,
@@ -65,7 +65,7 @@ SERVER = SubjectKind(
     "server",
     "an unmodified program",
     "the adapter",
-    offers=("discovery", "members", "leader", "member-changes", "clock"),
+    offers=("discovery", "members", "leader", "member-changes", "clock", "compaction"),
     takes=("objects", "integers"),
     triggers=(),
     round_s=1.0,

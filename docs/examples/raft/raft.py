@@ -99,7 +99,7 @@ class Store:
 
 
 class Node:
-    state_machine, actions = Store, ("read", "write", "cas")
+    StateMachine, actions = Store, ("read", "write", "cas")
 
     def __init__(self, config, records):
         self.config, self.name, self.peers = config, config.name, config.peers
@@ -116,7 +116,7 @@ class Node:
         self.held = deque()  # (records to wait for, Send)
 
         self.role, self.leader, self.election_at = FOLLOWER, None, 0
-        self.store = self.state_machine(self.snapshot)
+        self.store = self.StateMachine(self.snapshot)
         self.commit_index = self.applied_index = self.snapshot_index
         self.chunks_of, self.chunks = None, {}  # a snapshot that is arriving
         self.votes = set()
@@ -461,7 +461,7 @@ class Node:
 
     def install_snapshot(self, index, term, snapshot):
         self.save_snapshot(index, term, snapshot)
-        self.store = self.state_machine(snapshot)
+        self.store = self.StateMachine(snapshot)
         self.commit_index = self.applied_index = index
         self.answer_requests()
 

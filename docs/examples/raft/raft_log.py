@@ -36,7 +36,7 @@ class Logs(raft.Store):
 
 
 class Node(raft.Node):
-    state_machine, actions = Logs, ("read", "send", "delete", "compact")
+    StateMachine, actions = Logs, ("read", "send", "delete", "compact")
 
     def submit(self, now, request):
         if request.action == "poll":
@@ -57,7 +57,7 @@ class Node(raft.Node):
 class DropsDeletes(Node):
     """skipped-entry: a compaction at the offset of a delete also removes that delete."""
 
-    class state_machine(Logs):
+    class StateMachine(Logs):
         def compact(self, log, offset):
             log["entries"] = [entry for entry in log["entries"] if entry != [offset, None]]
             return super().compact(log, offset)
@@ -66,7 +66,7 @@ class DropsDeletes(Node):
 class AppliesRetries(Node):
     """repeated-entry: a command that its node has passed on twice is applied twice."""
 
-    class state_machine(Logs):
+    class StateMachine(Logs):
         def apply(self, session, number, *command):
             self.sessions.get(session, (0, {}))[1].pop(str(number), None)
             super().apply(session, number, *command)
@@ -75,7 +75,7 @@ class AppliesRetries(Node):
 class SortsAsStrings(Node):
     """reordered-entry: a node that starts from a snapshot has offset 10 before offset 9."""
 
-    class state_machine(Logs):
+    class StateMachine(Logs):
         def __init__(self, snapshot):
             super().__init__(snapshot)
             for log in self.values.values():
@@ -85,7 +85,7 @@ class SortsAsStrings(Node):
 class CountsEntries(Node):
     """offset-conflict: after a snapshot, the counter of offsets starts from the number of entries that are left."""
 
-    class state_machine(Logs):
+    class StateMachine(Logs):
         def __init__(self, snapshot):
             super().__init__(snapshot)
             self.offset = sum(len(log["entries"]) for log in self.values.values())

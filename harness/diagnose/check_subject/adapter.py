@@ -229,8 +229,9 @@ class _Check:
         search_in(subject.python_path)
         clients = {"clients": max(self._nodes, NODES)} if only is None else {"clients": 1, "nodes": [only]}
         workloads = [
-            {"type": name, "rate": 30, "reads": 0.4, "removes": 0.2 * workload_named(name).removes, **clients}
+            {"type": name, "rate": 30, "reads": 0.4, "removes": 0.2 * removes, **clients}
             for name in subject.types or ["gset"]
+            for removes in [workload_named(name).removes_with(subject.offers)]
         ]
         tables |= {"name": NAME, "shows": "The adapter works.", "workloads": workloads, "core": clients.get("nodes")}
         tables |= {

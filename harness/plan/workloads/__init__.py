@@ -14,7 +14,7 @@ from harness.plan.workloads.workload import Workload
 
 _NAMES = (
     "ewflag", "gcounter", "gset", "lwwregister", "mvregister", "ormap", "orset", "pncounter", "rwset", "twopset",
-    "lease", "lock", "register", "owned-keys",
+    "lease", "lock", "log", "register", "owned-keys",
     "bank",
 )  # fmt: skip
 BUNDLED: dict[str, Workload] = {
@@ -22,6 +22,8 @@ BUNDLED: dict[str, Workload] = {
 }
 WORKLOADS = {name: workload for name, workload in BUNDLED.items() if workload.writes}
 """The CRDT types, which are those of the node contract."""
+BY_TYPE = WORKLOADS | {name: BUNDLED[name] for name in ("lease", "lock", "register", "owned-keys")}
+"""These also lend their rules to a user's workload of their type.  Later ones do not, as users may have their names."""
 
 if TYPE_CHECKING:
     TypeName = Any

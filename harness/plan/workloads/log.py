@@ -60,6 +60,7 @@ WORKLOAD = Workload(
     reads=(POLL, READ),
     final_reads=(READ,),
     checker=NAME,
+    claim="each log delivers its entries once and in order",
     removes=True,
     removes_offer="compaction",
     empty=[],
@@ -68,6 +69,5 @@ WORKLOAD = Workload(
     chooses=_chooses,
     linearizable=True,
     refusable=(DELETE, COMPACT),
-    optional=(DELETE, COMPACT),
     void=(COMPACT,),
 )

@@ -73,6 +73,8 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     checker: CheckFunction | Checker | Model | str | None = None
     anomalies: Sequence[str] = ()
     removes: bool = False
+    removes_offer: str = ""
+    """What a subject must offer to get removes from a bundled campaign, if not every subject has them."""
     writes: Mapping[str, Argument] = {}
     """The argument of every action except "read".  The node contract has this for its types, the CRDT types."""
     read: Read = Read(Any, "a value is JSON")
@@ -115,6 +117,9 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
 
     def is_read(self, action: str, value: Any) -> bool:
         return action in self.reads or (self.only_reads is not None and self.only_reads(action, value))
+
+    def removes_with(self, offers: Sequence[str]) -> bool:
+        return self.removes and self.removes_offer in ("", *offers)
 
     def continues_turn(self, action: str) -> bool:
         return self.turn is not None and action != self.turn[0]

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from harness.plan.workloads import BUNDLED, WORKLOADS
+from harness.plan.workloads import BY_TYPE, WORKLOADS
 from harness.subjects.adapter.adapter import Host, WrongAdapter
 
 if TYPE_CHECKING:
@@ -49,8 +49,8 @@ def checked(op: Op, result: Any, host: Host | None) -> Any:
         if result is False and op.void and action != "delete":  # many libraries say so that the key was absent
             raise WrongAdapter(f"{action} returned False; {REFUSE}")
         return None
-    if type in BUNDLED and action == "read":
-        return _as(BUNDLED[type].read.shape, result, action, BUNDLED[type].read.rule)
+    if type in BY_TYPE and action == "read":
+        return _as(BY_TYPE[type].read.shape, result, action, BY_TYPE[type].read.rule)
     names = {node.ip: node.name for node in (host.nodes if host and not type else ())}
     if (type, action) == ("", "members"):
         members = _as(list[str], result, action, "members are a list of names or IP addresses")
