@@ -1,0 +1,219 @@
+"""Infers the dependencies between transactions that append to lists and read them.
+
+Elements are unique for each key.  So the longest read of a key is its version order, and each other read must be a
+prefix of it, of which only the length is kept.  An append that no read shows comes after all reads.
+
+Cannot see: the order among appends that no read shows.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Collection
+from itertools import repeat
+from typing import Any
+
+from checkers.transactions.graph import NOBODY, RW, WR, WW, Edge
+from checkers.transactions.scan import Reason, Scan, Steps, show
+
+
+class Key:
+    __slots__ = ("follows", "forks", "name", "order", "reads", "txn", "updates", "writers")
+
+    def __init__(self, name: Any) -> None:
+        self.name = name
+        self.txn = NOBODY
+        """The last transaction that used the key."""
+        self.order: list[Any] = []
+        self.reads = array("i")
+        """The transaction and the length of each read that is a prefix of `order`, in turns."""
+        self.forks: list[tuple[int, list[Any]]] = []
+        """The first read that is no such prefix, and the longest."""
+        self.writers: dict[Any, int] = {}
+        self.follows: dict[Any, Any] = {}
+        """For an element, the next one that its transaction appended."""
+        self.updates: dict[tuple[Any, ...] | int, int] = {}
+        """For a version, the first transaction that read it and then appended."""
+
+    def reader(self, length: int) -> int:
+        """The first transaction that read at least so many elements."""
+        return next(self.reads[at - 1] for at in range(1, len(self.reads), 2) if self.reads[at] >= length)
+
+
+class ListAppend(Scan):
+    WRITE = "append"
+
+    def __init__(self, final: Collection[int] = ()) -> None:
+        super().__init__(final)
+        self._keys: dict[Any, Key] = {}
+
+    def take(self, txn: int, steps: Steps) -> None:
+        keys = self._keys
+        again: tuple[Key, ...] = ()
+        for f, name, value in steps:
+            key = keys.get(name) or keys.setdefault(name, Key(name))
+            if key.txn != txn:
+                key.txn = txn
+            elif key not in again:
+                again += (key,)
+            if f == "append":
+                if value in key.writers:
+                    raise self.repeated(txn, name, value)
+                key.writers[value] = txn
+            elif f != "r":
+                raise self.malformed(self.line(txn), steps)
+            elif type(value) is list and (value == key.order or value == key.order[: len(value)]):
+                key.reads.fromlist([txn, len(value)])
+            else:
+                self._other_read(txn, key, value)
+        for key in again:
+            self._within(txn, key, steps)
+
+    def _other_read(self, txn: int, key: Key, value: Any) -> None:
+        if type(value) is not list:
+            if value is not None and not isinstance(value, list | tuple):
+                raise ValueError(f"line {self.line(txn)}: the read of key {show(key.name)} is {show(value)}, no list")
+            value = list(value or ())
+        if value[: len(key.order)] == key.order:
+            key.order = value
+        elif value != key.order[: len(value)]:
+            if not key.forks or len(value) > len(key.forks[-1][1]):
+                key.forks[1:] = [(txn, value)]
+            return
+        key.reads.fromlist([txn, len(value)])
+
+    def _within(self, txn: int, key: Key, steps: Steps) -> None:
+        """Check a transaction that uses this key more than once."""
+        name = key.name
+        own: list[Any] = []
+        reads: list[list[Any]] = []
+        expected = None
+        for f, other, value in steps:
+            if other != name:
+                continue
+            if f == "r":
+                if type(value) is not list:
+                    value = list(value or ())
+                if own and value[-len(own) :] != own:
+                    self.report_read("unseen-own-write", txn, name, value, f"it had appended {show(own)}")
+                elif expected is not None and value != expected:
+                    self.report_read("internal", txn, name, value, f"its earlier steps imply {show(expected)}")
+                reads.append(expected := value)
+                continue
+            if own:
+                key.follows[own[-1]] = value
+            if expected is not None:
+                for read in reads:
+                    if value in read:
+                        self.report_read("future-read", txn, name, read, f"it appended {show(value)} only later")
+                if not own:
+                    version = len(expected) if expected == key.order[: len(expected)] else tuple(expected)
+                    if (first := key.updates.setdefault(version, txn)) != txn:
+                        self.report_lost_update(name, expected, first, txn)
+                expected = [*expected, value]
+            own.append(value)
+
+    def infer(self, order: int) -> None:
+        for key in self._keys.values():
+            try:
+                writers = list(map(key.writers.get, key.order, repeat(NOBODY)))
+                unique = len(set(key.order)) == len(writers)
+                if writers and (min(writers) <= NOBODY or not unique):
+                    self._elements(key.reader(len(writers)), key, key.order)
+                    writers = [max(writer, NOBODY) for writer in writers]
+                for txn, value in key.forks[-1:]:
+                    self._elements(txn, key, value)
+            except TypeError:
+                raise ValueError(f"key {show(key.name)}: the elements of a list are numbers or strings") from None
+            if key.forks:
+                txn, value = key.forks[0]
+                problem = f"{{}} read it as {show(key.order)}"
+                self.report_read("incompatible-order", txn, key.name, value, problem, key.reader(len(writers)))
+            elif unique and key.reads:  # without one version order, a key proves no edge
+                self._edges(key, writers)
+                self._own_order(key, writers)
+                self._lost(key)
+
+    def _elements(self, txn: int, key: Key, value: list[Any]) -> None:
+        """Check the elements of one read.  The longest read of a key stands for its prefixes."""
+        if len(set(value)) < len(value):
+            self.report_read("duplicate-elements", txn, key.name, value, "each element was appended at most once")
+        failed = NOBODY
+        for element in value:
+            writer = key.writers.get(element, NOBODY)
+            if writer == NOBODY:
+                self.report_read("garbage-read", txn, key.name, value, f"no transaction appended {show(element)}")
+            elif writer < 0:
+                failed = -writer
+                self.report_read("G1a", txn, key.name, value, f"{show(element)} is from {{}}, which failed", failed)
+            elif failed and self.ok(writer):
+                message = f"line {self.line(writer)} appended to key {show(key.name)} after line {self.line(failed)}"
+                self.report("dirty-update", f"{message}, which failed", key.name, writer, failed, txn)
+                failed = NOBODY
+
+    def _edges(self, key: Key, writers: list[int]) -> None:
+        readers, lengths, committed = key.reads[::2], key.reads[1::2], list(filter(None, writers))
+        self.graph.add(WW, committed[:-1], committed[1:], key)
+        self.graph.add(WR, map([NOBODY, *writers].__getitem__, lengths), readers, key)
+        self.graph.add(RW, readers, map([*writers, NOBODY].__getitem__, lengths), key)
+        shown = set(key.order)
+        if unread := [writer for element, writer in key.writers.items() if element not in shown and writer > 0]:
+            self.graph.add(WW, (committed[-1:] or [NOBODY]) * len(unread), unread, key)
+            last = [reader for reader, length in zip(readers, lengths, strict=True) if length == len(writers)]
+            self.add_misses(key.name, last, unread, key)
+
+    def _own_order(self, key: Key, writers: list[int]) -> None:
+        """Check the elements of transactions that appended to the key more than once."""
+        if not key.follows:
+            return
+        ends = {element: length for length, element in enumerate(key.order, 1)}
+        inner = set()
+        for element, following in key.follows.items():
+            inner.add(ends.get(element))
+            if following in ends and ends[following] < ends.get(element, len(ends) + 1):
+                problem = f"{show(element)} came before {show(following)} in {{}}"
+                reader, writer = key.reader(len(ends)), abs(key.writers[element])
+                self.report_read("reordered-appends", reader, key.name, key.order, problem, writer)
+        for reader, length in zip(key.reads[::2], key.reads[1::2], strict=True):
+            if length in inner and (writer := writers[length - 1]) not in (reader, NOBODY):
+                problem = "{} went on to append more"
+                self.report_read("G1b", reader, key.name, key.order[:length], problem, writer)
+
+    def _lost(self, key: Key) -> None:
+        """A final read must show what was acknowledged before it.  Another read may be stale, if some read is not."""
+        reader, length, known = key.reads[-2], key.reads[-1], len(key.order)
+        if self.final:
+            reads = zip(key.reads[1::2], key.reads[::2], strict=True)
+            finals = [read for read in reads if self.line(read[1]) in self.final]
+            if finals:
+                length, reader = max(finals)
+                known = length
+        past, shown = self.past(reader), set(key.order[:known])
+        for element, writer in key.writers.items():
+            if element not in shown and writer <= past and self.ok(writer):
+                self.report_lost(key.name, element, writer, reader, key.order[:length])
+
+    def explain(self, edge: Edge) -> Reason:
+        key: Key = edge.about
+        a, b, name = self.line(edge.source), self.line(edge.target), f"key {show(key.name)}"
+        writers = [key.writers.get(element) for element in key.order]
+        ends = {element: length for length, element in enumerate(key.order, 1)}
+        reader = edge.target if edge.kind == WR else edge.source
+        lengths = [length for txn, length in zip(key.reads[::2], key.reads[1::2], strict=True) if txn == reader]
+        if edge.kind == WR:
+            length = next(length for length in lengths if length and writers[length - 1] == edge.source)
+            element = show(key.order[length - 1])
+            return Reason(key.name, f"line {a} appended {element} to {name}, and line {b} read that")
+        length = writers.index(edge.source) + 1 if edge.kind == WW else min(lengths)
+        later = next(
+            element
+            for element, writer in key.writers.items()
+            if writer == edge.target and ends.get(element, len(ends) + 1) > length
+        )
+        if edge.kind == RW:
+            read = f"line {a} read {name} as {show(key.order[:length])}"
+            return Reason(key.name, f"{read}, without the {show(later)} that line {b} appended")
+        witness = key.reader(ends.get(later, len(ends)))
+        proof = f"line {self.line(witness)} read {'both' if later in ends else 'only the first'}"
+        first = f"line {a} appended {show(key.order[length - 1])} to {name}"
+        return Reason(key.name, f"{first} before line {b} appended {show(later)}, as {proof}", [witness])

@@ -1,0 +1,75 @@
+"""The consistency models, and the anomalies that rule each out.  The names are Elle's, after Adya."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
+
+WORKLOADS = ("list-append", "rw-register")
+DEFAULT = "strict-serializable"
+CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item")
+SUFFIXES = ("", "-process", "-realtime")
+"""The suffix of a cycle that needs no order between transactions, the order of each process, or real time."""
+
+_UNCOMMITTED = ("wrong-steps", "garbage-read", "duplicate-elements", "G0")
+_COMMITTED = (
+    *_UNCOMMITTED,
+    *("G1a", "dirty-update", "G1b", "G1c", "future-read"),
+    *("incompatible-order", "reordered-appends", "unseen-own-write"),
+)
+_SNAPSHOT = (*_COMMITTED, "G-single", "lost-update", "internal", "G-nonadjacent")
+_SERIALIZABLE = (*_SNAPSHOT, "G2-item")
+
+ANOMALIES = (
+    *_COMMITTED,
+    "lost-write",
+    *_SERIALIZABLE[len(_COMMITTED) :],
+    *(cycle + suffix for suffix in SUFFIXES[1:] for cycle in CYCLES),
+)
+"""The worst is first."""
+
+
+class Consistency(NamedTuple):
+    """`order` is an index of SUFFIXES."""
+
+    order: int
+    forbids: frozenset[str]
+
+
+def _model(names: Collection[str], order: int) -> Consistency:
+    cycles = [name + suffix for name in CYCLES if name in names for suffix in SUFFIXES[: order + 1]]
+    # Any other model lets a read be stale for ever, and such a read looks like a lost write.
+    lost = ["lost-write"] if "G-single-realtime" in cycles else []
+    return Consistency(order, frozenset([*names, *cycles, *lost]))
+
+
+_BASES = {
+    "read-uncommitted": _UNCOMMITTED,
+    "read-committed": _COMMITTED,
+    "snapshot-isolation": _SNAPSHOT,
+    "serializable": _SERIALIZABLE,
+}
+MODELS = {
+    prefix + base: _model(names, order)
+    for order, prefix in enumerate(("", "strong-session-", "strong-"))
+    for base, names in _BASES.items()
+}
+MODELS["repeatable-read"] = _model(set(_SERIALIZABLE) - {"internal"}, 0)  # Adya's PL-2.99, not that of PostgreSQL
+MODELS[DEFAULT] = MODELS["strong-serializable"]
+
+
+def models_named(names: str | Iterable[str]) -> list[str]:
+    """Return the names in a list, or in a string with commas.  Raises ValueError."""
+    listed = names if isinstance(names, Iterable) and not isinstance(names, str) else str(names).split(",")
+    found = [str(name).strip() for name in listed]
+    for name in found or [""]:
+        if name not in MODELS:
+            raise ValueError(f'no consistency model "{name}"; one of {", ".join(MODELS)}')
+    return found
+
+
+def ruled_out(anomalies: Collection[str]) -> tuple[list[str], list[str]]:
+    """Return the weakest models that forbid one of the anomalies, and all such models."""
+    out = {name: model.forbids for name, model in MODELS.items() if not model.forbids.isdisjoint(anomalies)}
+    weakest = [name for name, forbids in out.items() if not any(other < forbids for other in out.values())]
+    return [name for name in weakest if name != "strong-serializable"], list(out)
