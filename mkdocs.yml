@@ -51,6 +51,7 @@ nav:
       - crdt-laws.md
       - owned-keys.md
       - linearizability.md
+      - transactions.md
       - extending.md
       - nightly.md
   - Reference:

@@ -38,6 +38,7 @@ from checkers.service import (
     telemetry,
 )
 from checkers.service.errors import error_notes
+from checkers.transactions import runs as transactions
 from checkers.types import TYPES, type_named
 from checkers.values import (
     bank,
@@ -76,6 +77,7 @@ _ALL = (
     owned_keys.CHECKER,
     bank.CHECKER,
     linearizable.CHECKER,
+    transactions.CHECKER,
     leases.CHECKER,
     log.CHECKER,
     sessions.CHECKER,

@@ -1,1 +1,1 @@
-"""Are transactions isolated?  The method is that of Kingsbury and Alvaro, "Elle" (VLDB 2020).  Begin with `isolation`."""
+"""Are transactions isolated?  The method is Elle's (Kingsbury and Alvaro, VLDB 2020).  Begin with `isolation`."""

@@ -25,7 +25,7 @@ def isolated(
     *,
     final: Collection[int] = (),
 ) -> CheckResult:
-    """Judge the clients' events, which are in the order of time.  Raises ValueError, one line, for bad input.
+    """Judge the events, which are in the order of time.  Raises ValueError, one line, for bad input.
 
     The anomalies are those that one of the models forbids, the worst first.  `final` has the lines of reads that came
     after the system had settled: a write that they lack is lost under every model.

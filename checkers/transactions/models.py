@@ -58,8 +58,9 @@ MODELS["repeatable-read"] = _model(set(_SERIALIZABLE) - {"internal"}, 0)  # Adya
 MODELS[DEFAULT] = MODELS["strong-serializable"]
 
 
-def models_named(names: str | Iterable[str]) -> list[str]:
+def models_named(consistency_models: str | Iterable[str]) -> list[str]:
     """Return the names in a list, or in a string with commas.  Raises ValueError."""
+    names = consistency_models
     listed = names if isinstance(names, Iterable) and not isinstance(names, str) else str(names).split(",")
     found = [str(name).strip() for name in listed]
     for name in found or [""]:

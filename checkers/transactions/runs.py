@@ -33,9 +33,8 @@ class TransactionOptions(Options, frozen=True, kw_only=True):
 
 def check(evidence: Evidence, options: TransactionOptions) -> CheckResult:
     objects: dict[str, list[Operation]] = {}
-    for op in evidence.operations:
-        if op.action == ACTION:
-            objects.setdefault(op.object, []).append(op)
+    for op in evidence.ops(ACTION):
+        objects.setdefault(op.object, []).append(op)
     results = [_judge(operations, options.consistency) for operations in objects.values()]
     if len(results) < 2:
         return results[0] if results else result(NAME, [], unknown=["no transaction was sent"])

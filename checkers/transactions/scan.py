@@ -80,6 +80,8 @@ class Scan(ABC):
         add_row, add_end, encode = self._table.fromlist, self._ends.append, _ENCODER.encode_into
         txn, marked, instant = 0, 0, -1
         for line, process, kind, steps in chain(events, _unanswered(flying, overtaken)):
+            if type(process) is not int and process in ("nemesis", ":nemesis"):
+                continue
             try:
                 if kind == "invoke":
                     if process in flying:  # the answers may be mixed up, so both count as invoked with the first
@@ -242,7 +244,7 @@ def _repeats(steps: Any, asked: Any) -> bool:
             asked_f, asked_key, asked_value = asked[at]
             if f != asked_f or key != asked_key or (value != asked_value and f != "r"):
                 return False
-            at += 1  # noqa: SIM113  (faster than zip or enumerate for so few steps)
+            at += 1  # faster than zip or enumerate for so few steps
         return at == len(asked)
     except (ValueError, TypeError, LookupError):
         return False

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from inspect import signature
 from itertools import starmap
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +29,7 @@ from checkers.linear.decide import linearizable
 from checkers.linear.model import Call, Model
 from checkers.linear.models import MODELS
 from checkers.linear.values import strict
+from checkers.transactions.models import DEFAULT, WORKLOADS, models_named
 from checkers.verdict import CheckResult, result
 from harness.support.errors import BadInput, require
 from harness.support.named import describe, is_reference, load, search_in
@@ -63,6 +65,9 @@ def check(
     chosen, reading = model_named(model, options), Reading()
     name = model if isinstance(model, str) and not is_reference(model) else ""
     try:
+        if name in WORKLOADS:
+            require(not (independent or by_time), "model", "", f"{name} has no option independent or by_time")
+            return _transactions(_events(history, reading, progress), name, reading, **options)
         calls, faults = pair(_events(history, reading, progress), independent=independent, reading=reading)
         require_values(calls, name, reading)
         question = Question(calls, name, options, reading, by_time=by_time)
@@ -84,6 +89,15 @@ def check(
     return result("history", [], unknown=["the check needs more memory than this process may use"])
 
 
+def _transactions(
+    events: Iterator[Row], workload: str, reading: Reading, consistency_models: str | Iterable[str] = DEFAULT
+) -> CheckResult:
+    from checkers.transactions.isolation import isolated
+
+    found = isolated(map(itemgetter(0, 1, 2, 4), events), workload, consistency_models)
+    return replace(found, notes=[*found.notes, *reading.notes])
+
+
 def model_named(model: str | Model, options: Mapping[str, Any]) -> Model | str:
     """Return the model with its options, or the name of an invariant.  Raises BadInput."""
     if isinstance(model, Model) or is_reference(model):
@@ -94,12 +108,13 @@ def model_named(model: str | Model, options: Mapping[str, Any]) -> Model | str:
         if not isinstance(found, Model):
             raise BadInput("model", "", f"{model} is no knhk.Model")
         return found
-    known: dict[str, Callable[..., Any]] = {**MODELS, **INVARIANTS}
+    known: dict[str, Callable[..., Any]] = {**MODELS, **INVARIANTS, **dict.fromkeys(WORKLOADS, models_named)}
     require(model in known, "model", "", f'no model "{model}"; one of {", ".join(known)}, or "module:name"')
     for name in options:
         require(name in signature(known[model]).parameters, "model", "", f"{model} has no option {name}")
     require(options.get("nil_read", "nil") in ("nil", "any"), "model", "nil_read", 'is "nil" or "any"')
     try:
+        models_named(options.get("consistency_models", DEFAULT))
         return MODELS[model](**options) if model in MODELS else model
     except ValueError as error:
         raise BadInput("model", "", str(error)) from None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -14,14 +15,15 @@ from checkers.jepsen import edn
 from checkers.jepsen.invariants import INVARIANTS
 from checkers.linear.models import MODELS
 from checkers.linear.values import decimal
-from checkers.verdict import CheckResult, Verdict, worst
+from checkers.transactions.models import DEFAULT, WORKLOADS
+from checkers.verdict import Anomaly, CheckResult, Verdict, worst
 from harness.api.histories import MEMORY_MB, SECONDS, check, model_named
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, require
 from harness.support.output import record, say
 from harness.support.progress import state_of
 
 ANOMALIES_SHOWN = 5
-MODEL_OPTIONS = ("initial", "nil_read", "total", "negative_balances")
+MODEL_OPTIONS = ("initial", "nil_read", "total", "negative_balances", "consistency_models")
 OPTIONS = (*MODEL_OPTIONS, "independent", "by_time", "seconds", "memory_mb")
 _TITLE = b"<title>Checked histories</title>"
 
@@ -30,8 +32,9 @@ def add_options(parser: ArgumentParser) -> None:
     add = parser.add_argument_group("histories of Jepsen").add_argument
     add(
         "--model",
-        help=f"{', '.join([*MODELS, *INVARIANTS])}, or module:name",
+        help=f"{', '.join([*MODELS, *INVARIANTS, *WORKLOADS])}, or module:name",
     )
+    add("--consistency-models", metavar="NAMES", help=f"of transactions, with commas between them; default {DEFAULT}")
     add("--initial", type=_initial, metavar="EDN", help="the first value of a register; of several: x:0,y:0")
     add("--nil-read", choices=("nil", "any"), help="any: a read of nil matches every state, as in Knossos")
     add("--total", type=_total, help="the total of a bank; default: that of the first read")
@@ -101,9 +104,19 @@ def check_files(paths: list[Path], arguments: Namespace) -> int:
 def _lines(found: CheckResult) -> list[str]:
     """Anomalies and notes about single keys may be many.  The other notes are about the file, and all are shown."""
     of_keys = [note for note in found.notes if note.startswith("key ")]
-    lines = [*(f"{anomaly.name}: {anomaly.message}" for anomaly in found.anomalies), *of_keys][:ANOMALIES_SHOWN]
+    lines = [*map(_words, found.anomalies), *([note] for note in of_keys)][:ANOMALIES_SHOWN]
     more = sum(found.figures.get("anomalies", {}).values()) + len(of_keys) - len(lines)
-    return [*lines, *[f"and {more} more"] * bool(more), *(note for note in found.notes if not note.startswith("key "))]
+    return [
+        *chain(*lines),
+        *[f"and {more} more"] * bool(more),
+        *(note for note in found.notes if not note.startswith("key ")),
+    ]
+
+
+def _words(anomaly: Anomaly) -> list[str]:
+    """Each edge of a cycle gets its own line."""
+    edges = [f"  {edge['kind']:<9}{edge['sentence']}" for edge in anomaly.data.get("cycle", {}).get("edges", ())]
+    return [f"{anomaly.name}: {anomaly.message.partition(':')[0] if edges else anomaly.message}", *edges]
 
 
 def _write_page(path: Path, results: dict[str, CheckResult]) -> None:
