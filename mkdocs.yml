@@ -51,6 +51,7 @@ nav:
       - crdt-laws.md
       - owned-keys.md
       - linearizability.md
+      - queues.md
       - transactions.md
       - extending.md
       - nightly.md

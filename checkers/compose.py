@@ -25,6 +25,7 @@ from checkers.history import History, ObjectEntry, no_search_for_cycles
 from checkers.linear import leases
 from checkers.linear import runs as linearizable
 from checkers.partition import partition
+from checkers.queue import runs as queue
 from checkers.quorum import quorum
 from checkers.service import (
     assertions,
@@ -79,6 +80,7 @@ _ALL = (
     linearizable.CHECKER,
     transactions.CHECKER,
     leases.CHECKER,
+    queue.CHECKER,
     log.CHECKER,
     sessions.CHECKER,
     membership.CHECKER,
@@ -249,6 +251,7 @@ def _without_checker(evidence: Evidence) -> list[str]:
     if any(":" in entry.name or entry.name in (linearizable.CHECKER.name, leases.NAME) for entry in header.checks):
         return []
     workloads = {entry.workload for entry in header.objects if entry.type not in TYPES and not entry.checker}
+    workloads.difference_update(entry.name for entry in header.checks)  # a bundled checker of the same name
     return [f"{name} has no checker, so its results were not judged" for name in sorted(workloads) if ":" in name]
 
 

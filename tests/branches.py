@@ -43,7 +43,7 @@ def _workloads(node: ast.AST, modules: set[str]) -> Iterator[str]:
             yield f'names the workload "{part.value}"; read a field of Workload'
     for imported in _imports(node):
         module = imported.removeprefix(f"{PACKAGE}.").partition(".")[0]
-        if module in modules and not imported.startswith(SHARED):
+        if module in modules and imported.startswith(PACKAGE) and not imported.startswith(SHARED):
             yield f"imports the workload {module}; read a field of Workload"
 
 

@@ -1,4 +1,4 @@
-"""The checks of Jepsen and Maelstrom for sets, counters and banks.
+"""The checks of Jepsen and Maelstrom for sets, counters, banks and queues.
 
 Each yields the anomalies and notes of one key, or raises Unknown.  The checkers in `checkers.values` judge what each
 replica shows before and after a heal.  These histories have neither.
@@ -22,6 +22,7 @@ from msgspec.structs import replace
 from checkers.linear.explain import show
 from checkers.linear.model import Call
 from checkers.linear.values import amount, show_amount
+from checkers.queue.messages import total_queue
 from checkers.verdict import Anomaly, CheckResult, Unknown, result
 
 RANGES_MAX = 2_000_000
@@ -253,6 +254,7 @@ INVARIANTS: dict[str, Callable[..., Findings]] = {
     "set-full": full_set,
     "counter": counter,
     "bank": bank,
+    "total-queue": total_queue,
     "broadcast": full_set,
     "g-set": full_set,
     "g-counter": eventual_counter,

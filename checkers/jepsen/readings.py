@@ -23,9 +23,10 @@ from checkers.jepsen.pairing import in_order_of_time
 from checkers.linear.explain import show
 from checkers.linear.model import Call, FrozenDict
 from checkers.linear.values import plain
+from checkers.queue.messages import without_drains
 from checkers.verdict import CheckResult
 
-ANSWERS = ("read", "get", "dequeue", "txn")
+ANSWERS = ("read", "get", "dequeue", "drain", "txn")
 """The actions of the bundled models whose completions have an answer, and not the argument again."""
 INITIALS_TRIED = 3
 
@@ -52,7 +53,13 @@ class Question:
 
     def ask(self, judge: Judge) -> CheckResult:
         notes: list[str] = []
-        found = judge(self.prepared(notes), self.model, self.options)
+        calls = self.prepared(notes)
+        if self.model == "queue" and any(call.action == "drain" for call in calls):
+            if (counted := judge(calls, "total-queue", {"repeats": False})).validity == "invalid":
+                return counted  # it names the message, and needs no search
+            calls = without_drains(calls)
+            notes.append("the order within a drain is not checked")
+        found = judge(calls, self.model, self.options)
         return replace(found, notes=[*found.notes, *notes])
 
     def prepared(self, notes: list[str]) -> list[Call]:

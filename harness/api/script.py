@@ -19,7 +19,7 @@ from faults.kinds.twins import Twins
 from faults.kinds.upgrade import Upgrade
 from faults.planned import At, PlannedFault
 from harness.api.campaigns import require_possible
-from harness.fit.claims import with_consistency, with_invariants, with_membership
+from harness.fit.claims import with_claims, with_invariants, with_membership
 from harness.fit.fit import Where, with_last_writes
 from harness.plan.campaign import Campaign, Load, WorkloadSpec, workload_table
 from harness.plan.check import check_nodes, check_object
@@ -200,7 +200,7 @@ class Script:
         """Return the plan of all steps so far."""
         self._update_plan()
         plan = with_last_writes(replace(self._runner.plan, checks=self._checks()), self._where.subject)
-        plan = with_consistency(plan, self._where.subject)
+        plan = with_claims(plan, self._where.subject)
         plan = with_invariants(plan, self._where.subject)
         if MEMBERS in self._where.subject.offers:
             plan = with_membership(plan, self._where.subject, interval_ns=plan.load_ns)  # only the final views

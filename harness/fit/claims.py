@@ -23,6 +23,7 @@ from harness.plan.plan import Plan, byzantine_seats, nodes_under
 from harness.plan.workloads.workload import Workload
 from harness.subjects.subject import Subject
 
+CLAIMS = {"consistency": "transactions", "repeats": "queue"}
 MAY_MISS = ("cut", "link", "disk", "slow-disk")
 
 
@@ -81,9 +82,12 @@ def with_durable_keys(plan: Plan, subject: Subject) -> Plan:
     return plan
 
 
-def with_consistency(plan: Plan, subject: Subject) -> Plan:
-    """Judge transactions by the consistency model that the subject claims."""
-    return _with_defaults(plan, "transactions", consistency=subject.consistency) if subject.consistency else plan
+def with_claims(plan: Plan, subject: Subject) -> Plan:
+    """Give each key of CLAIMS that the subject's file sets to its checker, as the option of the same name."""
+    for key, checker in CLAIMS.items():
+        if claimed := getattr(subject, key):
+            plan = _with_defaults(plan, checker, **{key: claimed})
+    return plan
 
 
 def with_plain_kills(plan: Plan, subject: Subject) -> Plan:

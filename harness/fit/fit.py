@@ -18,7 +18,7 @@ from harness.backends.support import kind_named
 from harness.fit.abilities import probe, support_by_kind
 from harness.fit.claims import (
     why_unsuited,
-    with_consistency,
+    with_claims,
     with_drawn_faults,
     with_durable_keys,
     with_invariants,
@@ -86,7 +86,7 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
     if subject.data_files:
         plan = replace(plan, damage=Damage(files=subject.data_files, majority=subject.needs_majority))
     plan = with_durable_keys(with_last_writes(plan, subject), subject)
-    plan = with_consistency(plan, subject)
+    plan = with_claims(plan, subject)
     return with_server_checks(plan) if subject.kind.own_clients else plan
 
 

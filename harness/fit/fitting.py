@@ -108,7 +108,7 @@ class Fitting:
             if not fitting:
                 continue
             chosen = min(fitting, key=[workload.type for workload in workloads].count)
-            keys = KEYS_PER_NODE if has[chosen].owned else 1
+            keys = KEYS_PER_NODE if has[chosen].owned else 2 if has[chosen].drains else 1
             if spec.value_bytes and has[chosen].linearizable:
                 keys, spec = LARGE_REGISTERS, replace(spec, value_bytes=max(spec.value_bytes, LARGE_REGISTER_BYTES))
             if has[chosen].turn:

@@ -85,6 +85,8 @@ def plan_workload(
                 continue
             node, again = _nodes(client, action, own, moves)
             choice = owned[node] if owned and not workload.is_read(action, value) else objects
+            if workload.drains and action in workload.final_reads:
+                choice = choice[::2]
             name = choice[int(places.random() ** SKEW * len(choice))].name
             if len(planned) > first and workload.continues_turn(action):
                 node, name = planned[-1].node, planned[-1].object

@@ -18,6 +18,7 @@ from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.members import CHECK, MEMBERS
 from harness.plan.plan import Plan, nodes_under
 from harness.run.clients import Number, declared
+from harness.run.drain import drain
 from harness.run.recorder import Recorder
 from harness.run.tasks import Future, sleep
 
@@ -117,7 +118,10 @@ class Observer:
                 break
             await sleep(self._backend, self.poll_ns)
         for op, reads in last:
-            if not reads:
+            if not reads and workload_of(self.recorder.objects[op.object]).drains:
+                self._load = self._load or Evidence(self.recorder.history)
+                await drain(self, self._backend, op, self._load)
+            elif not reads:
                 await self.survey(self.core, op, final=True, writes=True)
 
     async def final_members(self) -> None:

@@ -80,6 +80,7 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     roles: dict[str, RoleTable] = {}
     user: str = ""
     consistency: str = ""
+    repeats: bool = False
 
     def __hash__(self) -> int:
         return hash((self.name, self.file))  # `options` cannot be hashed

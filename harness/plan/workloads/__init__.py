@@ -14,7 +14,7 @@ from harness.plan.workloads.workload import Workload
 
 _NAMES = (
     "ewflag", "gcounter", "gset", "lwwregister", "mvregister", "ormap", "orset", "pncounter", "rwset", "twopset",
-    "lease", "lock", "log", "register", "owned-keys",
+    "lease", "lock", "log", "register", "owned-keys", "queue",
     "bank",
 )  # fmt: skip
 BUNDLED: dict[str, Workload] = {

@@ -95,6 +95,11 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     void: Sequence[str] = ()
     spread: Sequence[str] = ()
     answered_percent: int = 5
+    drains: bool = False
+    """Whether a final action that changes the object is repeated until each node returns None.
+
+    The load sends it only to every second object.  On the others, no time-out of that action can excuse a loss.
+    """
     stays: bool = False
     """Whether each client must stay on its node, whatever the campaign says.  A client with a cursor must."""
     turn: tuple[str, str] | None = None

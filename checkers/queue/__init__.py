@@ -1,0 +1,1 @@
+"""Queues: each message that went in comes out."""

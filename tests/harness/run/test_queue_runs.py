@@ -1,0 +1,74 @@
+"""The workload queue in whole runs: its drain, and the example with its planted bugs."""
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from harness.explain.render import failing_anomalies
+from harness.fit.fit import Where, plan_for
+from harness.plan.bundled import bundled
+from harness.plan.campaign import campaign_from, read_campaign
+from harness.run.execution import execute
+from harness.subjects.subject import Subject, read_subject
+
+EXAMPLE = Path(__file__).parents[3] / "docs/examples/queue"
+CALM = {
+    "name": "calm",
+    "shows": "A queue is drained.",
+    "cluster": {"nodes": 3},
+    "load": {"duration_s": 2},
+    "workloads": [{"type": "queue", "rate": 30, "objects": 2}],
+}
+
+
+def verdict(campaign, subject, seed=0):
+    return execute(plan_for(campaign, seed, Where("sim", subject), source="test"), subject=subject).verdict
+
+
+def lone(variant, **keys):
+    return Subject(name="lone", python=f"lone_queues:{variant}", file=Path(__file__), types=("queue",), **keys)
+
+
+def swarm(name, seed, **keys):
+    subject = replace(read_subject(EXAMPLE / f"{name}.toml"), **keys)
+    return verdict(read_campaign(bundled()["swarm-consensus"]), subject, seed)
+
+
+@pytest.mark.parametrize("variant", ["Node", "FollowersRefuse"])
+def test_the_drain_gets_the_messages_of_each_node_that_serves(variant):
+    found = verdict(campaign_from(CALM, source="test"), lone(variant))
+    figures = next(result.figures for result in found.results if result.checker == "queue")
+    assert found.validity == "valid" and not any("no checker" in note for note in found.notes), found
+    assert figures["enqueued"] == figures["dequeued"] > 0
+
+
+@pytest.mark.parametrize("subject", [lone("OneHolds"), lone("NeverRemoves", repeats=True)])
+def test_an_unfinished_drain_is_unknown(subject):
+    found = verdict(campaign_from(CALM, source="test"), subject)
+    assert found.validity == "unknown"
+    assert any("the drain did not finish" in note for result in found.results for note in result.notes)
+
+
+@pytest.mark.parametrize(("variant", "anomaly"), [("NeverRemoves", "duplicated"), ("Invents", "unexpected")])
+def test_the_drain_of_an_endless_queue_ends(variant, anomaly):
+    assert failing_anomalies(verdict(campaign_from(CALM, source="test"), lone(variant))) == [f"queue/{anomaly}"]
+
+
+def test_every_second_queue_gets_no_dequeue_before_the_drain():
+    where = Where("sim", read_subject(EXAMPLE / "subject.toml"))
+    plan = plan_for(read_campaign(bundled()["swarm-consensus"]), 0, where, source="test")
+    assert len({op.object for op in plan.operations if op.action == "enqueue"}) == 2
+    assert len({op.object for op in plan.operations if op.action == "dequeue"}) == 1
+
+
+@pytest.mark.parametrize(
+    ("name", "anomaly"), [("no-sync", "lost"), ("resends", "duplicated"), ("gives-up", "unexpected")]
+)
+def test_a_planted_bug_is_found(name, anomaly):
+    assert any(f"queue/{anomaly}" in failing_anomalies(swarm(name, seed)) for seed in range(10))
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_the_correct_queue_passes_and_repeats_pass_if_claimed(seed):
+    assert swarm("subject", seed).validity == swarm("resends", seed, repeats=True).validity == "valid"
