@@ -1,4 +1,4 @@
-"""Decides whether calls are linearizable: each key apart, by zones if they apply, else by the search.
+"""Decides whether calls are linearizable: each key apart, by the model's own method if it applies, else by the search.
 
 `not-linearizable`   no order of the calls on one key obeys both the model and real time
 
@@ -79,7 +79,8 @@ def linearizable(
 
 def decide(calls: Sequence[Call], model: Model, steps_max: int, watch: Watch = lambda furthest: None) -> Decision:
     """Decide the calls of one key.  None of them is a read with an unknown outcome."""
-    if model.is_register and (found := suspects(calls, model)) is not None:
+    found = suspects(calls, model) if model.is_register else model.suspects(calls) if model.suspects else None
+    if found is not None:
         return Decision(not found, found, len(found))
     search, steps = Search(calls, model), 0
     turns = search.run()

@@ -8,13 +8,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
-from math import inf
 from operator import attrgetter
 from typing import Any
 
-from msgspec.structs import replace
-
-from checkers.linear.model import ANY, Call, Model
+from checkers.linear.model import Call, Model, until
 from checkers.linear.values import plain
 from checkers.verdict import Anomaly
 
@@ -46,13 +43,10 @@ def _reduced(calls: Sequence[Call], model: Model, invalid: Invalid) -> Sequence[
 
 
 def _beginning(calls: Sequence[Call], furthest: int, model: Model, invalid: Invalid) -> Sequence[Call]:
-    """Cut the history soon after completion `furthest`.  A call that is in flight then has an unknown outcome."""
+    """Cut the history soon after completion `furthest`."""
     ends, more = sorted(call.end for call in calls if call.ok), 1
     while furthest < len(ends):
-        end = ends[furthest]
-        begun = [call for call in calls if call.start <= end and (call.end <= end or call.action not in model.reads)]
-        cut = [call if call.end <= end else replace(call, end=inf, result=ANY) for call in begun]
-        if invalid(cut):
+        if invalid(cut := until(calls, ends[furthest], model.reads)):
             return cut
         furthest, more = furthest + more, 2 * more
     return calls

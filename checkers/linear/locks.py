@@ -1,18 +1,46 @@
-"""Which calls the explanation of a lock can leave out.  Each deletion keeps a linearizable history linearizable."""
+"""Decides a mutex without a search, and finds the calls that the explanation of a lock can leave out."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from heapq import heappop, heappush
 from itertools import accumulate
 from math import inf
 from operator import attrgetter
 from typing import Any
 
-from checkers.linear.model import Call
+from checkers.linear.model import Call, until
+
+
+def mutex_suspects(calls: Sequence[Call]) -> list[Call]:
+    """Return the history up to its first contradiction, or [] if it has none.
+
+    Acquires and releases alternate.  Of those that may come next, the first to end is always right: any other one can
+    take its later place.
+    """
+    unstarted = sorted(calls, key=attrgetter("start"), reverse=True)
+    due: list[float] = []
+    waiting: list[float] = []
+    action = "acquire"
+    while True:
+        deadline = min(due[0] if due else inf, waiting[0] if waiting else inf)
+        while unstarted and unstarted[-1].start <= deadline:
+            call = unstarted.pop()
+            heappush(due if call.action == action else waiting, call.end)
+            deadline = min(deadline, call.end)
+        if deadline == inf:
+            return []
+        if not due:
+            return until(calls, deadline)
+        heappop(due)
+        due, waiting, action = waiting, due, "release" if action == "acquire" else "acquire"
 
 
 def reductions(calls: Sequence[Call], *, owner: Callable[[Call], Any]) -> Iterator[list[Call]]:
-    """Yield the calls without some owners, without an owner's earlier turns, or without idle unfinished calls."""
+    """Yield the calls without some owners, without an owner's earlier turns, or without idle unfinished calls.
+
+    Each deletion keeps a linearizable history linearizable.
+    """
     completed = sorted((call for call in calls if call.ok), key=attrgetter("end"), reverse=True)
     turns: dict[Any, list[Call]] = {}
     for call in completed:

@@ -8,6 +8,7 @@ from math import inf
 from typing import Any, ClassVar
 
 import msgspec
+from msgspec.structs import replace
 
 ILLEGAL: Any = object()
 
@@ -77,8 +78,16 @@ class Model:
     """Whether the method of zones applies, if the written values are unique."""
     reductions: Callable[[Sequence[Call]], Iterable[list[Call]]] | None = None
     """Yields parts of the calls that are linearizable if the whole is.  An explanation applies them repeatedly."""
+    suspects: Callable[[Sequence[Call]], list[Call] | None] | None = None
+    """Decides without a search.  Returns a part that is not linearizable, [] if the calls are, or None if it cannot."""
 
     ILLEGAL: ClassVar[Any] = ILLEGAL
+
+
+def until(calls: Sequence[Call], end: float, reads: Collection[str] = ()) -> list[Call]:
+    """Return the history as it was at `end`.  A call that is in flight then has an unknown outcome."""
+    begun = [call for call in calls if call.start <= end and (call.end <= end or call.action not in reads)]
+    return [call if call.end <= end else replace(call, end=inf, result=ANY) for call in begun]
 
 
 class FrozenDict(dict[Any, Any]):

@@ -12,7 +12,8 @@ from math import inf
 from operator import attrgetter
 from typing import Any
 
-from checkers.linear.locks import reductions
+from checkers.linear import queues
+from checkers.linear.locks import mutex_suspects, reductions
 from checkers.linear.model import ILLEGAL, Call, FrozenDict, Model, Needs, Step, frozen
 
 _UNREAD: Any = object()
@@ -83,9 +84,15 @@ def multi_register(*, initial: dict[Any, Any] | None = None, nil_read: str = "ni
         read = {part[1:] for part in parts(call) if part[0] in _READS and call.ok}
         return other.start <= call.end and any(part[0] in _WRITES and part[1:] in read for part in parts(other))
 
+    def unwritten(calls: Sequence[Call]) -> list[Call] | None:
+        written = {*first.items(), *(part[1:] for call in calls for part in parts(call) if part[0] in _WRITES)}
+        seen = ((call, part[1:]) for call in calls if call.ok for part in parts(call) if part[2] is not None)
+        return next(([call] for call, pair in seen if pair not in written), None)
+
     if not isinstance(initial, dict | None):
         raise ValueError("initial: has a value for each key, such as {:x 0, :y 0}")
-    return Model(frozen(initial or {}), step, actions={"txn": fits}, needs=_related(sees))
+    first = frozen(initial or {})
+    return Model(first, step, actions={"txn": fits}, needs=_related(sees), suspects=unwritten)
 
 
 def _related(needs: Callable[[Call, Call], bool]) -> Callable[[Sequence[Call]], Needs]:
@@ -131,7 +138,8 @@ def mutex() -> Model:
         return ILLEGAL if held == (call.action == "acquire") else not held
 
     fewer = partial(reductions, owner=lambda call: None)
-    return Model(False, step, actions={"acquire": None, "release": None}, suffixes=_after_releases, reductions=fewer)
+    actions = {"acquire": None, "release": None}
+    return Model(False, step, actions=actions, suffixes=_after_releases, reductions=fewer, suspects=mutex_suspects)
 
 
 def lock() -> Model:
@@ -142,7 +150,8 @@ def lock() -> Model:
             return ILLEGAL if owner else (call.value,)
         return () if owner == (call.value,) else ILLEGAL
 
-    return replace(mutex(), initial=(), step=step, reductions=partial(reductions, owner=attrgetter("value")))
+    fewer = partial(reductions, owner=attrgetter("value"))
+    return replace(mutex(), initial=(), step=step, reductions=fewer, suspects=None)
 
 
 def _after_releases(calls: Sequence[Call]) -> Iterator[list[Call]]:
@@ -166,30 +175,13 @@ def queue() -> Model:
             return (*state, call.value)
         return state[1:] if call.result == (state[0] if state else None) else ILLEGAL
 
-    def tuned(calls: Sequence[Call]) -> Step:
-        """With unique values, refuse an order of enqueues at once if their dequeues contradict it."""
-        values = [None, *(call.value for call in calls if call.action == "enqueue")]
-        taken = {call.result: call for call in calls if call.action == "dequeue" and call.ok}
-        starts = {value: call.start for value, call in taken.items()}
-        starts[_UNREAD] = min((call.start for call in calls if call.action == "dequeue" and not call.ok), default=inf)
-
-        def fast(state: tuple[Any, ...], call: Call) -> Any:
-            if call.action == "dequeue":
-                return step(state, call)
-            if call.value not in taken:
-                return (*state, _UNREAD)
-            return (
-                ILLEGAL if state and max(map(starts.__getitem__, state)) > taken[call.value].end else step(state, call)
-            )
-
-        return fast if len(set(values)) == len(values) else step
-
     def same_element(call: Call, other: Call) -> bool:
         if call.action == "enqueue":
             return other.action == "dequeue" and other.result == call.value
         return call.ok and other.action == "enqueue" and call.result == other.value
 
-    return Model((), step, (), {"enqueue": None, "dequeue": None}, tuned, _related(same_element))
+    actions = {"enqueue": None, "dequeue": None}
+    return Model((), step, actions=actions, needs=_related(same_element), suspects=queues.suspects)
 
 
 MODELS: dict[str, Callable[..., Model]] = {

@@ -35,17 +35,34 @@ _Values = dict[Any, _Value]
 
 
 def suspects(calls: Sequence[Call], model: Model) -> list[Call] | None:
-    """Return calls that are not linearizable, or none if all are.  None if a value is written twice."""
+    """Return calls that are not linearizable, or none if all are.  None if a search must decide."""
+    nil_is_any = model.step(object(), Call("read", None, None, 0, 0)) is not ILLEGAL
     beginning = Call("write", model.initial, None, -inf, -inf)
     values = {model.initial: _Value(beginning)}
     for call in calls:
         if call.action != "read":
             value = _Value(call)
             if values.setdefault(call.value if call.action == "write" else call.value[1], value) is not value:
-                return None
-    nil_is_any = model.step(object(), Call("read", None, None, 0, 0)) is not ILLEGAL
+                return _unwritten(calls, beginning, nil_is_any)
     found = _read(calls, values, nil_is_any) or _link(values) or _compare(values)
     return [call for call in _with_sources(found, values) if call is not beginning]
+
+
+def _unwritten(calls: Sequence[Call], beginning: Call, nil_is_any: bool) -> list[Call] | None:
+    """Return a call that saw a value before any write of it began.  This needs no unique values."""
+    first = {beginning.value: beginning}
+    for call in calls:
+        if call.action != "read":
+            value = call.value if call.action == "write" else call.value[1]
+            if value not in first or call.start < first[value].start:
+                first[value] = call
+    for call in calls:
+        if call.action != "write" and call.end != inf:
+            value = call.result if call.action == "read" else call.value[0]
+            write = first.get(value)
+            if (write is None or call.end < write.start) and not (nil_is_any and value is None):
+                return [call, write] if write and write.action == "write" else [call]
+    return None
 
 
 def _read(calls: Sequence[Call], values: _Values, nil_is_any: bool) -> list[Call]:

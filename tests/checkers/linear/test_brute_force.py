@@ -1,4 +1,4 @@
-"""Both paths agree with a search that tries every order.  `python THIS_FILE 100000` tries so many histories."""
+"""All methods agree with a search that tries every order.  `python THIS_FILE 100000` tries so many histories."""
 
 import sys
 from collections import Counter
@@ -15,7 +15,8 @@ from checkers.linear.model import ANY, ILLEGAL, Call
 from checkers.linear.models import MODELS
 from checkers.linear.zones import suspects
 
-KINDS = ("unique", "cas-register", "multi-register", "kv", "mutex", "lock", "queue")
+KINDS = ("unique", "cas-register", "multi-register", "kv", "mutex", "lock", "queue", "unique-queue")
+DIRECT = ("mutex", "queue", "unique-queue")
 
 
 def brute_force(calls, step, state):
@@ -30,14 +31,14 @@ def brute_force(calls, step, state):
 
 def draw(kind, random, state, number):
     """An (action, value, result) that is legal in `state`."""
-    new = number if kind == "unique" or random.random() < 0.3 else random.randrange(2)
+    new = number if "unique" in kind or random.random() < 0.3 else random.randrange(2)
     if kind == "kv":
         return random.choice(
             [("get", None, state), ("get", None, state), ("put", f"{new}", None), ("append", f"{new}", None)]
         )
     if kind in ("mutex", "lock"):
         return ("release" if state else "acquire", None if kind == "mutex" else state[0] if state else new, None)
-    if kind == "queue":
+    if "queue" in kind:
         return random.choice([("enqueue", new, None), ("dequeue", None, state[0] if state else None)])
     if kind == "multi-register":
         key = random.choice("xy")
@@ -49,7 +50,8 @@ def draw(kind, random, state, number):
 
 def history(kind, random):
     """Small times make ties common.  Some calls see an older state."""
-    model = MODELS["cas-register"](nil_read=random.choice(["nil", "any"])) if kind == "unique" else MODELS[kind]()
+    model = MODELS["cas-register"](nil_read=random.choice(["nil", "any"])) if kind == "unique" else None
+    model = model or MODELS[kind.removeprefix("unique-")]()
     states, calls = [model.initial], []
     for number in range(random.randrange(2, 9)):
         state = states[-1] if random.random() < 0.7 else random.choice(states)
@@ -73,9 +75,10 @@ def ending(generator):
 def agree(kind, seed):
     calls, model = history(kind, Random(seed))
     valid = brute_force(calls, model.step, model.initial)
-    assert decide(calls, replace(model, is_register=False), 10**6).valid == valid, seed
+    assert decide(calls, replace(model, is_register=False, suspects=None), 10**6).valid == valid, seed
     assert ending(search.Search(calls, model)._visit("frugal")) in (valid, None), seed
     assert kind != "unique" or (suspects(calls, model) == []) == valid, seed
+    assert kind not in ("mutex", "unique-queue") or (model.suspects(calls) == []) == valid, seed
     found = linearizable(calls, model)
     assert found.validity == ("valid" if valid else "invalid"), seed
     if valid:  # whatever an explanation may delete, a valid history stays valid
@@ -92,12 +95,40 @@ def agree(kind, seed):
     return valid
 
 
+def agree_on_longer(kind, seed):
+    """The method of a model against the search, on histories that are too long for brute force."""
+    random = Random(seed)
+    model = MODELS[kind.removeprefix("unique-")]()
+    state, calls, width, unknown = model.initial, [], random.randrange(1, 6), random.choice([0, 0.1, 0.3])
+    for number in range(random.randrange(6, 17)):
+        call = Call(*draw(kind, random, state, number), number, number)
+        if random.random() < 0.15:
+            call.start = call.end = random.randrange(16)
+        call.start, call.end = call.start - random.randrange(width), call.end + random.randrange(width)
+        state = model.step(state, call)
+        if random.random() < unknown:
+            call.end, call.result = inf, ANY
+        calls += [call] * (random.random() < 0.95)
+    plain = replace(model, suspects=None)
+    valid, part = decide(calls, plain, 10**7).valid, model.suspects(calls)
+    assert part is None or (part == []) == valid, seed
+    assert not part or decide(part, plain, 10**7).valid is False, seed
+    return valid
+
+
+@pytest.mark.parametrize("kind", DIRECT)
+def test_methods_without_a_search(kind):
+    assert {agree_on_longer(kind, seed) for seed in range(300)} == {True, False}
+
+
 @pytest.mark.parametrize("kind", KINDS)
 def test_verdicts_and_explanations(kind):
     assert {agree(kind, seed) for seed in range(300)} == {True, False}
 
 
 if __name__ == "__main__":
+    count = int(sys.argv[1])
+    for kind in DIRECT:
+        print("longer", kind, Counter(agree_on_longer(kind, seed) for seed in range(count)), flush=True)
     for kind in KINDS:
-        count = int(sys.argv[1]) // (1 if kind == "unique" else 5)
         print(kind, Counter(agree(kind, seed) for seed in range(count)), flush=True)

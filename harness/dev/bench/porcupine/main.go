@@ -1,4 +1,4 @@
-// Checks history files with Porcupine, and prints each verdict and the processor time: porcupine MODEL SECONDS FILE...
+// Checks history files with Porcupine, and prints each verdict and the processor time: porcupine MODEL SECONDS MB FILE...
 package main
 
 import (
@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"math"
 	"os"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -86,6 +87,17 @@ func step(state, call, result any) (bool, any) {
 		return out.value == now, state
 	case ":append":
 		return true, now + in.value
+	case ":acquire":
+		return now == "nil" || out.unknown, "held"
+	case ":release":
+		return now == "held" || out.unknown, "nil"
+	case ":enqueue":
+		return true, now + in.value + " "
+	case ":push":
+		return true, in.value + " " + now
+	case ":dequeue", ":pop":
+		first, rest, found := strings.Cut(now, " ")
+		return out.unknown || out.value == first || !found && out.value == "nil", rest
 	case ":cas":
 		if in.value != now {
 			return out.unknown, state
@@ -112,14 +124,31 @@ func main() {
 	if os.Args[1] == "kv" {
 		model = porcupine.Model{Init: func() any { return "" }, Step: step, Partition: byKey}
 	}
+	if os.Args[1] == "queue" || os.Args[1] == "stack" {
+		model.Init = func() any { return "" }
+	}
 	seed := maphash.MakeSeed()
 	model.Hash = func(state any) uint64 { return maphash.String(seed, state.(string)) }
-	limit, _ := time.ParseDuration(os.Args[2] + "s")
-	words := map[porcupine.CheckResult]string{porcupine.Ok: "valid", porcupine.Illegal: "invalid", porcupine.Unknown: "unknown"}
-	for _, path := range os.Args[3:] {
-		fmt.Println(words[porcupine.CheckOperationsTimeout(model, read(path), limit)])
+	seconds, _ := strconv.ParseFloat(os.Args[2], 64)
+	megabytes, _ := strconv.ParseInt(os.Args[3], 10, 64)
+	go func() { // Porcupine's own limit counts the time of the clock, and it has none for memory.
+		for range time.Tick(50 * time.Millisecond) {
+			if used, peak := usage(); used > seconds || peak > megabytes*1024 {
+				fmt.Println("unknown", used, peak)
+				os.Exit(0)
+			}
+		}
+	}()
+	words := map[bool]string{true: "valid", false: "invalid"}
+	for _, path := range os.Args[4:] {
+		fmt.Println(words[porcupine.CheckOperations(model, read(path))])
 	}
-	var usage syscall.Rusage
-	syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
-	fmt.Println(float64(usage.Utime.Nano()+usage.Stime.Nano())/1e9, usage.Maxrss)
+	fmt.Println(usage())
+}
+
+// usage returns the processor time in seconds, and the peak memory in KiB.
+func usage() (float64, int64) {
+	var used syscall.Rusage
+	syscall.Getrusage(syscall.RUSAGE_SELF, &used)
+	return float64(used.Utime.Nano()+used.Stime.Nano()) / 1e9, used.Maxrss
 }
