@@ -14,7 +14,7 @@ from bisect import bisect_left
 from collections.abc import Sequence
 from itertools import pairwise
 from math import inf
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from typing import Any
 
 import msgspec
@@ -43,25 +43,32 @@ def suspects(calls: Sequence[Call], model: Model) -> list[Call] | None:
         if call.action != "read":
             value = _Value(call)
             if values.setdefault(call.value if call.action == "write" else call.value[1], value) is not value:
-                return _unwritten(calls, beginning, nil_is_any)
+                return _unwritten(calls, model.initial, nil_is_any)
     found = _read(calls, values, nil_is_any) or _link(values) or _compare(values)
     return [call for call in _with_sources(found, values) if call is not beginning]
 
 
-def _unwritten(calls: Sequence[Call], beginning: Call, nil_is_any: bool) -> list[Call] | None:
+def _unwritten(calls: Sequence[Call], initial: Any, nil_is_any: bool) -> list[Call] | None:
     """Return a call that saw a value before any write of it began.  This needs no unique values."""
-    first = {beginning.value: beginning}
+    first: dict[Any, Call] = {}
     for call in calls:
         if call.action != "read":
             value = call.value if call.action == "write" else call.value[1]
             if value not in first or call.start < first[value].start:
                 first[value] = call
+    overwrite = min((call for call in calls if call.action == "write"), key=attrgetter("end"), default=None)
     for call in calls:
-        if call.action != "write" and call.end != inf:
-            value = call.result if call.action == "read" else call.value[0]
-            write = first.get(value)
-            if (write is None or call.end < write.start) and not (nil_is_any and value is None):
-                return [call, write] if write and write.action == "write" else [call]
+        if call.action == "write" or call.end == inf:
+            continue
+        value = call.result if call.action == "read" else call.value[0]
+        if ((write := first.get(value)) and write.start <= call.end) or (
+            nil_is_any and value is None and call.action == "read"
+        ):
+            continue
+        if value != initial:
+            return [call, write] if write and write.action == "write" else [call]
+        if overwrite and overwrite.end < call.start:
+            return [overwrite, call]
     return None
 
 

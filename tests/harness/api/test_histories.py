@@ -123,10 +123,10 @@ def test_the_manual():
 
 @pytest.mark.parametrize("limit", [{"seconds": 0.05}, {"memory_mb": 1}])
 def test_past_a_limit_the_verdict_is_unknown_with_key_and_place(limit):
-    events = history(*[("write", number // 2) for number in range(60)], ("read", 99))
-    overlapping = [{**event, "key": "k"} for event in (*events[:-2:2], *events[1:-2:2], *events[-2:])]
+    events = history(*[("write", number // 2) for number in range(60)], ("read", 0), ("read", 1))
+    overlapping = [{**event, "key": "k"} for event in (*events[:-4:2], *events[1:-4:2], *events[-4:])]
     found = knhk.check(overlapping, "register", **limit)
-    assert found.validity == "unknown" and found.notes[0].startswith('key "k": the search came to operation 61 of 61')
+    assert found.validity == "unknown" and found.notes[0].startswith('key "k": the search came to operation 61 of 62')
 
 
 def test_one_stale_read_among_many_unique_values():
