@@ -16,10 +16,11 @@ from msgspec.structs import replace
 from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
+from checkers.evidence.spans import Span
 from checkers.linear.model import ANY, Call, frozen
 from checkers.queue.messages import ANOMALIES, count_messages
 from checkers.service.errors import frequent_errors
-from checkers.verdict import Anomaly, CheckResult, Unknown, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, Unknown, result
 
 NAME = "queue"
 ACTIONS = ("enqueue", "dequeue")
@@ -63,13 +64,15 @@ def check(evidence: Evidence, options: QueueOptions) -> CheckResult:
                     message = f"{entry.name}: {found.message}"
                     anomalies.append(replace(found, message=message, data={"object": entry.name}))
         except Unknown as error:
-            unknown.append(f"{entry.name}: {error}")
+            unknown += [f"{entry.name}: {error}"] if empty_at != -inf else []
         figures["enqueued"] += sum(call.ok and call.action == "enqueue" for call in calls)
         figures["dequeued"] += sum(call.ok and call.action == "dequeue" and call.result is not None for call in calls)
         figures["unknown_dequeues"] += sum(not call.ok and call.action == "dequeue" for call in calls)
+    busy = evidence.starvation(Span(evidence.healed or 0, evidence.end))
+    reasons: list[str | Doubt] = [busy.about(reason) if busy else reason for reason in unknown]
     if not figures["enqueued"]:
-        unknown.append("no enqueue was acknowledged")
-    return result(NAME, anomalies, unknown=unknown, notes=notes, figures=figures)
+        reasons.append("no enqueue was acknowledged")
+    return result(NAME, anomalies, unknown=reasons, notes=notes, figures=figures)
 
 
 def _empty_at(drain: list[Operation], evidence: Evidence, type: str) -> float:

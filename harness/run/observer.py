@@ -108,7 +108,7 @@ class Observer:
         objects, probes = self.plan.objects, self.probes()
         last = [(Op(entry.name, entry.type, op.action, op.value), op.reads) for entry in objects for op in entry.finals]
         last += [(op, True) for entry in objects for op in self._covering_reads(entry)]
-        if any(workload_of(entry).owned for entry in objects) and self._backend.now() < self._due:
+        if any(of.owned or of.drains for of in map(workload_of, objects)) and self._backend.now() < self._due:
             await sleep(self._backend, self._due - self._backend.now())  # the other objects were equal sooner
         while True:
             for read, reads in last:
