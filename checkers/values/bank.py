@@ -60,7 +60,8 @@ def _wrong_balance(read: Operation, transfers: list[Operation]) -> Iterator[Anom
             most[str(account)] += change if is_certain else max(change, 0)
     balances = {str(account): balance for account, balance in read.result.items()}
     for account in sorted({*least, *balances}):
-        if not (low := least[account]) <= (found := balances.get(account, 0)) <= (high := most[account]):
+        low, found, high = least[account], balances.get(account, 0), most[account]
+        if not low <= found <= high:
             expected = f"{low}" if low == high else f"{low} to {high}"
             message = f"{read.object}: account {account} ends with {found} on node {read.node}"
             data = {"object": read.object}

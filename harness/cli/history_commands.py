@@ -95,7 +95,7 @@ def check_files(paths: list[Path], arguments: Namespace) -> int:
         say(", ".join([f"{len(paths)} histories", *counts, *[f"{unreadable} unreadable"] * bool(unreadable)]))
     if arguments.html is not None:
         _write_page(arguments.html, results)
-    elif any("calls" in anomaly.data for found in results.values() for anomaly in found.anomalies):
+    elif any({"calls", "cycle"} & anomaly.data.keys() for found in results.values() for anomaly in found.anomalies):
         say("for a picture, add --html FILE")
     code = {"valid": EXIT_VALID, "invalid": EXIT_INVALID, "unknown": EXIT_UNKNOWN}[worst(validities)]
     return EXIT_BAD_INPUT if unreadable and code != EXIT_INVALID else code

@@ -12,6 +12,7 @@ from typing import Any
 from checkers.evidence.evidence import Evidence
 from checkers.jepsen.pairing import FaultSpan
 from checkers.verdict import Anomaly, CheckResult
+from harness.report.cycle import finding
 from harness.report.html import Markup, page, tag, validity
 
 ROWS_MAX, FAULTS_MAX = 30, 8
@@ -69,7 +70,7 @@ def history_page(results: dict[str, CheckResult]) -> str:
     for name, found in sorted(results.items(), key=lambda item: not item[1].anomalies):
         parts += [tag("h2", f"{name}: ", validity(found.validity)), *(tag("p", note) for note in found.notes)]
         for anomaly in found.anomalies:
-            parts.append(tag("p", tag("strong", f"{anomaly.name}: "), anomaly.message, class_="finding"))
+            parts.append(finding(anomaly))
             if "calls" in anomaly.data:
                 parts.append(intervals(anomaly, anomaly.data["faults"]))
     return page("Checked histories", *parts)

@@ -19,6 +19,7 @@ from harness.explain.summary import hits_on_subject
 from harness.explain.ticks_table import ticks_cells
 from harness.explain.untested import untested
 from harness.report.charts import chart_data
+from harness.report.cycle import finding
 from harness.report.diagram import diagram
 from harness.report.html import Markup, asset, command, data, lines, page, table, tag, validity
 from harness.report.intervals import fault_spans, intervals
@@ -87,7 +88,7 @@ def _schedule(run: StoredRun) -> Iterator[Markup]:
     if first is None or shown.evidence is None:
         return
     yield tag("h2", "The smallest schedule that shows it" if run.is_shrunk else "The events that contradict each other")
-    yield tag("p", tag("strong", f"{first.name}: "), first.message, class_="finding")
+    yield finding(first)
     if first.name == "not-linearizable" and "calls" in first.data:
         yield intervals(first, fault_spans(shown.evidence))
     try:
@@ -170,6 +171,8 @@ def _examples(anomalies: Sequence[Anomaly]) -> Iterator[Markup]:
         events += ", ".join(map(str, one.events[:EXAMPLES]))
         return tag("li", one.message, tag("span", f" ({events})", class_="soft") if one.events else None)
 
+    if "cycle" in anomalies[0].data:
+        yield finding(anomalies[0])
     yield tag("ul", *map(said, anomalies[:EXAMPLES]))
     if len(anomalies) > EXAMPLES:
         yield tag("details", tag("summary", "More examples"), tag("ul", *map(said, anomalies[EXAMPLES:])))

@@ -7,6 +7,7 @@ fault hit.  One candidate can so remove most of a plan, where ddmin needs hundre
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice
 
 from msgspec import UNSET
 from msgspec.structs import replace
@@ -26,6 +27,7 @@ from harness.search.other_leader import turned
 
 AFTER_ANOMALY_NS = 1000 * MILLISECOND
 """Another run on real nodes may show the anomaly a little later."""
+CYCLES_MAX = 3
 
 
 def anomalies_named(verdict: Verdict, target: str) -> Iterator[Anomaly]:
@@ -70,6 +72,28 @@ def only_its_objects(plan: Plan, run: Result, target: str) -> Plan:
     if names.isdisjoint(entry.name for entry in plan.objects):
         return plan
     return replace(plan, operations=tuple(op for op in plan.operations if op.object in names))
+
+
+def only_its_transactions(plan: Plan, run: Result, target: str) -> Iterator[Plan]:
+    """Yield plans with the transactions of a cycle and the reads that prove it, at the times that they had in the run.
+
+    The first plans have no faults, which most isolation bugs do not need.  The last ones also keep the transactions
+    that overlapped, because those have held locks and taken time.
+    """
+    anomalies = (one for one in anomalies_named(run.verdict, target) if {"cycle", "transactions"} & one.data.keys())
+    proofs = [cited_operations(run, anomaly) for anomaly in islice(anomalies, CYCLES_MAX)]
+    sent, begin = _sent(run), load_begins(run.history)
+
+    def beside(proof: list[Operation]) -> list[Operation]:
+        return [
+            op for op in sent.values() if any(op.start_ns <= to.end_ns and to.start_ns <= op.end_ns for to in proof)
+        ]
+
+    for kept in [*proofs, *map(beside, proofs)]:
+        times = {op.invoke.op: min(op.start_ns - begin, plan.load_ns - 1) for op in kept}
+        moved = (replace(op, at_ns=max(op.at_ns, times[op.id])) for op in plan.operations if op.id in times)
+        smaller = replace(plan, operations=tuple(sorted(moved, key=lambda op: op.at_ns)))
+        yield from [with_faults(smaller, ()), smaller] if plan.faults else [smaller]
 
 
 def without_refused(plan: Plan, run: Result, target: str) -> Plan:

@@ -101,6 +101,7 @@ class Shrinker:
         """
         passes: tuple[Callable[[], Iterator[Plan]], ...]
         passes = (
+            self._by_cycles,
             self._by_clues,
             self._cited,
             self._much_less,
@@ -115,6 +116,7 @@ class Shrinker:
         )
         if not self._simulated:  # here a run takes as long with few operations as with many
             passes = (
+                self._by_cycles,
                 self._by_clues,
                 self._faster,
                 self._fewer_faults,
@@ -205,6 +207,10 @@ class Shrinker:
         anomaly = leading_anomaly(verdict, self.target)
         data = anomaly.data if anomaly else {}
         return next(iter(causes(verdict)), f"{data['budget']}: {data.get('error')}" if "budget" in data else None)
+
+    def _by_cycles(self) -> Iterator[Plan]:
+        plan = self.plan
+        yield from takewhile(lambda _: self.plan is plan, clues.only_its_transactions(plan, self._run, self.target))
 
     def _by_clues(self) -> Iterator[Plan]:
         """Yield the plan with all clues applied.  If that loses the anomaly, try each clue by itself."""

@@ -16,6 +16,7 @@ import msgspec
 
 from checkers.compose import CHECKERS
 from checkers.history import FinalOp, ObjectEntry
+from checkers.transactions.models import DEFAULT, models_named
 from faults.roles import Role, role_of
 from harness.node import FRAME_BYTES_MAX
 from harness.plan import limits
@@ -191,6 +192,10 @@ def read_subject(path: Path | None) -> Subject:
     require(bool(subject.transports), path.name, "transports", "names none")
     for index, name in enumerate(subject.types):
         check_type(name, path.name, f"types[{index}]")
+    try:
+        models_named(subject.consistency or DEFAULT)
+    except ValueError as error:
+        raise BadInput(path.name, "consistency", str(error)) from None
     for index, name in enumerate(subject.invariants):
         fits = is_reference(name) and all(map(str.isidentifier, name.replace(":", ".", 1).split(".")))
         require(fits, path.name, f"invariants[{index}]", f'"{name}" is not of the form "my_module:function"')

@@ -21,7 +21,7 @@ from harness.api.cluster import CheckFailed, Cluster
 from harness.backends.namespaces.control import CLIENT_LOG
 from harness.diagnose.check_subject import absence, data, pace
 from harness.diagnose.check_subject.steps import Note, tell
-from harness.diagnose.check_subject.trial import Trial, is_lock
+from harness.diagnose.check_subject.trial import Trial, is_lock, read_action
 from harness.explain.render import failing_anomalies
 from harness.explain.summary import summary_lines
 from harness.fit.fit import Where, lacking, plan_for
@@ -155,7 +155,7 @@ class _Check:
         """The probes before the first fault come first.  A failed run is only explained, without further faults."""
         subject, probes = self._subject, Probes()
         workloads = subject.workloads.values()
-        readable = any(is_lock(workload) or workload.a_read for workload in workloads)
+        readable = any(is_lock(workload) or read_action(workload) for workload in workloads)
         if any(workload.example[0] and workload.a_read for workload in workloads):
             probes["read after write"] = data.read_back
         if any(is_lock(workload) or "cas" in workload.refusable for workload in workloads):
