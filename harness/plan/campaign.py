@@ -149,7 +149,7 @@ class WorkloadSpec(Shares, frozen=True, kw_only=True):
     the share of reads that first reconcile with a quorum.  The clients are spread over `nodes`, by default over all
     correct nodes.  With `value_bytes`, each written value is a unique string of this size, so the state grows fast.
     With `closed`, each client sends as fast as it gets answers, and `rate` is only a limit.  With `writers`, only the
-    clients of the last so many `nodes` write.
+    clients of the last so many `nodes` write.  With `lockstep`, all clients begin their operations at the same times.
     """
 
     type: str
@@ -163,6 +163,7 @@ class WorkloadSpec(Shares, frozen=True, kw_only=True):
     value_bytes: Annotated[int, Meta(ge=32, le=1 << 20)] | None = None
     route: Route | None = None
     closed: bool = False
+    lockstep: bool = False
     writers: Annotated[int, Meta(ge=1, le=1000)] | None = None
 
 

@@ -76,7 +76,7 @@ def plan_workload(
         elif as_elements:
             values = elements(client, clients, stream(seed, "elements", index, client), long=long_strings)
         operations = _drafts(workload, spec, random, values)
-        at, first = random.random() * gap_ns, len(planned)
+        at, first = 0.0 if spec.lockstep else random.random() * gap_ns, len(planned)
         own = nodes if route == "move" else [nodes[client % len(nodes)]]
         while at < load_ns and (draft := next(operations, None)):
             action, value, seen = draft
@@ -107,7 +107,7 @@ def plan_workload(
                     closed=spec.closed or UNSET,
                 )
             )
-            at += gap_ns * (0.5 + random.random())
+            at += gap_ns if spec.lockstep else gap_ns * (0.5 + random.random())
     planned.sort(key=attrgetter("at_ns"))
     planned = _arranged(planned, workload, spec, count(index * NUMBERS_APART + 1))
     return [replace(one, id=first_id + number) for number, one in enumerate(planned)]
