@@ -16,6 +16,9 @@ from typing import Any
 from checkers.transactions.graph import NOBODY, RW, WR, WW, Edge
 from checkers.transactions.scan import Reason, Scan, Steps, show
 
+Version = tuple[Any, ...]
+"""The elements of a list.  The readers of files give tuples."""
+
 
 class Key:
     __slots__ = ("follows", "forks", "name", "order", "reads", "txn", "updates", "writers")
@@ -24,15 +27,15 @@ class Key:
         self.name = name
         self.txn = NOBODY
         """The last transaction that used the key."""
-        self.order: list[Any] = []
+        self.order: Version = ()
         self.reads = array("i")
         """The transaction and the length of each read that is a prefix of `order`, in turns."""
-        self.forks: list[tuple[int, list[Any]]] = []
+        self.forks: list[tuple[int, Version]] = []
         """The first read that is no such prefix, and the longest."""
         self.writers: dict[Any, int] = {}
         self.follows: dict[Any, Any] = {}
         """For an element, the next one that its transaction appended."""
-        self.updates: dict[tuple[Any, ...] | int, int] = {}
+        self.updates: dict[Version | int, int] = {}
         """For a version, the first transaction that read it and then appended."""
 
     def reader(self, length: int) -> int:
@@ -62,7 +65,8 @@ class ListAppend(Scan):
                 key.writers[value] = txn
             elif f != "r":
                 raise self.malformed(self.line(txn), steps)
-            elif type(value) is list and (value == key.order or value == key.order[: len(value)]):
+            elif type(value) is tuple and value[: len(key.order)] == key.order:
+                key.order = value
                 key.reads.fromlist([txn, len(value)])
             else:
                 self._other_read(txn, key, value)
@@ -70,10 +74,10 @@ class ListAppend(Scan):
             self._within(txn, key, steps)
 
     def _other_read(self, txn: int, key: Key, value: Any) -> None:
-        if type(value) is not list:
+        if type(value) is not tuple:
             if value is not None and not isinstance(value, list | tuple):
                 raise ValueError(f"line {self.line(txn)}: the read of key {show(key.name)} is {show(value)}, no list")
-            value = list(value or ())
+            value = tuple(value or ())
         if value[: len(key.order)] == key.order:
             key.order = value
         elif value != key.order[: len(value)]:
@@ -85,15 +89,15 @@ class ListAppend(Scan):
     def _within(self, txn: int, key: Key, steps: Steps) -> None:
         """Check a transaction that uses this key more than once."""
         name = key.name
-        own: list[Any] = []
-        reads: list[list[Any]] = []
+        own: Version = ()
+        reads: list[Version] = []
         expected = None
         for f, other, value in steps:
             if other != name:
                 continue
             if f == "r":
-                if type(value) is not list:
-                    value = list(value or ())
+                if type(value) is not tuple:
+                    value = tuple(value or ())
                 if own and value[-len(own) :] != own:
                     self.report_read("unseen-own-write", txn, name, value, f"it had appended {show(own)}")
                 elif expected is not None and value != expected:
@@ -107,11 +111,11 @@ class ListAppend(Scan):
                     if value in read:
                         self.report_read("future-read", txn, name, read, f"it appended {show(value)} only later")
                 if not own:
-                    version = len(expected) if expected == key.order[: len(expected)] else tuple(expected)
+                    version = len(expected) if expected == key.order[: len(expected)] else expected
                     if (first := key.updates.setdefault(version, txn)) != txn:
                         self.report_lost_update(name, expected, first, txn)
-                expected = [*expected, value]
-            own.append(value)
+                expected = (*expected, value)
+            own += (value,)
 
     def infer(self, order: int) -> None:
         for key in self._keys.values():
@@ -134,7 +138,7 @@ class ListAppend(Scan):
                 self._own_order(key, writers)
                 self._lost(key)
 
-    def _elements(self, txn: int, key: Key, value: list[Any]) -> None:
+    def _elements(self, txn: int, key: Key, value: Version) -> None:
         """Check the elements of one read.  The longest read of a key stands for its prefixes."""
         if len(set(value)) < len(value):
             self.report_read("duplicate-elements", txn, key.name, value, "each element was appended at most once")
