@@ -64,7 +64,7 @@ def _calls(events: Iterable[Row], reading: Reading) -> tuple[list[Call], list[tu
                 reading.times[-1] = None
                 continue
             if not isinstance(process, str | None):
-                raise HistoryError(f"line {line}: process is {show(process)}, and not a number or a name")
+                raise HistoryError(f"line {line}: process is {show(process)}, and not an integer or a name")
         if value is MISSING:
             value = None
             reading.without_value.add(place)
@@ -84,7 +84,9 @@ def _calls(events: Iterable[Row], reading: Reading) -> tuple[list[Call], list[tu
             remarks.append(line)
             continue
         elif action != call.action and action is not None:
-            raise HistoryError(f"line {line}: completes {show(action)}, but line {call.line} invoked {call.action}")
+            raise HistoryError(
+                f"line {line}: completes {show(action)}, but line {call.line} invoked {show(call.action)}"
+            )
         elif kind == "ok":
             if key != call.key and key is not None:
                 if call.key is not None:
