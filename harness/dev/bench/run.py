@@ -209,6 +209,7 @@ BENCHES: dict[str, Callable[[], Iterable[str]]] = {
     "set_full": bench_set_full,
     "checking": _later("harness.dev.bench.checking"),
     "linearizable": _later("harness.dev.bench.linearizable"),
+    "transactions": _later("harness.dev.bench.transactions"),
     "transport": _later("harness.dev.bench.transport"),
     "relay": _later("harness.dev.bench.relay"),
     "switch": _later("harness.dev.bench.switch"),

@@ -1,0 +1,84 @@
+"""Measures the checker for transactions beside adya, on the same files.
+
+Each side is one whole command, with its start, its reading and its explanations.  The time is processor time.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+
+from harness.dev.bench.transaction_histories import edn_lines, json_lines, simulate
+
+SIZE = 10**5
+REPEATS = 3
+ADYA = "adya@0.1.0"
+OURS = [sys.executable, "-P", "-m", "harness", "check", "--model", "list-append"]
+VERDICTS = {0: "valid", 1: "invalid", 2: "unknown"}
+"""By exit code, for both programs."""
+
+
+class Measured(NamedTuple):
+    seconds: float
+    peak_mb: float
+    verdict: str
+
+    def __str__(self) -> str:
+        return f"{self.seconds:.2f} s, peak {self.peak_mb:,.0f} MB, {self.verdict}"
+
+
+def bench() -> Iterator[str]:
+    with TemporaryDirectory(prefix="knhk-bench-") as name:
+        directory = Path(name)
+        peer = shutil.which("adya") or _build_peer(directory)
+        if peer is None:
+            yield f"adya is left out: it is not on PATH, and `cargo install {ADYA}` did not work"
+        first = None
+        for what, level, size, suffix, lines in (
+            ("JSON Lines", "strict", SIZE, "jsonl", json_lines),
+            ("EDN", "strict", SIZE, "edn", edn_lines),
+            ("JSON Lines, with write skew", "snapshot", SIZE, "jsonl", json_lines),
+            ("JSON Lines", "strict", 10 * SIZE, "jsonl", json_lines),
+        ):
+            with (path := directory / f"history.{suffix}").open("w") as stream:
+                stream.writelines(lines(simulate(level, size)))
+            is_long = size > SIZE  # adya would need several GB
+            ours = _median([*OURS, str(path)], 1 if is_long else REPEATS)
+            line = f"{size:,} transactions from {what}: {ours}"
+            line += f", {ours.seconds / first.seconds:.1f} times the first" if first else ""
+            first = first or ours
+            if peer is not None and not is_long:
+                theirs = _median([peer, "check", "--model", "list-append", str(path)], REPEATS)
+                line += f"; adya {theirs}: {theirs.seconds / ours.seconds:.1f} times our time"
+            yield line
+
+
+def _build_peer(directory: Path) -> str | None:
+    """adya's default features are drivers for databases, which its checker does not need."""
+    command = ["cargo", "install", ADYA, "--locked", "--no-default-features", "--root", str(directory)]
+    try:
+        subprocess.run(command, check=True, timeout=600)
+    except (OSError, subprocess.SubprocessError):
+        return None
+    return str(directory / "bin" / "adya")
+
+
+def _median(command: list[str], repeats: int) -> Measured:
+    return sorted(_measure(command) for _ in range(repeats))[repeats // 2]
+
+
+def _measure(command: list[str]) -> Measured:
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+        try:
+            _, status, usage = os.wait4(process.pid, 0)
+        except BaseException:
+            process.kill()
+            raise
+    code = os.waitstatus_to_exitcode(status)
+    return Measured(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024, VERDICTS.get(code, f"EXIT CODE {code}"))

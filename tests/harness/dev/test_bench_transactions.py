@@ -1,0 +1,10 @@
+from harness.dev.bench import transactions
+
+
+def test_the_bench_has_the_verdicts_that_it_names_and_says_that_adya_is_missing(tmp_path, monkeypatch):
+    monkeypatch.setattr(transactions, "SIZE", 300)
+    monkeypatch.setattr(transactions, "REPEATS", 1)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    missing, *lines = transactions.bench()
+    assert missing.startswith("adya is left out")
+    assert [line.split("MB, ")[1].split(",")[0] for line in lines] == ["valid", "valid", "invalid", "valid"]
