@@ -38,8 +38,8 @@ class Graph:
         """Add an edge from each source to the target at the same place."""
         self._starts.append(len(self.sources))
         self._labels.append((kind, order, about))
-        self.sources.extend(sources)
-        self.targets.extend(targets)
+        self.sources += array("i", sources)
+        self.targets += array("i", targets)
 
     def has_edges(self) -> bool:
         return any(a and b and a != b for a, b in zip(self.sources, self.targets, strict=True))
@@ -82,6 +82,9 @@ def components(vertices: int, sources: Sequence[int], targets: Sequence[int]) ->
         while True:
             while edge >= 0:
                 place = state[sources[edge]]
+                if place < 0:
+                    edge = following[edge]
+                    continue
                 if not place:
                     calls.append(edge)
                     vertex = sources[edge]
@@ -90,7 +93,7 @@ def components(vertices: int, sources: Sequence[int], targets: Sequence[int]) ->
                     bounds.append(place)
                     edge = first[vertex]
                     continue
-                while 0 < place < bounds[-1]:
+                while place < bounds[-1]:
                     bounds.pop()
                 edge = following[edge]
             if bounds[-1] == state[vertex]:

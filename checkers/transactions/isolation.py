@@ -40,9 +40,11 @@ def isolated(
     for name, cycles in find_cycles(scan.graph.tangles(scan.add_orders(order)), order).items():
         scan.counts[name] = len(cycles)
         scan.examples[name] = [_anomaly(scan, name, cycle) for cycle in cycles]
+    found = {name: scan.counts[name] for name in ANOMALIES if name in scan.examples}
     if scan.lost_for_good:
         forbidden |= {"lost-write"}
-    found = {name: scan.counts[name] for name in ANOMALIES if name in scan.examples}
+    elif "lost-write" in found:  # the read may only be stale, so the cycles say more
+        found["lost-write"] = found.pop("lost-write")
     weakest, out = ruled_out(found)
     notes = [f"rules out {', '.join(weakest)}{', and each stronger model' * (weakest != [DEFAULT])}"] if out else []
     if allowed := [name for name in found if name not in forbidden]:

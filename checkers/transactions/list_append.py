@@ -8,7 +8,6 @@ Cannot see: the order among appends that no read shows.
 
 from __future__ import annotations
 
-from array import array
 from collections.abc import Collection
 from itertools import repeat
 from typing import Any
@@ -16,27 +15,35 @@ from typing import Any
 from checkers.transactions.graph import NOBODY, RW, WR, WW, Edge
 from checkers.transactions.scan import Reason, Scan, Steps, show
 
-Version = tuple[Any, ...]
-"""The elements of a list.  The readers of files give tuples."""
+Elements = tuple[Any, ...]
 
 
 class Key:
-    __slots__ = ("follows", "forks", "name", "order", "reads", "txn", "updates", "writers")
+    __slots__ = ("follows", "forks", "name", "order", "own", "reads", "seen", "txn", "updates", "writers")
 
     def __init__(self, name: Any) -> None:
         self.name = name
         self.txn = NOBODY
         """The last transaction that used the key."""
-        self.order: Version = ()
-        self.reads = array("i")
+        self.own: Elements = ()
+        """The elements that this transaction has appended."""
+        self.seen: tuple[Elements, ...] = ()
+        """The different lists that it has read.  The last one has its later appends, too."""
+        self.order: Elements = ()
+        self.reads: list[int] = []
         """The transaction and the length of each read that is a prefix of `order`, in turns."""
-        self.forks: list[tuple[int, Version]] = []
+        self.forks: list[tuple[int, Elements]] = []
         """The first read that is no such prefix, and the longest."""
         self.writers: dict[Any, int] = {}
         self.follows: dict[Any, Any] = {}
         """For an element, the next one that its transaction appended."""
-        self.updates: dict[Version | int, int] = {}
+        self.updates: dict[Elements | int, int] = {}
         """For a version, the first transaction that read it and then appended."""
+
+    def unread(self, length: int) -> list[tuple[Any, int]]:
+        """The elements that a read of this length lacks, with their writers."""
+        shown = set(self.order[:length])
+        return [(element, writer) for element, writer in self.writers.items() if element not in shown]
 
     def reader(self, length: int) -> int:
         """The first transaction that read at least so many elements."""
@@ -52,70 +59,65 @@ class ListAppend(Scan):
 
     def take(self, txn: int, steps: Steps) -> None:
         keys = self._keys
-        again: tuple[Key, ...] = ()
         for f, name, value in steps:
             key = keys.get(name) or keys.setdefault(name, Key(name))
-            if key.txn != txn:
-                key.txn = txn
-            elif key not in again:
-                again += (key,)
             if f == "append":
                 if value in key.writers:
                     raise self.repeated(txn, name, value)
                 key.writers[value] = txn
-            elif f != "r":
+                if key.txn == txn:
+                    self._append_again(txn, key, value)
+                else:
+                    key.txn, key.own, key.seen = txn, (value,), ()
+                continue
+            if f != "r":
                 raise self.malformed(self.line(txn), steps)
-            elif type(value) is tuple and value[: len(key.order)] == key.order:
+            if type(value) is not tuple:
+                value = self._listed(txn, name, value)
+            length, known = len(value), len(key.order)
+            if length > known and value[:known] == key.order:
                 key.order = value
-                key.reads.fromlist([txn, len(value)])
-            else:
-                self._other_read(txn, key, value)
-        for key in again:
-            self._within(txn, key, steps)
-
-    def _other_read(self, txn: int, key: Key, value: Any) -> None:
-        if type(value) is not tuple:
-            if value is not None and not isinstance(value, list | tuple):
-                raise ValueError(f"line {self.line(txn)}: the read of key {show(key.name)} is {show(value)}, no list")
-            value = tuple(value or ())
-        if value[: len(key.order)] == key.order:
-            key.order = value
-        elif value != key.order[: len(value)]:
-            if not key.forks or len(value) > len(key.forks[-1][1]):
+                key.reads += txn, length
+            elif value == key.order[:length]:
+                key.reads += txn, length
+            elif not key.forks or length > len(key.forks[-1][1]):
                 key.forks[1:] = [(txn, value)]
-            return
-        key.reads.fromlist([txn, len(value)])
+            if key.txn == txn:
+                self._read_again(txn, key, value)
+            else:
+                key.txn, key.own, key.seen = txn, (), (value,)
 
-    def _within(self, txn: int, key: Key, steps: Steps) -> None:
-        """Check a transaction that uses this key more than once."""
-        name = key.name
-        own: Version = ()
-        reads: list[Version] = []
-        expected = None
-        for f, other, value in steps:
-            if other != name:
-                continue
-            if f == "r":
-                if type(value) is not tuple:
-                    value = tuple(value or ())
-                if own and value[-len(own) :] != own:
-                    self.report_read("unseen-own-write", txn, name, value, f"it had appended {show(own)}")
-                elif expected is not None and value != expected:
-                    self.report_read("internal", txn, name, value, f"its earlier steps imply {show(expected)}")
-                reads.append(expected := value)
-                continue
-            if own:
-                key.follows[own[-1]] = value
-            if expected is not None:
-                for read in reads:
-                    if value in read:
-                        self.report_read("future-read", txn, name, read, f"it appended {show(value)} only later")
-                if not own:
-                    version = len(expected) if expected == key.order[: len(expected)] else expected
-                    if (first := key.updates.setdefault(version, txn)) != txn:
-                        self.report_lost_update(name, expected, first, txn)
-                expected = (*expected, value)
-            own += (value,)
+    def _listed(self, txn: int, name: Any, value: Any) -> Elements:
+        if value is not None and not isinstance(value, list | tuple):
+            raise ValueError(f"line {self.line(txn)}: the read of key {show(name)} is {show(value)}, and not a list")
+        return tuple(value or ())
+
+    def _append_again(self, txn: int, key: Key, value: Any) -> None:
+        """The transaction has used this key before."""
+        if key.own:
+            key.follows[key.own[-1]] = value
+        key.own += (value,)
+        if not key.seen:
+            return
+        for read in key.seen:
+            if value in read:
+                self.report_read("future-read", txn, key.name, read, f"it appended {show(value)} only later")
+        if len(key.own) == 1:
+            version = len(read) if read == key.order[: len(read)] else read
+            if (first := key.updates.setdefault(version, txn)) != txn:
+                self.report_lost_update(key.name, read, first, txn)
+        key.seen = (*key.seen[:-1], (*read, value))
+
+    def _read_again(self, txn: int, key: Key, value: Elements) -> None:
+        own, seen = key.own, key.seen
+        if own and value[-len(own) :] != own:
+            if self.wants("unseen-own-write"):
+                self.report_read("unseen-own-write", txn, key.name, value, f"it had appended {show(own)}")
+        elif seen and value == seen[-1]:
+            return
+        elif seen and self.wants("internal"):
+            self.report_read("internal", txn, key.name, value, f"its earlier steps imply {show(seen[-1])}")
+        key.seen += (value,)
 
     def infer(self, order: int) -> None:
         for key in self._keys.values():
@@ -138,7 +140,7 @@ class ListAppend(Scan):
                 self._own_order(key, writers)
                 self._lost(key)
 
-    def _elements(self, txn: int, key: Key, value: Version) -> None:
+    def _elements(self, txn: int, key: Key, value: Elements) -> None:
         """Check the elements of one read.  The longest read of a key stands for its prefixes."""
         if len(set(value)) < len(value):
             self.report_read("duplicate-elements", txn, key.name, value, "each element was appended at most once")
@@ -160,8 +162,7 @@ class ListAppend(Scan):
         self.graph.add(WW, committed[:-1], committed[1:], key)
         self.graph.add(WR, map([NOBODY, *writers].__getitem__, lengths), readers, key)
         self.graph.add(RW, readers, map([*writers, NOBODY].__getitem__, lengths), key)
-        shown = set(key.order)
-        if unread := [writer for element, writer in key.writers.items() if element not in shown and writer > 0]:
+        if unread := [writer for _, writer in key.unread(len(writers)) if writer > 0]:
             self.graph.add(WW, (committed[-1:] or [NOBODY]) * len(unread), unread, key)
             last = [reader for reader, length in zip(readers, lengths, strict=True) if length == len(writers)]
             self.add_misses(key.name, last, unread, key)
@@ -192,9 +193,8 @@ class ListAppend(Scan):
             if finals:
                 length, reader = max(finals)
                 known = length
-        past, shown = self.past(reader), set(key.order[:known])
-        for element, writer in key.writers.items():
-            if element not in shown and writer <= past and self.ok(writer):
+        for element, writer in key.unread(known):
+            if writer <= self.past(reader) and self.ok(writer):
                 self.report_lost(key.name, element, writer, reader, key.order[:length])
 
     def explain(self, edge: Edge) -> Reason:
