@@ -190,6 +190,7 @@ def _phantoms(log: Log) -> Iterator[Anomaly]:
             unplaced.pop()
         if not written:
             why = "was refused" if send and send.outcome == "fail" else "no client had written"
+            why = "was refused or never sent" if entry.value is None else why
             message = f"{_poll(entry.op)} has {entry}, which {why}"
             yield log.anomaly("phantom-entry", message, offset, entry.op, send or entry.op)
 

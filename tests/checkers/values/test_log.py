@@ -11,7 +11,7 @@ SENT = [("send", "a", 1), ("send", "b", 3), ("send", "c", 7)]
 
 
 def judged(steps, *finals):
-    """A step is (action, value, result).  The results "info" and "fail" are outcomes.  One final read serves both nodes."""
+    """A step is (action, value, result).  "info" and "fail" are outcomes.  One final read serves both nodes."""
     book = Book(replace(header(core=[0, 1]), objects=[object_of("k", "log")]))
     for action, value, result in steps:
         op = book.begin(action, 0, "k", value)
