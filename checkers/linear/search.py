@@ -7,32 +7,37 @@ linearized, the model's state, and the used calls of unknown outcome.  Three rul
 - Of equal calls with an unknown outcome, only the earliest unused one is tried.
 - A configuration is skipped if an equal one was reached with a subset of its unknown calls.
 
-Unknown calls make valid and invalid histories hard in different ways, so three orders take turns:
+Unknown calls make valid and invalid histories hard in different ways, so several orders take turns:
 
     deep      finds a linearization soon
     relaxed   lets an unknown call take effect many times.  If even that fails, the history is invalid
     frugal    tries the fewest unknown calls first, so that the third rule skips the most
+    repair    finds a linearization if the state hides a wrong choice for long, which a register's does not
 """
 
 from __future__ import annotations
 
-from collections.abc import Generator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from math import inf
 from operator import attrgetter, itemgetter
 from typing import Any, Literal
 
 from checkers.linear.model import ILLEGAL, Call, Model
+from checkers.linear.repair import Configuration, Kind, Repair
 
 TURN = 200
 """The configurations that one order visits before the next one has its turn."""
 _COMPARED_MAX = 500
 """The sets of unknown calls that are kept for one configuration.  Forgetting one costs only time."""
+_RECENT = 8
+"""An unknown call most likely takes effect within so many completions after its start."""
+_REPEATS_MAX = 50
+"""If an unknown call gives a new state so many times in a row, the relaxed order has no end, and is given up."""
 
 _Pending = tuple[int, Call]
 """A call and its bit.  A completed call's bit is used again."""
 _Place = tuple[int, tuple[_Pending, ...], tuple[_Pending, ...], tuple[_Pending, ...], tuple[_Pending, ...]]
 """At a completion: its bit; the pending reads, the new ones, the pending writes; groups of equal unknown calls."""
-_Configuration = tuple[int, int, Any, int]
 
 
 class Search:
@@ -45,6 +50,7 @@ class Search:
         self._unstarted = sorted(calls, key=attrgetter("start"), reverse=True)
         self._has_unknown = len(self._ends) < len(calls)
         self._places: list[_Place] = []
+        self._by_middle: dict[int, list[_Pending]] = {}
         self._maker = self._make_places()
         self.completions = len(self._ends)
 
@@ -53,20 +59,74 @@ class Search:
         return max(0, len(self._places) - 1)
 
     def run(self) -> Generator[None, None, bool]:
-        """Return whether the calls are linearizable.  Yield after each TURN, so that the caller can give up."""
-        if not self._has_unknown:
-            return (yield from self._visit("deep"))
-        relaxed = self._visit("relaxed")
-        orders = [self._visit("deep"), relaxed, self._visit("frugal")]
+        """Return whether the calls are linearizable.  Yield after each TURN, so that the caller can give up.
+
+        Each order has the answers that it can prove.  Repair joins only if the others do not answer soon.
+        """
+        orders: dict[Generator[None, None, bool], tuple[bool, ...]] = {self._visit("deep"): (True, False)}
+        if self._has_unknown:
+            orders |= {self._visit("relaxed"): (False,), self._visit("frugal"): (True, False)}
+        wait = inf if self._model.is_register else 10 + self.completions // TURN
         while True:
+            if (wait := wait - 1) == 0:
+                orders[self._repair()] = (True,)
             for order in tuple(orders):
                 try:
                     next(order)
                 except StopIteration as end:
-                    if not end.value or order is not relaxed:
+                    if end.value in orders.pop(order):
                         return bool(end.value)
-                    orders.remove(order)
                 yield
+
+    def _repair(self) -> Generator[None, None, bool]:
+        return Repair(self._moves, self.completions, TURN).run(self._settled(0, 0, self._model.initial, 0))
+
+    def _moves(self, at: Configuration, kind: Kind, first: tuple[Call, ...]) -> Iterator[tuple[Call, Configuration]]:
+        place, done, state, used = at
+        step, (*_, writes, groups) = self._step, self._places[place]
+        for wanted in first:
+            for bits, call in writes if wanted.ok else groups:
+                if call is wanted and (free := bits & ~(done if call.ok else used)):
+                    if (after := step(state, call)) is ILLEGAL:
+                        break
+                    taken = (done | free, after, used) if call.ok else (done, after, used | (free & -free))
+                    yield call, self._settled(place, *taken)
+        if kind != "usual":
+            since, states = self._ends[place - _RECENT].end if kind == "likely" and place >= _RECENT else -inf, [state]
+            for bits, call in reversed(groups):
+                free = bits & ~used if call.start > since else 0
+                if free and (after := step(state, call)) is not ILLEGAL and after not in states:
+                    states.append(after)
+                    yield call, self._settled(place, done, after, used | (free & -free))
+        if kind != "late":
+            if place not in self._by_middle:
+                self._by_middle[place] = sorted(writes, key=lambda write: write[1].start + write[1].end)
+            for bit, call in self._by_middle[place]:
+                if not done & bit and (after := step(state, call)) is not ILLEGAL:
+                    yield call, self._settled(place, done | bit, after, used)
+
+    def _settled(self, place: int, done: int, state: Any, used: int) -> Configuration:
+        """Take the matching reads, and pass linearized completions.  `_visit` inlines this for speed."""
+        places = self._places
+        while place < self.completions:
+            if place == len(places):
+                places.append(next(self._maker))
+            ending = places[place][0]
+            for bit, call in places[place][1]:
+                if not done & bit and self._step(state, call) is not ILLEGAL:
+                    done |= bit
+            if not done & ending:
+                break
+            place, done = place + 1, done ^ ending
+        return place, done, state, used
+
+    def _is_endless(self, state: Any, call: Call) -> bool:
+        states = {state}
+        while len(states) < _REPEATS_MAX:
+            if (state := self._step(state, call)) is ILLEGAL or state in states:
+                return False
+            states.add(state)
+        return True
 
     def _make_places(self) -> Generator[_Place, None, None]:
         unstarted, is_read = self._unstarted, self._model.reads
@@ -99,10 +159,10 @@ class Search:
 
     def _visit(self, order: Literal["deep", "relaxed", "frugal"]) -> Generator[None, None, bool]:
         step, places, last, counted = self._step, self._places, self.completions, order != "relaxed"
-        stack: list[_Configuration] = [(0, 0, self._model.initial, 0)]
+        stack: list[Configuration] = [(0, 0, self._model.initial, 0)]
         later = [] if order == "frugal" else stack
         seen: dict[tuple[int, int, Any], tuple[int, ...]] = {}
-        turn = TURN
+        turn, tested = TURN, 0
         while stack or later:
             if not stack:
                 stack, later = later, []
@@ -133,6 +193,10 @@ class Search:
                 seen[key] = (used, *earlier[:_COMPARED_MAX])
                 for bits, call in groups:
                     if (unused := bits & ~used) and (after := step(state, call)) is not ILLEGAL and after != state:
+                        if not counted and not bits & tested:
+                            if self._is_endless(after, call):
+                                return True
+                            tested |= bits
                         later.append((place, done, after, used | (unused & -unused) if counted else 0))
                 for bit, call in writes:
                     if not done & bit and (after := step(state, call)) is not ILLEGAL:

@@ -77,6 +77,7 @@ def agree(kind, seed):
     valid = brute_force(calls, model.step, model.initial)
     assert decide(calls, replace(model, is_register=False, suspects=None), 10**6).valid == valid, seed
     assert ending(search.Search(calls, model)._visit("frugal")) in (valid, None), seed
+    assert valid or not ending(search.Search(calls, model)._repair()), seed
     assert kind != "unique" or (suspects(calls, model) == []) == valid, seed
     assert kind not in ("mutex", "unique-queue") or (model.suspects(calls) == []) == valid, seed
     found = linearizable(calls, model)
@@ -111,6 +112,7 @@ def agree_on_longer(kind, seed):
         calls += [call] * (random.random() < 0.95)
     plain = replace(model, suspects=None)
     valid, part = decide(calls, plain, 10**7).valid, model.suspects(calls)
+    assert valid or not ending(search.Search(calls, model)._repair()), seed
     assert part is None or (part == []) == valid, seed
     assert not part or decide(part, plain, 10**7).valid is False, seed
     return valid
