@@ -1,4 +1,4 @@
-"""Reads a history with one event in each line, in JSON or EDN, a block at a time.  Most long histories are such.
+"""Reads a history with one event in each line, in JSON or EDN, a block at a time.  One list may enclose them.
 
 The result is that of `formats.rows`, which needs the whole text and is several times slower.  That reader gets each
 unusual line.  From the first block with anything but whole events, it gets the rest, so all errors and notes are its.
@@ -62,14 +62,18 @@ def stream(chunks: Iterable[bytes], reading: Reading) -> Iterator[Row]:
 def _blocks(chunks: Iterator[bytes], reading: Reading) -> Iterator[Iterable[Row]]:
     data, line = bytearray(), 1
     last, events_in_last = "", 0
-    start = None
+    opener, start = "", _EDN_START
     for chunk in chunks:
         data += chunk
         if b"\n" not in chunk:
             continue
         end = data.rindex(b"\n") + 1
-        block = data[:end] if last else data[:end].removeprefix(BOM_UTF8)
-        start = start or (_JSON_START if _JSON_START.match(block) else _EDN_START)
+        block = data[:end]
+        if not last:
+            block = block.removeprefix(BOM_UTF8)
+            if block[0] in b"[(":
+                opener = chr(block.pop(0))
+            start = _JSON_START if opener != "(" and _JSON_START.match(block) else _EDN_START
         if not start.match(block) or b"\x1b" in block:
             break
         try:
@@ -86,13 +90,15 @@ def _blocks(chunks: Iterator[bytes], reading: Reading) -> Iterator[Iterable[Row]
         data += chunk
     if not last:
         yield rows(decode(data), reading)
-    elif data:  # the last block again tells the format, and that a whole event precedes a torn one
-        before = "\n" * (line - 1 - last.count("\n")) + last
+    elif data or opener:  # the last block again tells the format, and that a whole event precedes a torn one
+        before = opener + "\n" * (line - 1 - last.count("\n")) + last
         yield islice(rows(before + data.decode("utf-8", "surrogateescape"), reading), events_in_last, None)
 
 
 def _json(text: str, first: int) -> list[Row]:
     lines = text.count("\n")
+    if text.endswith("},\n"):
+        text = text.replace("},\n", "}\n")
     if text.count("}\n{") == lines - 1:  # in JSON, this stands only between two events
         for decoder in _EVENTS:
             with suppress(*_NOT_READ):
@@ -136,7 +142,7 @@ def _edn_lines(keys: tuple[str, ...]) -> Callable[[str], list[tuple[str, ...]]]:
     wanted = "|".join(rf"{re.escape(key)} ([\w:.+/?!-]++|{vector}|{string})" for key in keys)
     atom = rf"(?:\d{{1,99}}+|[:A-Za-z][\w:.+/?!-]*+|{string})(?=[ ,\]}}])"
     other = rf"(?!(?:{'|'.join(map(re.escape, keys))}) )[\w?-]++ (?:{atom}|\[(?:{atom} ?)*+\])"
-    return re.compile(rf"(?:#[a-z][\w.]*+ ?)?\{{(?::(?>{wanted}|{other})[ ,]*+)*\}}\n|(.*+\n)", re.ASCII).findall
+    return re.compile(rf" *+(?:#[a-z][\w.]*+ ?)?\{{(?::(?>{wanted}|{other})[ ,]*+)*\}}\n|(.*+\n)", re.ASCII).findall
 
 
 def _edn(text: str, first: int) -> list[Row]:

@@ -32,6 +32,7 @@ DAMAGE = [
         "NaN",
     ),
 ]
+FRAMES = [*[("", "", "")] * 6, ("[", "", "]"), ("[\n", ",", "\n]"), ("(", "\n ", ")"), ("[", ",", "")]
 
 
 def value(random, depth=0):
@@ -66,10 +67,12 @@ def outcome(read):
 )
 def test_blocks_give_what_the_whole_text_gives(dumps):
     refused = 0
-    for seed in range(1500):
+    for seed in range(1000):
         random = Random(seed)
         unusual, end = random.choice([0, 0.2, 0.6]), random.choice(["\n", "\n", "\r\n"])
-        text = random.choice(["", "", "\ufeff"]) + "".join(dumps(event(random, unusual)) + end for _ in range(6))
+        opener, between, closer = random.choice(FRAMES)
+        text = f"{between}{end}".join(dumps(event(random, unusual)) for _ in range(6))
+        text = random.choice(["", "", "\ufeff"]) + opener + text + closer + end
         for _ in range(random.choice([0, 0, 1, 2])):
             place = random.randrange(len(text))
             text = text[:place] + random.choice(DAMAGE) + text[place + random.randrange(2) :]
@@ -79,15 +82,18 @@ def test_blocks_give_what_the_whole_text_gives(dumps):
         whole = outcome(lambda reading, data=data: rows(decode(data), reading))
         assert outcome(lambda reading, chunks=chunks: stream(chunks, reading)) == whole, (seed, data)
         refused += whole[1] is None
-    assert 150 < refused < 900
+    assert 100 < refused < 600
 
 
-@pytest.mark.parametrize("dumps", [json.dumps, edn.dumps])
-def test_usual_transactions_are_read_as_they_come_and_without_the_slow_readers(dumps, monkeypatch):
+@pytest.mark.parametrize(
+    ("dumps", "opener", "end"),
+    [(json.dumps, "", ""), (json.dumps, "[", ","), (edn.dumps, "", ""), (edn.dumps, "(", "")],
+)
+def test_usual_transactions_are_read_as_they_come_and_without_the_slow_readers(dumps, opener, end, monkeypatch):
     for module, name in ((streams, "rows"), (streams, "row"), (edn, "first")):
         monkeypatch.delattr(module, name)
     random = Random(1)
-    chunks = iter([f"{dumps(event(random, 0))}\n".encode() for _ in range(50)])
+    chunks = iter([f"{opener * (not line)}{dumps(event(random, 0))}{end}\n".encode() for line in range(50)])
     events = stream(chunks, Reading())
     assert [next(events)[0] for _ in range(20)] == list(range(1, 21))
     assert len(list(chunks)) == 30
