@@ -21,6 +21,8 @@ from harness.plan.workloads.workload import Draft, Shares, Workload
 TXN, READ = "txn", "r"
 SLOTS, STEPS_MAX, WRITES_PER_KEY = 6, 4, 16
 """Each slot gets half as many steps as the one before it."""
+SKEWING, PAIRS = 0.3, ((3, 4), (5, 6))
+"""This share of transactions reads a pair of slots, and writes one of them.  Random steps seldom show write skew."""
 KEYS_PER_FINAL_READ = 32
 UNWRITTEN = 0
 """No load writes this key.  A read of it shows that a node serves."""
@@ -53,6 +55,10 @@ def _operations(
 ) -> Iterator[Draft]:
     while True:
         steps: list[list[Any]] = []
+        if 0 < shares.reads < 1 and random.random() < SKEWING:
+            pair = random.choice(PAIRS)
+            yield TXN, [*([READ, slot, None] for slot in pair), [write, random.choice(pair), next(values)]], None
+            continue
         for _ in range(random.randint(1, STEPS_MAX)):
             slot = SLOTS + 1 - random.randrange(1, 2**SLOTS).bit_length()
             reads = random.random() < shares.reads

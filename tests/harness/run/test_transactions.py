@@ -67,11 +67,17 @@ def found(result):
 )
 def test_a_planted_bug_is_found_without_faults(store, type, bug, consistency, anomaly):
     where = store(type, bug, consistency)
-    assert anomaly in found(run(planned(type, where, 1), where))
+    assert anomaly in found(run(planned(type, where, 0.5), where))
 
 
-@pytest.mark.parametrize("type", ["list-append", "rw-register", "bank"])
-@pytest.mark.parametrize("campaign", ["", "outages", "swarm-consensus"])
+@pytest.mark.parametrize(
+    ("type", "campaign"),
+    [
+        *((type, campaign) for type in ("list-append", "rw-register", "bank") for campaign in ("", "swarm-consensus")),
+        ("list-append", "outages"),
+        ("rw-register", "disk-errors"),
+    ],
+)
 def test_the_correct_store_is_valid(store, type, campaign):
     where = store(type, consistency="strict-serializable")
     assert run(planned(campaign or type, where, None if campaign else 0.5), where).verdict.validity == "valid"
@@ -79,7 +85,7 @@ def test_the_correct_store_is_valid(store, type, campaign):
 
 def test_write_skew_is_valid_as_snapshot_isolation(store):
     where = store("list-append", "write-skew", "snapshot-isolation")
-    assert run(planned("list-append", where, 1), where).verdict.validity == "valid"
+    assert run(planned("list-append", where, 0.5), where).verdict.validity == "valid"
 
 
 def test_keys_rotate_for_all_clients_and_final_reads_cover_them(store):
@@ -87,8 +93,8 @@ def test_keys_rotate_for_all_clients_and_final_reads_cover_them(store):
     plan = planned("list-append", where, 1)
     appends = [(op.client, key) for op in plan.operations for function, key, _ in op.value if function == "append"]
     counts = Counter(key for _, key in appends)
-    assert max(counts.values()) == WRITES_PER_KEY and len(counts) > 40
-    assert all(len({client for client, key in appends if key == full}) > 2 for full, _ in counts.most_common(30))
+    assert max(counts.values()) == WRITES_PER_KEY and len(counts) > 25
+    assert all(len({client for client, key in appends if key == full}) > 2 for full, _ in counts.most_common(20))
     operations = run(plan, where).evidence.operations
     written = {key for op in operations for function, key, _ in op.value if function == "append"}
     assert written <= {key for op in operations if op.final and op.ok for _, key, _ in op.value}

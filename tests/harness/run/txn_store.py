@@ -15,20 +15,19 @@ class Store:
     def __init__(self, node):
         self.bug = node.options.get("bug", "")
         self.unwritten = [] if node.options.get("lists", True) else None
-        self.rows, self.commits = {}, 0
-        path = node.data / "journal"
-        for line in path.read_text().split("\n")[:-1] if path.exists() else ():
-            self.rows.update(json.loads(line))
-        with (node.data / "next").open("w") as file:  # a torn last line must not stay in the journal
-            self._sync(file, self.rows)
-        (node.data / "next").replace(path)
-        os.fsync(os.open(node.data, os.O_RDONLY))
-        self.journal = path.open("a")
+        self.path, self.commits = node.data / "rows", 0
+        self.rows = json.loads(self.path.read_text()) if self.path.exists() else {}
+        self.folder = os.open(node.data, os.O_RDONLY)
 
-    def _sync(self, file, rows):
-        file.write(json.dumps(rows) + "\n")
-        file.flush()
-        os.fsync(file.fileno())
+    def _save(self, rows):
+        """A write that fails on a full disk must stay invisible."""
+        with self.path.with_name("next").open("w") as file:
+            file.write(json.dumps(rows))
+            file.flush()
+            os.fsync(file.fileno())
+        self.path.with_name("next").replace(self.path)
+        self.rows = rows
+        os.fsync(self.folder)
 
     async def txn(self, steps):
         snapshot, written, done = dict(self.rows), {}, []
@@ -49,8 +48,7 @@ class Store:
             raise Refused("conflict")
         self.commits += bool(written)
         if written and not (self.bug == "dropped-commit" and self.commits % 20 == 0):
-            self.rows.update(written)
-            self._sync(self.journal, written)
+            self._save(self.rows | written)
 
     async def transfer(self, bank, transfer):
         snapshot, written = dict(self.rows), {}
