@@ -44,10 +44,10 @@ class Graph:
     def has_edges(self) -> bool:
         return any(a and b and a != b for a, b in zip(self.sources, self.targets, strict=True))
 
-    def tangles(self, vertices: int) -> list[list[Edge]]:
-        """Return the edges of each SCC that has a cycle, the smallest first."""
+    def tangles(self, vertices: int, implied: int = 0) -> list[list[Edge]]:
+        """Return the edges of each SCC with a cycle, the smallest first.  Other edges imply the last `implied` ones."""
         sources, targets = self.sources, self.targets
-        label = components(vertices, sources, targets)
+        label = components(vertices, sources, memoryview(targets)[: len(targets) - implied])
         if -min(label) == vertices:
             return []
         found: dict[int, list[Edge]] = {}
@@ -64,7 +64,7 @@ def components(vertices: int, sources: Sequence[int], targets: Sequence[int]) ->
     This is the path-based method without recursion.  It walks the edges backwards: most edges come from earlier
     transactions, which are then done, so the path stays short.  The edges into a vertex are a linked list.
     """
-    first, following = array("i", [-1]) * vertices, array("i", [-1]) * len(sources)
+    first, following = array("i", [-1]) * vertices, array("i", [-1]) * len(targets)
     for edge, target in enumerate(targets):
         following[edge] = first[target]
         first[target] = edge

@@ -37,7 +37,7 @@ def isolated(
     scan.read(events)
     scan.infer(order)
     unknown = scan.unknown[:1] if scan.graph.has_edges() else ["no transaction depends on another: nothing was tested"]
-    for name, cycles in find_cycles(scan.graph.tangles(scan.add_orders(order)), order).items():
+    for name, cycles in find_cycles(scan.tangles(order), order).items():
         scan.counts[name] = len(cycles)
         scan.examples[name] = [_anomaly(scan, name, cycle) for cycle in cycles]
     found = {name: scan.counts[name] for name in ANOMALIES if name in scan.examples}

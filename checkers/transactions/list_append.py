@@ -9,7 +9,7 @@ Cannot see: the order among appends that no read shows.
 from __future__ import annotations
 
 from collections.abc import Collection
-from itertools import repeat
+from itertools import count, filterfalse, repeat
 from typing import Any
 
 from checkers.transactions.graph import NOBODY, RW, WR, WW, Edge
@@ -43,7 +43,7 @@ class Key:
     def unread(self, length: int) -> list[tuple[Any, int]]:
         """The elements that a read of this length lacks, with their writers."""
         shown = set(self.order[:length])
-        return [(element, writer) for element, writer in self.writers.items() if element not in shown]
+        return [(element, self.writers[element]) for element in filterfalse(shown.__contains__, self.writers)]
 
     def reader(self, length: int) -> int:
         """The first transaction that read at least so many elements."""
@@ -133,8 +133,9 @@ class ListAppend(Scan):
                 raise ValueError(f"key {show(key.name)}: the elements of a list are numbers or strings") from None
             if key.forks:
                 txn, value = key.forks[0]
-                problem = f"{{}} read it as {show(key.order)}"
-                self.report_read("incompatible-order", txn, key.name, value, problem, key.reader(len(writers)))
+                other = key.reader(len(writers))
+                problem = f"line {self.line(other)} read it as {show(key.order)}"
+                self.report_read("incompatible-order", txn, key.name, value, problem, other)
             elif unique and key.reads:  # without one version order, a key proves no edge
                 self._edges(key, writers)
                 self._own_order(key, writers)
@@ -151,7 +152,8 @@ class ListAppend(Scan):
                 self.report_read("garbage-read", txn, key.name, value, f"no transaction appended {show(element)}")
             elif writer < 0:
                 failed = -writer
-                self.report_read("G1a", txn, key.name, value, f"{show(element)} is from {{}}, which failed", failed)
+                problem = f"{show(element)} is from line {self.line(failed)}, which failed"
+                self.report_read("G1a", txn, key.name, value, problem, failed)
             elif failed and self.ok(writer):
                 message = f"line {self.line(writer)} appended to key {show(key.name)} after line {self.line(failed)}"
                 self.report("dirty-update", f"{message}, which failed", key.name, writer, failed, txn)
@@ -159,9 +161,10 @@ class ListAppend(Scan):
 
     def _edges(self, key: Key, writers: list[int]) -> None:
         readers, lengths, committed = key.reads[::2], key.reads[1::2], list(filter(None, writers))
+        versions = [NOBODY, *writers, NOBODY]
         self.graph.add(WW, committed[:-1], committed[1:], key)
-        self.graph.add(WR, map([NOBODY, *writers].__getitem__, lengths), readers, key)
-        self.graph.add(RW, readers, map([*writers, NOBODY].__getitem__, lengths), key)
+        self.graph.add(WR, [versions[length] for length in lengths], readers, key)
+        self.graph.add(RW, readers, [versions[length + 1] for length in lengths], key)
         if unread := [writer for _, writer in key.unread(len(writers)) if writer > 0]:
             self.graph.add(WW, (committed[-1:] or [NOBODY]) * len(unread), unread, key)
             last = [reader for reader, length in zip(readers, lengths, strict=True) if length == len(writers)]
@@ -171,17 +174,19 @@ class ListAppend(Scan):
         """Check the elements of transactions that appended to the key more than once."""
         if not key.follows:
             return
-        ends = {element: length for length, element in enumerate(key.order, 1)}
+        ends = dict(zip(key.order, count(1)))
         inner = set()
         for element, following in key.follows.items():
             inner.add(ends.get(element))
             if following in ends and ends[following] < ends.get(element, len(ends) + 1):
-                problem = f"{show(element)} came before {show(following)} in {{}}"
                 reader, writer = key.reader(len(ends)), abs(key.writers[element])
+                problem = f"line {self.line(writer)} appended {show(element)} before {show(following)}"
                 self.report_read("reordered-appends", reader, key.name, key.order, problem, writer)
+        if inner.isdisjoint(key.reads[1::2]):
+            return
         for reader, length in zip(key.reads[::2], key.reads[1::2], strict=True):
             if length in inner and (writer := writers[length - 1]) not in (reader, NOBODY):
-                problem = "{} went on to append more"
+                problem = f"line {self.line(writer)} went on to append more"
                 self.report_read("G1b", reader, key.name, key.order[:length], problem, writer)
 
     def _lost(self, key: Key) -> None:
@@ -201,7 +206,7 @@ class ListAppend(Scan):
         key: Key = edge.about
         a, b, name = self.line(edge.source), self.line(edge.target), f"key {show(key.name)}"
         writers = [key.writers.get(element) for element in key.order]
-        ends = {element: length for length, element in enumerate(key.order, 1)}
+        ends = dict(zip(key.order, count(1)))
         reader = edge.target if edge.kind == WR else edge.source
         lengths = [length for txn, length in zip(key.reads[::2], key.reads[1::2], strict=True) if txn == reader]
         if edge.kind == WR:

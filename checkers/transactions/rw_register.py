@@ -32,7 +32,7 @@ class Key:
         """The values that their own transaction overwrote."""
         self.updates: dict[Any, int] = {}
         """For a version, the first transaction that read it and then wrote."""
-        self.sessions: dict[int, list[tuple[Any, int]]] = {}
+        self.sessions: dict[Any, list[tuple[Any, int]]] = {}
         """For a process, the versions that it has used since its last write, each with its transaction."""
         self.successors: list[tuple[Any, int, int, int]] = []
         """A version, a later writer, the order that proves this, and the transaction that had used the version."""
@@ -105,17 +105,20 @@ class RwRegister(Scan):
                 self.add_misses(key.name, key.readers[version], writers, about, level)
             if key.last:
                 self._lost(key, *key.last)
+            key.readers, key.sessions, key.successors, key.updates = {}, {}, [], {}  # the graph needs their memory
 
     def _read(self, key: Key, version: Any, readers: list[int]) -> None:
         writer = key.writers.get(version, NOBODY)
         if writer == NOBODY:
             self.report_read("garbage-read", readers[0], key.name, version, "no transaction wrote that")
         elif writer < 0:
-            self.report_read("G1a", readers[0], key.name, version, "that is from {}, which failed", -writer)
+            problem = f"that is from line {self.line(-writer)}, which failed"
+            self.report_read("G1a", readers[0], key.name, version, problem, -writer)
         elif version not in key.inner:
             self.graph.add(WR, [writer] * len(readers), readers, key)
         elif others := [reader for reader in readers if reader != writer]:
-            self.report_read("G1b", others[0], key.name, version, "{} went on to overwrite that", writer)
+            problem = f"line {self.line(writer)} went on to overwrite that"
+            self.report_read("G1b", others[0], key.name, version, problem, writer)
 
     def _first_user(self, key: Key, version: Any) -> int:
         """The first acknowledged transaction that wrote or read a version which has a reader."""

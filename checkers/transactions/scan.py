@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from checkers.linear.values import Truth
 from checkers.transactions.cycles import EXAMPLES
 from checkers.transactions.graph import NOBODY, PROCESS, REALTIME, RW, Edge, Graph
 from checkers.verdict import Anomaly
@@ -28,8 +29,8 @@ Invocation = tuple[int, Any, int, int]
 """Line, steps, the instant before it, and the last acknowledged transaction of its process."""
 PAIRS_MAX = 250_000
 """The limit of rw edges from the readers of one version."""
-_FIELDS = 5
-_LINE, _BEFORE, _AFTER, _EARLIER, _PROCESS = range(_FIELDS)
+_FIELDS = 4
+_LINE, _BEFORE, _AFTER, _EARLIER = range(_FIELDS)
 
 
 class Reason(NamedTuple):
@@ -57,7 +58,8 @@ class Scan(ABC):
         self.graph = Graph()
         self._table = array("i", [0] * _FIELDS)
         self._marks = array("i", [0])  # for each instant, the number of transactions that had ended
-        self._processes: dict[Any, int] = {}
+        self._processes: list[Any] = [None]
+        self._all_invoked = True
         self._steps, self._ends = bytearray(), array("q", [0])  # as JSON, which takes a tenth of the memory
 
     @abstractmethod
@@ -76,7 +78,7 @@ class Scan(ABC):
         flying: dict[Any, Invocation] = {}
         overtaken: dict[Any, list[Invocation]] = {}
         latest: dict[Any, int] = {}
-        processes, marks, texts, take = self._processes, self._marks, self._steps, self.take
+        add_process, marks, texts, take = self._processes.append, self._marks, self._steps, self.take
         add_row, add_end, encode = self._table.fromlist, self._ends.append, _ENCODER.encode_into
         txn, marked, instant = 0, 0, -1
         for line, process, kind, steps in chain(events, _unanswered(flying, overtaken)):
@@ -99,7 +101,7 @@ class Scan(ABC):
                 if invocation is None:
                     if kind == "info" and not isinstance(steps, list | tuple):  # Jepsen also logs remarks as info
                         continue
-                    invocation = line, steps, -1, latest.get(process, NOBODY)
+                    invocation, self._all_invoked = (line, steps, -1, latest.get(process, NOBODY)), False
                 invoked, asked, before, earlier = invocation
                 txn += 1
                 wrong = None
@@ -109,10 +111,10 @@ class Scan(ABC):
                         steps = whole
                     else:
                         wrong, kind = f"was asked {show(asked)}, but answered {show(steps)}", "info"
-                number = processes.setdefault(process, len(processes))
+                add_process(process)
                 if kind == "ok":
                     latest[process] = txn
-                    add_row([line, before, instant - 1, earlier, number])
+                    add_row([line, before, instant - 1, earlier])
                     encode(steps, texts, -1)
                     add_end(len(texts))
                     take(txn, steps)
@@ -121,7 +123,7 @@ class Scan(ABC):
                     raise ValueError(f"line {line}: type is {show(kind)}; one of invoke, ok, fail, info")
                 self.outcomes[kind] += 1
                 asked = self._checked(asked, invoked)
-                add_row([line, before, NOBODY, earlier, number])
+                add_row([line, before, NOBODY, earlier])
                 encode(asked, texts, -1)
                 add_end(len(texts))
                 take(txn if kind == "info" else -txn, [step for step in asked if step[0] != "r"])
@@ -146,17 +148,16 @@ class Scan(ABC):
         problem = f"{show(value)} was written to key {show(key)} before; each write to a key needs its own value"
         return ValueError(f"line {self.line(abs(txn))}: {problem}")
 
-    def add_orders(self, order: int) -> int:
-        """Add the edges of process order and real time.  Return the number of vertices."""
-        txns, instants = range(self.count + 1), len(self._marks) + 1
-        if order >= 1:
-            self.graph.add(PROCESS, self._table[_EARLIER::_FIELDS], txns, order=1)
-        if order < 2:
-            return len(txns)
-        self.graph.add(REALTIME, txns, self._table[_AFTER::_FIELDS], order=2)
-        self.graph.add(REALTIME, range(-1, -instants, -1), range(-2, -instants - 1, -1), order=2)
-        self.graph.add(REALTIME, self._table[_BEFORE::_FIELDS], txns, order=2)
-        return len(txns) + instants
+    def tangles(self, order: int) -> list[list[Edge]]:
+        """Add the edges of process order and real time, and return the SCCs with cycles."""
+        graph, txns, instants = self.graph, range(self.count + 1), len(self._marks) + 1 if order == 2 else 0
+        if instants:
+            graph.add(REALTIME, txns, self._table[_AFTER::_FIELDS], order=2)
+            graph.add(REALTIME, range(-1, -instants, -1), range(-2, -instants - 1, -1), order=2)
+            graph.add(REALTIME, self._table[_BEFORE::_FIELDS], txns, order=2)
+        if order:
+            graph.add(PROCESS, self._table[_EARLIER::_FIELDS], txns, order=1)
+        return graph.tangles(len(txns) + instants, implied=len(txns) if instants and self._all_invoked else 0)
 
     def add_misses(self, key: Any, readers: list[int], writers: list[int], about: Any, order: int = 0) -> None:
         """Add an rw edge from each reader to each writer."""
@@ -179,13 +180,12 @@ class Scan(ABC):
         """The last transaction of the same process that was acknowledged when `txn` began."""
         return self._table[txn * _FIELDS + _EARLIER]
 
-    def process(self, txn: int) -> int:
-        return self._table[txn * _FIELDS + _PROCESS]
+    def process(self, txn: int) -> Any:
+        return self._processes[txn]
 
     def described(self, txn: int) -> dict[str, Any]:
         steps = msgspec.json.decode(self._steps[self._ends[txn - 1] : self._ends[txn]])
-        process = msgspec.json.decode(_ENCODER.encode(list(self._processes)[self.process(txn)]))
-        return {"line": self.line(txn), "process": process, "steps": steps}
+        return {"line": self.line(txn), "process": plain(self.process(txn)), "steps": steps}
 
     def wants(self, name: str) -> bool:
         """Whether the anomaly needs another example.  If not, it is counted here, and the caller saves the words."""
@@ -216,16 +216,19 @@ class Scan(ABC):
             self.report("lost-update", f"{both}, and both wrote to it", key, first, second)
 
     def report_read(self, name: str, txn: int, key: Any, shown: Any, problem: str, *others: int) -> None:
-        """`problem` has a {} for the line of each of the `others`."""
         if self.wants(name):
-            for other in others:
-                problem = f"line {self.line(other)}".join(problem.rsplit("{}", 1))
             message = f"line {self.line(txn)} read key {show(key)} as {show(shown)}, but {problem}"
             self.report(name, message, key, txn, *others)
 
 
-_ENCODER = msgspec.json.Encoder(enc_hook=lambda value: float(value) if isinstance(value, float) else bool(value))
-"""The readers of files have their own classes for booleans and long decimals."""
+def _as_json(value: Any) -> Any:
+    """The readers of files have their own booleans and long decimals, and a bare object for a missing value."""
+    if isinstance(value, Truth | float):
+        return bool(value) if isinstance(value, Truth) else float(value)
+    return None if type(value) is object else repr(value)
+
+
+_ENCODER = msgspec.json.Encoder(enc_hook=_as_json)
 
 
 def plain(value: Any) -> Any:

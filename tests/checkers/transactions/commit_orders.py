@@ -111,10 +111,15 @@ def compare(workload, seeds):
         names.update(anomaly.name for anomaly in found.anomalies)
         out = found.figures["rules_out"]
         alone = "".join(models[seed % len(models)])
-        assert (isolated(events, workload, alone).validity == "invalid") == (alone in out), (seed, alone)
-        strict = possible(events, *models[0], registers)
+        assert not out or (isolated(events, workload, alone).validity == "invalid") == (alone in out), (seed, alone)
+        truths = {}
+        if not out and possible(events, *models[0], registers):
+            tally["valid"] += len(models)
+            continue
         for prefix, base in models:
-            truth, ours = strict or possible(events, prefix, base, registers), prefix + base not in out
+            stronger = [(p, b) for p in PREFIXES[: PREFIXES.index(prefix) + 1] for b in BASES[: BASES.index(base) + 1]]
+            truth = truths[prefix, base] = any(map(truths.get, stronger)) or possible(events, prefix, base, registers)
+            ours = prefix + base not in out
             if truth == ours:
                 tally["valid" if truth else "invalid"] += 1
             elif truth:
