@@ -16,6 +16,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Sequence
+from functools import partial
 from itertools import accumulate, chain, repeat
 from math import inf
 from operator import attrgetter
@@ -65,7 +66,7 @@ def _compare(pairs: list[tuple[Call, Call | None]], empty: list[Call], unknown: 
     starts = chain(map(_START, unknown), repeat(inf))
     stays = [_Stay(dequeue.start if dequeue else next(starts), enqueue, dequeue) for enqueue, dequeue in pairs]
     begins = [stay.enqueue.end for stay in stays]
-    longest = list(accumulate(stays, lambda best, stay: stay if stay.end > best.end else best))
+    longest: list[_Stay] = list(accumulate(stays, partial(max, key=_END)))
 
     def covering(start: float, end: float) -> _Stay | None:
         place = bisect_left(begins, start)
