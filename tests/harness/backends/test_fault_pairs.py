@@ -23,6 +23,8 @@ from harness.run.execution import execute
 from tests.harness.backends.test_long_life import PAIRED
 from tests.harness.backends.test_simulated_twins import TWINS
 from tests.harness.backends.test_simulator import evidence, plan_with
+from tests.harness.run.test_leases import PAUSE
+from tests.harness.run.test_members import REPLACE, SLOW_DISK
 
 MS = 1_000_000
 LINKS = tuple(link for peer in (1, 2, 3) for link in ((0, peer), (peer, 0)))
@@ -39,7 +41,7 @@ REFUSED = ({"kill"}, {"kill", "byzantine"})
 
 
 def test_every_kind_is_paired():
-    paired = {*FAULTS, *(kind["fault"] for kind in (*PAIRED, TWINS))}
+    paired = {*FAULTS, *(kind["fault"] for kind in (*PAIRED, TWINS, REPLACE, SLOW_DISK, PAUSE))}
     assert paired == {kind.__struct_config__.tag for kind in HANDLERS}
 
 

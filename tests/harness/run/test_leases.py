@@ -46,6 +46,13 @@ def test_planted_bugs_are_found(tmp_path, options, anomalies):
     assert {found.name for found in result_of(run(tmp_path, options)[0], "leases").anomalies} == anomalies
 
 
+@pytest.mark.parametrize("kind", ["kill", "pause"])
+def test_another_fault_may_hit_the_paused_holder(tmp_path, kind):
+    other = {"fault": kind, "nodes": [1, 2], "start_s": 0.8, "duration_s": 0.3, "required": False}
+    outcome, _ = run(tmp_path, 'store = "current"', faults=[{**PAUSE, "required": False}, other])
+    assert outcome.verdict.validity == "valid", outcome.verdict
+
+
 def test_without_a_pause_the_verdict_says_that_fencing_was_not_tested(tmp_path):
     found = result_of(run(tmp_path, 'store = "unfenced"', faults=())[0], "leases")
     assert found.validity == "valid" and "fencing was not tested" in found.notes[0]

@@ -18,6 +18,7 @@ ADAPTER = Path(__file__).with_name("changing_raft.py")
 EXAMPLES = Path(__file__).parents[3] / "docs" / "examples"
 SWARM = read_campaign(bundled()["swarm-members"])
 REPLACE = {"fault": "member", "nodes": [1], "start_s": 0.5, "duration_s": 0.5}
+SLOW_DISK = {"fault": "slow-disk", "nodes": [1], "delay_ms": 20, "start_s": 0.5, "duration_s": 0.5}
 
 
 @pytest.fixture
@@ -114,6 +115,16 @@ def test_a_joiner_that_ends_even_after_the_heal_has_crashed(raft):
 def test_a_joiner_that_has_stored_its_old_identity_is_replaced_anew(raft):
     outcome = run(raft, with_faults(REPLACE), bug="old-identity")
     assert outcome.verdict.validity == "valid" and told(outcome, "crashed") == [("crashed", 1)]
+
+
+@pytest.mark.parametrize("start_s", [0.3, 0.8])
+@pytest.mark.parametrize(
+    ("fault", "other"), [(REPLACE, "kill"), (REPLACE, "pause"), (REPLACE, "slow-disk"), (SLOW_DISK, "kill")]
+)
+def test_another_fault_may_overlap_on_the_node(raft, fault, other, start_s):
+    overlap = {"fault": other, "nodes": [1], "start_s": start_s, "duration_s": 0.4, "required": False}
+    outcome = run(raft, with_faults({**fault, "required": False}, overlap))
+    assert outcome.verdict.validity == "valid", reasons(outcome)
 
 
 def test_a_subject_without_the_methods_skips_the_campaign_aloud():

@@ -80,7 +80,8 @@ def kill_during_a_run(pids, killed):
         for worker in map(psutil.Process, pids):
             with suppress(psutil.Error):
                 below = worker.children(recursive=True)
-                if any("knhk_mesh" in process.cmdline() for process in below):
+                running = [process for process in below if process.status() != psutil.STATUS_ZOMBIE]
+                if any("knhk_mesh" in process.cmdline() for process in running):
                     killed += below
                     worker.kill()
                     return
@@ -90,7 +91,7 @@ def test_a_killed_worker_leaves_nothing_and_its_seed_runs_again(tmp_path, monkey
     distributed = pytest.importorskip("distributed")
     from harness.search.clusters import ClusterLoop
 
-    (tmp_path / "tiny.toml").write_text(TINY.replace("nodes = 2", "nodes = 1").replace("200", "50"))
+    (tmp_path / "tiny.toml").write_text(TINY.replace("nodes = 2", "nodes = 1").replace("200", "50").replace("0.2", "1"))
     (tmp_path / "torn.toml").write_text(
         TINY.replace("tiny", "torn")
         + 'faults = [{ fault = "kill", nodes = [0], disk = "torn", start_s = 0.1, duration_s = 0.05, required = true }]'
