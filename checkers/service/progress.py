@@ -26,7 +26,6 @@ from checkers.evidence.serving import exception_of, is_refusal
 from checkers.evidence.spans import Span
 from checkers.service.errors import frequent_errors
 from checkers.service.requests import Requests
-from checkers.values import log
 from checkers.verdict import CheckResult, Doubt, result
 from checkers.words import counted
 
@@ -106,7 +105,7 @@ def _never_succeeded(evidence: Evidence) -> Iterator[str]:
             continue
         others = {exception_of(op) for ops in actions.values() if ops is not tries for op in ops if not op.ok}
         raised = Counter(name for op in tries if (name := exception_of(op)) and name not in others)
-        may_refuse = is_users or action == "cas" or (type == log.TYPE and action in (log.DELETE, log.COMPACT))
+        may_refuse = is_users or action == "cas" or (type == "log" and action in ("delete", "compact"))
         contended = may_refuse and any(map(is_refusal, tries))
         if raised.total() >= min(RAISES, len(tries)) or (len(tries) >= TRIES and not contended):
             said = f"{type}: no {action} succeeded in {counted(len(tries), 'request')}"
