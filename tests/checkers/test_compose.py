@@ -167,8 +167,17 @@ def test_an_anomaly_that_its_checker_does_not_declare_is_our_own_bug(monkeypatch
 
 
 def test_the_name_of_an_anomaly_says_which_checker_it_is_from():
-    names = [name for one in CHECKERS.values() for name in one.anomalies]
-    assert [name for name in set(names) if names.count(name) > 1] == ["not-recovered"]  # of `partition` and `recovery`
+    """The exceptions are the field's names, of checkers that judge different objects."""
+    finders = {
+        name: {other.name for other in CHECKERS.values() if name in other.anomalies}
+        for one in CHECKERS.values()
+        for name in one.anomalies
+    }
+    assert {name: checkers for name, checkers in finders.items() if len(checkers) > 1} == {
+        "not-recovered": {"partition", "recovery"},
+        "lost": {"set_full", "queue"},
+        "lost-write": {"durability", "transactions"},
+    }
 
 
 def test_a_type_that_the_checkers_do_not_know_is_unknown():
