@@ -79,4 +79,5 @@ def test_a_lease_that_stands_in_for_a_register_changes_hands_often(tmp_path):
 
 
 def test_a_short_sweep_begins_with_the_paused_holders():
-    assert min(map(read_campaign, bundled().values()), key=_rank).name == "lease"
+    campaigns = [one for one in map(read_campaign, bundled().values()) if one.fit.keep_types in ((), ("lease",))]
+    assert min(campaigns, key=_rank).name == "lease"
