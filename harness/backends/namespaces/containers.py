@@ -99,6 +99,7 @@ class Containers(Process):
                     mounts=[Mount(target, source, type="bind") for target, source in launch.binds.items()],
                 )
                 self._containers.append(container)
+                self.id: str = container.id
                 output = container.attach(stream=True)
                 self.pid = _start(container)
             with suppress(psutil.Error):

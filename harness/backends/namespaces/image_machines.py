@@ -65,6 +65,10 @@ class ImageMachines(LocalMachines):
     def _started(self) -> dict[int, Containers]:
         return {node: process for node, process in self.processes.copy().items() if isinstance(process, Containers)}
 
+    def life(self, node: int) -> str:
+        """A process id would not do: a container that has ended at once has the id 0 in each life."""
+        return self._started()[node].id
+
     def containers(self) -> frozenset[str]:
         return frozenset(self._workshop.containers if self._workshop else ())
 
