@@ -121,8 +121,14 @@ clean: ## remove caches and build products; .venv and store/ stay
 	find . -name $(VENV) -prune -o -name __pycache__ -type d -prune -exec rm -rf {} +
 
 REQUIREMENTS := pyproject.toml constraints.txt $(MISSING)
-ENSURE_PIP := $(VENV_PYTHON) -c 'import pip' 2>/dev/null || $(VENV_PYTHON) -m ensurepip --default-pip >/dev/null
-PIP_INSTALL := $(ENSURE_PIP); $(VENV_PYTHON) -m pip install --disable-pip-version-check --no-compile
+# `install` adds a second --quiet, which leaves only the errors.
+PIP_OPTIONS := --quiet --disable-pip-version-check --no-compile
+# The pip of constraints.txt installs in about half the time of the one that comes with Python 3.11. That one is taken
+# only if $(PYTHON) has no pip that can fetch the newer one.
+ENSURE_PIP := $(VENV_PYTHON) -c 'import pip' 2>/dev/null \
+	|| $(PYTHON) -m pip --python $(VENV_PYTHON) install $(PIP_OPTIONS) -c constraints.txt pip >/dev/null 2>&1 \
+	|| $(VENV_PYTHON) -m ensurepip --default-pip >/dev/null
+PIP_INSTALL := $(ENSURE_PIP); $(VENV_PYTHON) -m pip install $(PIP_OPTIONS)
 
 define install
 @echo "installing $(1) into $(VENV) with $(if $(UV),uv,pip)"
