@@ -91,6 +91,12 @@ def positive(text: str) -> int:
     return number
 
 
+def count(text: str) -> int:
+    if not text.isdecimal():
+        raise argparse.ArgumentTypeError(f'"{text}" is not a whole number, at least 0')
+    return int(text)
+
+
 class _Once(argparse.Action):
     """Refuses a second value, because a user who names two subjects would believe that both were tested."""
 

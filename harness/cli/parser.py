@@ -30,6 +30,7 @@ from harness.cli.arguments import (
     add_subject,
     add_subject_as_argument,
     add_where,
+    count,
     positive,
     seconds_or_duration,
     seed_range,
@@ -124,6 +125,9 @@ def _mutants(options: argparse.Namespace) -> int:
         require(simulated, "--shrink", "", f"works only in the simulator, not on {options.backend}")
         return search_commands.mutant_sizes(options.bugs, names=options.names, seeds=seeds, jobs=options.jobs)
     require(options.campaign is None or simulated, "--campaign", "", "works only in the simulator")
+    false_alarm_seeds = options.false_alarm_seeds
+    if false_alarm_seeds is None:
+        false_alarm_seeds = 20 if simulated else 1
     return search_commands.mutants(
         options.bugs,
         campaign=options.campaign,
@@ -131,7 +135,7 @@ def _mutants(options: argparse.Namespace) -> int:
         jobs=options.jobs,
         backend=options.backend,
         seeds=seeds,
-        false_alarm_seeds=options.false_alarm_seeds or (20 if simulated else 1),
+        false_alarm_seeds=false_alarm_seeds,
     )
 
 
@@ -342,9 +346,9 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     )
     mutants.add_argument(
         "--false-alarm-seeds",
-        type=positive,
+        type=count,
         default=None,
-        help="seeds for the mesh without a bug; default 20, on real nodes 1",
+        help="seeds for the mesh without a bug, or 0 to leave it out; default 20, on real nodes 1",
     )
     mutants.add_argument("--jobs", type=positive, default=1, help="number of processes in the simulator; default 1")
     mutants.add_argument(

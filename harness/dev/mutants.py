@@ -6,6 +6,9 @@ memory.  SHOWS says how the bug is found, in one of two ways:
     property  tests/test_x.py::test_y     tests that must fail
     campaign  name.toml                   a campaign that must end invalid within the seeds
 
+If the first seed does not find the bug, SEED names the seed that found it last.  That seed runs first.  If it no longer
+finds the bug, the other seeds run, and the output gives the new value.
+
 A bug is stale if it only makes the code raise an error.  So a node that crashes, or a test that fails by a TypeError or
 the like, does not count as a find.
 
@@ -50,7 +53,8 @@ _STALE = ("TypeError", "AttributeError", "NameError", "ImportError", "ModuleNotF
 class PlantedBug:
     """A bug of tests/planted_bugs, and what must find it: `path` is "property" or "campaign", and `where` says which.
 
-    `path` is empty if the bug shows only on real nodes.  For the mesh without bugs, `name` is NOTHING.
+    `path` is empty if the bug shows only on real nodes.  For the mesh without bugs, `name` is NOTHING.  `seed` is the
+    seed of the campaign that found the bug last.
     """
 
     name: str
@@ -58,19 +62,22 @@ class PlantedBug:
     path: str
     where: str
     where_local: str | None = None
+    seed: int = 0
 
 
 @dataclass(frozen=True)
 class Hunt:
     """The result for one planted bug: what caught it (None if nothing did), and after how many seeds.
 
-    `trouble` is the reason if the bug could not be tested, or if what it showed does not count.
+    `trouble` is the reason if the bug could not be tested, or if what it showed does not count.  `seed` is the seed
+    that caught the bug.
     """
 
     bug: PlantedBug
     caught_by: str | None
     seeds: int | None
     trouble: str | None = None
+    seed: int | None = None
 
 
 def read_bugs(directory: Path) -> list[PlantedBug]:
@@ -96,12 +103,16 @@ def _read_bug(path: Path) -> PlantedBug:
             "SHOWS",
             f'is "<{" | ".join(_PATHS)}> <where>", below a docstring that says what is wrong',
         )
+    seed = _constant(tree, "SEED") or 0
+    if not isinstance(seed, int) or seed < 0:
+        raise BadInput(path.name, "SEED", "is a whole number, at least 0")
     return PlantedBug(
         name=path.stem,
         wrong=wrong.splitlines()[0].rstrip("."),
         path=kind,
         where=where.strip(),
         where_local=shows_local if isinstance(shows_local, str) else None,
+        seed=seed,
     )
 
 
@@ -139,16 +150,20 @@ def run_mutants(
     wanted = [bug for bug in chosen if bug.path]
     if campaign is not None:
         where = str(campaign.resolve())
-        wanted = [replace(bug, where=where) for bug in wanted if bug.path == "campaign"]
+        wanted = [replace(bug, where=where, seed=0) for bug in wanted if bug.path == "campaign"]
     if not wanted:
         raise BadInput(str(directory), "", "these bugs show only on real nodes: add --backend local")
     launcher = Launcher(directory)
     hunts = list(launcher.each(partial(_hunt, launcher, seeds), wanted, jobs, "planted bugs"))
     _print_table(hunts)
+    if campaign is None:
+        _print_new_seeds(hunts)
     others = [bug.name for bug in chosen if not bug.path]
     if others:
         say(f"not hunted, because they show only on real nodes (--backend local): {', '.join(others)}")
-    alarms = list(_false_alarms(launcher, wanted, false_alarm_seeds, jobs, everything=not names and campaign is None))
+    alarms: list[str] = []
+    if false_alarm_seeds:
+        alarms += _false_alarms(launcher, wanted, false_alarm_seeds, jobs, everything=not names and campaign is None)
     return _conclude(hunts, alarms, false_alarm_seeds)
 
 
@@ -157,7 +172,9 @@ def _conclude(hunts: Sequence[Hunt], alarms: Sequence[str], false_alarm_seeds: i
     say(f"{len(hunts) - len(escaped)} of {len(hunts)} planted bugs caught")
     for alarm in alarms:
         say(f"false alarm on the unchanged mesh: {alarm}")
-    if not alarms:
+    if not false_alarm_seeds:
+        say("the unchanged mesh was not run, so false alarms were not looked for")
+    elif not alarms:
         say(f"no false alarm on the unchanged mesh ({false_alarm_seeds} seeds a campaign)")
     record({"caught": len(hunts) - len(escaped), "bugs": hunts, "false_alarms": alarms})
     return EXIT_INVALID if escaped or alarms else EXIT_VALID
@@ -176,7 +193,7 @@ def run_real_mutants(directory: Path, *, backend: str, names: Sequence[str], see
     hunts = [_hunt_real(directory, bug, backend, seeds) for bug in progress(bugs, total=len(bugs), what="planted bugs")]
     _print_table(hunts)
     alarms = []
-    where = sorted({bug.where for bug in bugs})
+    where = sorted({bug.where for bug in bugs}) if false_alarm_seeds else []
     for campaign in progress(where, total=len(where), what="unchanged mesh"):
         nothing = PlantedBug(NOTHING, "", "campaign", campaign)
         hunt = _hunt_real(directory, nothing, backend, false_alarm_seeds)
@@ -216,10 +233,18 @@ def planted(bug: str, directory: Path, backend: str) -> Subject:
 def _hunt(launcher: Launcher, seeds: int, bug: PlantedBug) -> Hunt:
     if bug.path == "property":
         return _hunt_property(launcher, bug)
-    result = sweep_planted(launcher, bug, seeds)
-    return (
-        Hunt(bug, caught_by=None, seeds=None, trouble=result) if isinstance(result, str) else _judge_sweep(result, bug)
-    )
+    if 0 < bug.seed < seeds:
+        again = _hunt_campaign(launcher, bug, seeds=1, first=bug.seed)
+        if again.caught_by:
+            return again
+    return _hunt_campaign(launcher, bug, seeds=seeds, first=0)
+
+
+def _hunt_campaign(launcher: Launcher, bug: PlantedBug, *, seeds: int, first: int) -> Hunt:
+    result = sweep_planted(launcher, bug, seeds, first=first)
+    if isinstance(result, str):
+        return Hunt(bug, caught_by=None, seeds=None, trouble=result)
+    return _judge_sweep(result, bug)
 
 
 def _hunt_property(launcher: Launcher, bug: PlantedBug) -> Hunt:
@@ -237,9 +262,10 @@ def _hunt_property(launcher: Launcher, bug: PlantedBug) -> Hunt:
     return Hunt(bug, caught_by=None, seeds=None, trouble=trouble)
 
 
-def sweep_planted(launcher: Launcher, bug: PlantedBug, seeds: int, *options: str) -> SweepResult | str:
+def sweep_planted(launcher: Launcher, bug: PlantedBug, seeds: int, *options: str, first: int = 0) -> SweepResult | str:
     """Sweep the bug's campaign until it is caught.  Return the result, or why there is none."""
-    sweep = ["sweep", str(campaign_of(launcher.directory, bug.where)), "--seeds", f"0-{seeds - 1}", "--until-caught"]
+    campaign = campaign_of(launcher.directory, bug.where)
+    sweep = ["sweep", str(campaign), "--seeds", f"{first}-{first + seeds - 1}", "--until-caught"]
     return launcher.decoded(bug.name, [*sweep, *options], SweepResult)
 
 
@@ -253,7 +279,7 @@ def _judge_sweep(result: SweepResult, bug: PlantedBug) -> Hunt:
     if any(one.startswith("crashes/") for one in caught[0].anomalies):
         crash = next((line.strip() for line in caught[0].lines if "node-crashed:" in line), "a node crashed")
         return Hunt(bug, caught_by=None, seeds=result.seeds, trouble=f"it has gone stale: {crash}")
-    return Hunt(bug, caught_by=", ".join(caught[0].anomalies), seeds=result.seeds)
+    return Hunt(bug, caught_by=", ".join(caught[0].anomalies), seeds=result.seeds, seed=caught[0].seed)
 
 
 def campaign_of(directory: Path, name: str) -> Path:
@@ -317,3 +343,9 @@ def _print_table(hunts: Sequence[Hunt]) -> None:
         seeds = "-" if hunt.seeds is None else hunt.seeds
         rows.append((f"{hunt.bug.name}: {hunt.bug.wrong}", caught, f"{hunt.bug.path} {where}", seeds))
     say_table(("bug", "caught by", "in", "seeds"), rows, numbers_from=3)
+
+
+def _print_new_seeds(hunts: Sequence[Hunt]) -> None:
+    for hunt in hunts:
+        if hunt.seed is not None and hunt.seed != hunt.bug.seed:
+            say(f"to find it at once, write SEED = {hunt.seed} in {hunt.bug.name}.py")

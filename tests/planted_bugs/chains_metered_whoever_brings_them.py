@@ -1,6 +1,7 @@
 """A node that meters new chains whoever brings them: what each has let in, nobody else does."""
 
 SHOWS = "campaign scattered.toml"
+SEED = 5
 
 
 def plant():

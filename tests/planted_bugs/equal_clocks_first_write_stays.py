@@ -1,6 +1,7 @@
 """A register that keeps the write that arrives first if two authors wrote with equal clocks."""
 
 SHOWS = "campaign swarm-gossip.toml"
+SEED = 1
 
 
 def plant():

@@ -1,6 +1,7 @@
 """A write gate that is looked at when a request comes, and not when its answer is let go."""
 
 SHOWS = "campaign slow-disks.toml"
+SEED = 2
 
 
 def plant():

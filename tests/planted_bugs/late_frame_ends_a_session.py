@@ -3,6 +3,7 @@
 from knhk_mesh.security.validator import ReplayWindow
 
 SHOWS = "campaign swarm-gossip.toml"
+SEED = 18
 
 
 def plant():

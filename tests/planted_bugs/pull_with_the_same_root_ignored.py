@@ -1,6 +1,7 @@
 """A node that takes a peer's second pull for a repeated one if nothing has changed, though its answer may be lost."""
 
 SHOWS = "campaign lossy.toml"
+SEED = 1
 
 
 def plant():

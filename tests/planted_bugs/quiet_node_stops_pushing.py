@@ -4,6 +4,7 @@ Two sides of a partition that have both come to rest never merge.
 """
 
 SHOWS = "campaign swarm-gossip.toml"
+SEED = 3
 KEEP_ALIVE_ROUNDS = 10
 
 

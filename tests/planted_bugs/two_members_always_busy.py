@@ -1,6 +1,7 @@
 """Two members that refuse every stable write, always: of all that clients ask, more than half is answered."""
 
 SHOWS = "campaign equivocators.toml"
+SEED = 14
 
 
 def plant():

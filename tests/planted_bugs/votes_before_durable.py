@@ -1,6 +1,7 @@
 """A vote that leaves before it and its commit are durable."""
 
 SHOWS = "campaign stable-power-cuts.toml"
+SEED = 1
 
 
 def plant():

@@ -1,6 +1,7 @@
 """An author that counts a vote without verifying its signature, because the link already names the voter."""
 
 SHOWS = "campaign swarm-voters.toml"
+SEED = 5
 
 
 def plant():

@@ -440,6 +440,42 @@ def test_mutants_names_what_catches_a_bug_and_what_escapes(launcher, capsys):
     assert "they show only on real nodes (--backend local): slow" in printed
 
 
+ONLY_WITH_SEED_1 = """\"\"\"A disk that never syncs, in the run of seed 1.\"\"\"
+
+SHOWS = "campaign power-cuts.toml"
+SEED = {last}
+
+
+def plant():
+    from harness.backends.simulator.disk import Disk
+    from harness.run.runner import Runner
+
+    synced, begin = Disk.synced, Runner.__init__
+
+    def begin_by_seed(self, plan, *arguments, **options):
+        Disk.synced = (lambda self, mark: None) if plan.seed == 1 else synced
+        begin(self, plan, *arguments, **options)
+
+    Runner.__init__ = begin_by_seed
+"""
+
+
+@pytest.mark.parametrize(("last", "seeds", "advice"), [(1, 1, False), (0, 2, True), (9, 2, True)])
+def test_mutants_tries_the_seed_that_found_a_bug_last_and_then_the_others(launcher, capsys, last, seeds, advice):
+    (launcher / "a.py").write_text(ONLY_WITH_SEED_1.format(last=last))
+    assert main(["mutants", "a", "--bugs", str(launcher), "--false-alarm-seeds", "0"]) == EXIT_VALID
+    printed = capsys.readouterr().out
+    assert re.search(rf"campaign power-cuts.toml +{seeds}$", printed, re.M)
+    assert ("write SEED = 1 in a.py" in printed) == advice
+    assert "the unchanged mesh was not run" in printed and "no false alarm" not in printed
+
+
+def test_a_wrong_seed_of_a_planted_bug_gets_one_line(launcher, capsys):
+    (launcher / "a.py").write_text(ONLY_WITH_SEED_1.format(last='"7"'))
+    assert main(["mutants", "--bugs", str(launcher)]) == EXIT_BAD_INPUT
+    assert capsys.readouterr().err == "a.py: SEED: is a whole number, at least 0\n"
+
+
 def test_false_alarms_are_named_although_campaigns_share_a_process(launcher, capsys):
     (launcher / "campaigns").mkdir()
     tiny = 'name = "a"\nshows = "b"\nload.duration_s = 1\nworkloads = [{ type = "gset" }]\n'
