@@ -33,12 +33,14 @@ QUORUM_SET := minority-readonly or asymmetric or equivocators or double-voters o
 LOCAL_HANDFUL := baseline or halves or one-way or kills or pauses
 LIARS_IN_CONTAINERS := forgers or double-voters
 
-# After this time no further simulated campaign begins, and the output names those left out. The real processes take
-# about a minute more. `make campaign CAMPAIGN_FOR=` has no limit.
-CAMPAIGN_FOR ?= 45s
+# After this time no further simulated campaign begins, and the output names those left out. The first campaigns have
+# each checker and each kind of fault. `make campaign CAMPAIGN_FOR=` has no limit.
+CAMPAIGN_FOR ?= 15s
+# Only real nodes can show what the checkers of these two judge. ARGS takes the place of this option.
+ON_REAL_NODES := --real ticks,telemetry
 
-campaign: $(INSTALLED)-run ## run the fault campaigns once, for under two minutes; three on real processes, too
-	@$(VENV_PYTHON) -m harness campaigns $(if $(CAMPAIGN_FOR),--for $(CAMPAIGN_FOR)) $(ARGS)
+campaign: $(INSTALLED)-run ## run fault campaigns for about a minute: as many as fit in the simulator, and two on real processes
+	@$(VENV_PYTHON) -m harness campaigns $(if $(CAMPAIGN_FOR),--for $(CAMPAIGN_FOR)) $(or $(ARGS),$(ON_REAL_NODES))
 
 simulated: $(INSTALLED)-parallel ## run more seeds of every campaign in the simulator (pytest harness/)
 	$(VENV_PYTHON) -m pytest harness/ -n 2 $(ARGS)

@@ -30,8 +30,9 @@ def shell(tmp_path):
 
 def test_the_first_command_installs_the_package_without_extras(shell, tmp_path):
     assert shell("./knhk list").stdout == "list\n"
-    assert shell("make campaign").stdout == "campaigns --for 45s\n"
-    assert shell("make campaign CAMPAIGN_FOR=").stdout == "campaigns\n"
+    assert shell("make campaign").stdout == "campaigns --for 15s --real ticks,telemetry\n"
+    assert shell("make campaign CAMPAIGN_FOR=").stdout == "campaigns --real ticks,telemetry\n"
+    assert shell("make campaign ARGS=halves").stdout == "campaigns --for 15s halves\n"
     (install,) = (tmp_path / "installs").read_text().splitlines()
     assert install.endswith("-c constraints.txt -e .")
 

@@ -20,6 +20,7 @@ from harness.backends.registry import has_virtual_time
 from harness.explain.schedule import targets
 from harness.project import find_project
 from harness.run.where import where_to
+from harness.search.breadth import broadest_first
 from harness.search.results import NOT_STARTED, SweepTotals, distinct
 from harness.search.search import search
 from harness.search.seed import SeedResult
@@ -77,17 +78,23 @@ def run_all(
 
     Print each verdict when its run ends, then what was tested, then each distinct failure.  `verbose` adds a table
     of all campaigns.  Return the exit code.  After `seconds`, simulated campaigns that still wait are left out, and
-    running ones are abandoned after a grace.
+    running ones are abandoned after a grace.  With such a limit, the first campaigns are those that together have each
+    checker and each kind of fault.
     """
     begun = time.monotonic()
     until = begun + (seconds or inf)
     cores = os.cpu_count() or 1
     in_images = subject is not None and find_project().backend(subject) == "docker"
     real_backend = "docker" if in_images else "local"
-    rows = [Row.of(path, where_to("sim", subject), [seed]) for path in simulated]
-    rows += [Row.of(path, where_to(real_backend, subject), [seed]) for path in real]
+    in_simulator = [Row.of(path, where_to("sim", subject), [seed]) for path in simulated]
+    on_real_nodes = [Row.of(path, where_to(real_backend, subject), [seed]) for path in real]
+    rows = [*in_simulator, *on_real_nodes]
     runnable = [row for row in rows if row.seeds_left]
-    totals = _run_rows(rows, cores, store, until)
+    if seconds:
+        in_turn = [*broadest_first(in_simulator, seed), *broadest_first(on_real_nodes, seed)]
+    else:
+        in_turn = rows
+    totals = _run_rows(in_turn, cores, store, until)
 
     late = [row for row in runnable if row.last_run is None and row.error is None]
     for row in late:
