@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from docker.errors import APIError, DockerException
 
-from harness.backends.docker.engine import TIMEOUT_S, engine_errors, is_gone
+from harness.backends.docker.engine import TIMEOUT_S, engine_errors, is_gone, until_frozen
 from harness.support.errors import HostError
 
 OUTPUT_BYTES_MAX = 1 << 16
@@ -106,8 +106,10 @@ class Container:
         """Stop or continue all processes by the freezer of their control group.  No program can notice a signal."""
         if self.runs() and self.is_frozen() != frozen:
             with self._unless_ended():
-                change = self._api.pause if frozen else self._api.unpause
-                change(self.id)
+                if frozen:
+                    until_frozen(lambda: self._api.pause(self.id))
+                else:
+                    self._api.unpause(self.id)
 
     def is_frozen(self) -> bool:
         with engine_errors(self.name):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
@@ -24,6 +24,7 @@ RELAY_IMAGE = "knhk-relay"
 LIAR_IMAGE = "knhk-liar"
 OWN_IMAGES = (NODE_IMAGE, RELAY_IMAGE, LIAR_IMAGE)
 TIMEOUT_S = 60
+FREEZE_TRIES = 20
 SOCKET = Path("/var/run/docker.sock")
 """Where an engine listens if DOCKER_HOST is not set."""
 SILENCES = ("filenotfound", "no such file", "refused", "connection aborted", "name or service not known")
@@ -69,6 +70,21 @@ def engine_errors(doing: str) -> Iterator[None]:
         yield
     except (DockerException, OSError) as error:
         raise HostError(f"{doing}: {reason(error)}") from None
+
+
+def until_frozen(pause: Callable[[], object]) -> None:
+    """Call `pause` until the engine has frozen its container.
+
+    A process freezes only when it gets a processor, and the engine waits for that for a fraction of a second.  So on a
+    busy machine it may give up, and let the container go on.
+    """
+    for tries in range(1, FREEZE_TRIES + 1):
+        try:
+            pause()
+            return
+        except APIError as error:
+            if "unable to freeze" not in str(error.explanation) or tries == FREEZE_TRIES:
+                raise
 
 
 def reason(error: BaseException) -> str:

@@ -15,7 +15,7 @@ from docker.errors import DockerException
 from harness.backends.docker import disks
 from harness.backends.docker.addresses import Subnet
 from harness.backends.docker.disks import NODE_VOLUME
-from harness.backends.docker.engine import connect, engine_errors
+from harness.backends.docker.engine import connect, engine_errors, until_frozen
 from harness.backends.docker.leftovers import remove_leftovers
 from harness.backends.docker.watcher import ContainerWatcher, Life, life_of
 from harness.backends.docker.workshop import Workshop, archive_of, last_words, own_directory
@@ -193,7 +193,10 @@ class DockerMachines(Machines):
             return
         container = self.container[node]
         with engine_errors(f"node {node}"):
-            container.pause() if frozen else container.unpause()
+            if frozen:
+                until_frozen(container.pause)
+            else:
+                container.unpause()
         if self.paused(node) != frozen:
             raise HostError(f"node {node} does not {'stand still' if frozen else 'go on'}")
 

@@ -5,11 +5,21 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from docker.errors import APIError, DockerException, ImageNotFound
 
-from harness.backends.docker.engine import NODE_IMAGE, connect, is_expected, problem_here, reason, remedy
+from harness.backends.docker.engine import (
+    FREEZE_TRIES,
+    NODE_IMAGE,
+    connect,
+    is_expected,
+    problem_here,
+    reason,
+    remedy,
+    until_frozen,
+)
 from harness.backends.docker.sources import digest_of_sources
 from harness.cli.parser import main
 from harness.support.errors import HostError
@@ -180,3 +190,20 @@ def test_no_engine_is_expected_behind_a_forbidden_socket(tmp_path, monkeypatch, 
     monkeypatch.setattr("harness.backends.docker.engine.SOCKET", tmp_path)
     monkeypatch.setattr("os.access", lambda *_: may_use)
     assert is_expected() == may_use
+
+
+BUSY = APIError("500", explanation="Cannot pause container c: OCI runtime pause failed: unable to freeze: unknown")
+
+
+def test_a_pause_is_tried_again_while_the_machine_is_too_busy_to_freeze():
+    pause = Mock(side_effect=[BUSY, BUSY, None])
+    until_frozen(pause)
+    assert pause.call_count == 3
+
+
+@pytest.mark.parametrize(("error", "tries"), [(BUSY, FREEZE_TRIES), (APIError("409", explanation="not running"), 1)])
+def test_a_pause_that_cannot_succeed_ends_with_the_engines_error(error, tries):
+    pause = Mock(side_effect=error)
+    with pytest.raises(APIError):
+        until_frozen(pause)
+    assert pause.call_count == tries
