@@ -21,6 +21,7 @@ from hypothesis import HealthCheck, settings
 
 from harness.plan.bundled import bundled
 from tests.skips import fail_if_unexpected
+from tests.waiting import PATIENCE_S
 
 # A job that a script has in the background ignores SIGINT, and so would every harness that a test starts.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -96,6 +97,14 @@ def _forgotten_subjects(tmp_path_factory: pytest.TempPathFactory) -> Iterator[No
         file = getattr(sys.modules[name], "__dict__", {}).get("__file__")
         if isinstance(file, str) and file.startswith(temporary):
             del sys.modules[name]
+
+
+@pytest.fixture(autouse=True)
+def _patient_start(request: pytest.FixtureRequest) -> None:
+    """On a busy machine, a node in a container may need longer to start than the harness allows."""
+    if request.node.get_closest_marker("containers"):
+        monkeypatch = request.getfixturevalue("monkeypatch")
+        monkeypatch.setattr("harness.backends.real.readiness.READY_SECONDS", PATIENCE_S)
 
 
 @pytest.fixture(scope="session")

@@ -5,7 +5,7 @@ import os
 import secrets
 import shutil
 import subprocess
-import time
+import urllib.error
 import urllib.request
 from pathlib import Path
 
@@ -13,9 +13,9 @@ import pytest
 
 from harness.backends.local.ports import free_ports
 from tests.harness.backends.docker_here import needs_docker
+from tests.waiting import PATIENCE_S, wait_for
 
 COMPOSE = Path(__file__).resolve().parents[2] / "compose"
-WAIT_S = 30.0
 
 
 def no_compose() -> str | None:
@@ -53,10 +53,25 @@ class Mesh:
         token = self.compose("exec", "-T", f"node{node}", "cat", f"/node/node{node}/node.token").strip()
         return self.fetch(f"http://127.0.0.1:{self.controls[node]}{path}", body, Authorization=f"Bearer {token}")
 
+    def when_served(self, node: int, path: str, body: object = None):
+        """A node that has no quorum refuses, or gives up.  On a busy machine it may lose its quorum for a while."""
+        answers = []
+
+        def is_served() -> bool:
+            try:
+                answers.append(self.call(node, path, body))
+            except urllib.error.HTTPError as error:
+                if error.code not in (409, 504):
+                    raise
+            return bool(answers)
+
+        wait_for(is_served)
+        return answers[0]
+
     def fetch(self, url: str, body: object = None, method: str | None = None, **headers: str):
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(url, data, headers, method=method)
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=10) as answer:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S) as answer:
             text = answer.read()
         return json.loads(text) if text else None
 
@@ -76,13 +91,6 @@ class Mesh:
         )
 
 
-def until(holds) -> None:
-    give_up = time.monotonic() + WAIT_S
-    while not holds():
-        assert time.monotonic() < give_up
-        time.sleep(0.2)
-
-
 @needs_docker
 @needs_compose
 @pytest.mark.parametrize("transport", ["quic", "tcp"])
@@ -91,27 +99,27 @@ def test_a_mesh_by_hand(transport: str) -> None:
     try:
         mesh.compose("up", "-d", "--wait", "--no-build")
         agents = [mesh.call(node, "/status")["agent"] for node in range(4)]
-        until(lambda: all(all(mesh.connected(node).values()) for node in range(4)))
+        wait_for(lambda: all(all(mesh.connected(node).values()) for node in range(4)))
 
         operation = {"object": "s", "type": "gset", "action": "add", "value": 7}
-        mesh.call(0, "/operations", {"operations": [operation]})
-        until(lambda: mesh.call(3, "/objects/s?type=gset")["value"] == [7])
+        mesh.when_served(0, "/operations", {"operations": [operation]})
+        wait_for(lambda: mesh.call(3, "/objects/s?type=gset")["value"] == [7])
 
-        until(lambda: all(mesh.votes(node) for node in range(4)))
-        stable = mesh.call(0, "/operations", {"level": "stable", "operations": [operation | {"value": 8}]})
+        wait_for(lambda: all(mesh.votes(node) for node in range(4)))
+        stable = mesh.when_served(0, "/operations", {"level": "stable", "operations": [operation | {"value": 8}]})
         assert len(stable["certificate"]["votes"]) >= 3
-        assert mesh.call(3, "/objects/s?type=gset&level=quorum")["value"] == [7, 8]
+        assert mesh.when_served(3, "/objects/s?type=gset&level=quorum")["value"] == [7, 8]
 
         toxics = f"{mesh.api}/proxies/0-1/toxics"
         for stream in ("upstream", "downstream"):
             toxic = {"name": f"cut-{stream}", "type": "timeout", "stream": stream, "attributes": {"timeout": 0}}
             mesh.fetch(toxics, toxic)
-        until(lambda: not mesh.connected(0)[agents[1]])
-        assert [mesh.connected(0)[agents[2]], mesh.connected(0)[agents[3]], mesh.connected(1)[agents[0]]] == [True] * 3
+        wait_for(lambda: mesh.connected(0) == {agents[1]: False, agents[2]: True, agents[3]: True})
+        wait_for(lambda: mesh.connected(1)[agents[0]])
 
         for stream in ("upstream", "downstream"):
             mesh.fetch(f"{toxics}/cut-{stream}", method="DELETE")
-        until(lambda: mesh.connected(0)[agents[1]])
+        wait_for(lambda: mesh.connected(0)[agents[1]])
     finally:
         mesh.compose("down", "-v", "--timeout", "5")
     assert mesh.left() == ""

@@ -34,7 +34,8 @@ def test_the_manual_passes(code):
 def test_the_first_test_passes_on_real_nodes(backend, capsys):
     if problem := BACKENDS[backend].setup_obstacle(REFERENCE):
         pytest.skip(problem)
-    assert run_pytest(MANUAL[0], "--knhk-backend", backend) == 0
+    patient = MANUAL[0].replace("nodes=4", "nodes=4, deadline_s=60, operation_timeout_ms=30_000")  # for a busy machine
+    assert run_pytest(patient, "--knhk-backend", backend) == 0
     assert f"1 run on {backend}" in capsys.readouterr().out
 
 

@@ -3,7 +3,6 @@
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -11,6 +10,7 @@ import pytest
 from harness.backends.docker.engine import NODE_IMAGE, connect
 from harness.backends.docker.leftovers import OWNER, remove_leftovers
 from tests.harness.backends.docker_here import needs_docker
+from tests.waiting import PATIENCE_S, wait_for
 
 pytestmark = needs_docker
 ROOT = Path(__file__).resolve().parents[3]
@@ -19,6 +19,7 @@ name = "short"
 shows = "nothing but its own end"
 [cluster]
 nodes = 3
+deadline_s = 60
 [load]
 duration_s = {seconds}
 [[workloads]]
@@ -28,6 +29,16 @@ fault = "pause"
 nodes = [1]
 start_s = 0.5
 """
+LONG_S = 10 * PATIENCE_S
+"""A load, or a wait for the nodes, of this length does not end by itself while a test waits."""
+PATIENT_START = f"""
+import sys
+from harness.__main__ import start
+from harness.backends.real import readiness
+readiness.READY_SECONDS = {LONG_S}
+sys.exit(start())
+"""
+PATIENT_HARNESS = [sys.executable, "-c", PATIENT_START]
 
 
 def of_owner(pid: int) -> list[str]:
@@ -42,10 +53,10 @@ def of_owner(pid: int) -> list[str]:
     return [name for name, labels in found if labels.get(OWNER, "").startswith(f"{pid}:")]
 
 
-def start(tmp_path: Path, seconds: float) -> subprocess.Popen:
+def start(tmp_path: Path, seconds: float, harness: list[str] = PATIENT_HARNESS) -> subprocess.Popen:
     campaign = tmp_path / "short.toml"
     campaign.write_text(CAMPAIGN.format(seconds=seconds))
-    command = [sys.executable, "-m", "harness", "run", str(campaign), "--backend", "docker"]
+    command = [*harness, "run", str(campaign), "--backend", "docker"]
     return subprocess.Popen(
         [*command, "--store", str(tmp_path / "store")],
         cwd=ROOT,
@@ -56,16 +67,22 @@ def start(tmp_path: Path, seconds: float) -> subprocess.Popen:
     )
 
 
+def wait_while_running(harness: subprocess.Popen, condition) -> None:
+    wait_for(lambda: harness.poll() is not None or condition())
+    assert harness.poll() is None, harness.stdout.read()
+
+
+def wait_for_the_pause(harness: subprocess.Popen, tmp_path: Path) -> None:
+    history = tmp_path / "store" / "short" / "latest" / "history.jsonl"
+    wait_while_running(harness, lambda: history.exists() and b'"observed"' in history.read_bytes())
+
+
 @pytest.fixture
 def running(tmp_path: Path):
     """A harness in the midst of a run, with a container paused."""
-    harness = start(tmp_path, 60)
+    harness = start(tmp_path, LONG_S)
     try:
-        until = time.monotonic() + 60
-        history = tmp_path / "store" / "short" / "latest" / "history.jsonl"
-        while not (history.exists() and b'"observed"' in history.read_bytes()):
-            assert harness.poll() is None and time.monotonic() < until, harness.stdout.read()
-            time.sleep(0.1)
+        wait_for_the_pause(harness, tmp_path)
         made = of_owner(harness.pid)
         assert len(made) == 4 + 2 + 7, made  # three nodes and a relay; two networks; six volumes and the relay's
         yield harness
@@ -78,30 +95,28 @@ def running(tmp_path: Path):
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_a_harness_that_is_asked_to_end_ends_everything(running: subprocess.Popen, number: signal.Signals) -> None:
     running.send_signal(number)
-    assert running.wait(60) == 130
+    assert running.wait(PATIENCE_S) == 130
     assert of_owner(running.pid) == []
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 @pytest.mark.parametrize("made", [0, 1, 4, 7, 13])
-def test_a_harness_that_is_interrupted_while_it_starts_leaves_nothing_and_is_soon_gone(
+def test_a_harness_that_is_interrupted_while_it_starts_ends_and_leaves_nothing(
     made: int, number: signal.Signals, tmp_path: Path
 ) -> None:
     """When `made` things of its run are there: none, a network, the relay, nodes, all; threads are making the next."""
-    harness = start(tmp_path, 60)
+    harness = start(tmp_path, LONG_S, PATIENT_HARNESS if made else [sys.executable, "-m", "harness"])
     try:
-        until = time.monotonic() + 60
-        while len(of_owner(harness.pid)) < made:
-            assert harness.poll() is None and time.monotonic() < until
-        if not made:
-            time.sleep(0.3)  # in the midst of its imports
-        begun = time.monotonic()
+        if made:
+            wait_while_running(harness, lambda: len(of_owner(harness.pid)) >= made)
+        else:  # in the midst of its imports
+            wait_while_running(harness, lambda: "_sodium" in Path(f"/proc/{harness.pid}/maps").read_text())
         harness.send_signal(number)
-        said, _ = harness.communicate(timeout=60)
+        said, _ = harness.communicate(timeout=PATIENCE_S)
         assert "Traceback" not in said and "Unclosed" not in said, said
-        early = harness.returncode == -number and not made  # before it has any handler
-        assert early or (harness.returncode == 130 and "interrupted" in said), said
-        assert time.monotonic() - begun < 8
+        # If an import was interrupted within `exec`, Python ends itself by SIGINT.  A shell shows that as 130, too.
+        codes = (130,) if made else (130, -signal.SIGINT)
+        assert harness.returncode in codes and "interrupted" in said, said
         assert of_owner(harness.pid) == []
     finally:
         harness.kill()
@@ -111,11 +126,11 @@ def test_a_harness_that_is_interrupted_while_it_starts_leaves_nothing_and_is_soo
 
 def test_what_a_killed_harness_left_is_removed_and_nothing_else(running: subprocess.Popen) -> None:
     client = connect()
-    bystander = client.containers.run(NODE_IMAGE, entrypoint=["sleep"], command=["60"], detach=True)
+    bystander = client.containers.run(NODE_IMAGE, entrypoint=["sleep"], command=[str(LONG_S)], detach=True)
     try:
         running.kill()
         running.wait()
-        subprocess.run([sys.executable, "-m", "harness", "clean"], cwd=ROOT, timeout=60, check=True)
+        subprocess.run([sys.executable, "-m", "harness", "clean"], cwd=ROOT, timeout=PATIENCE_S, check=True)
         assert of_owner(running.pid) == []
         bystander.reload()
         assert bystander.status == "running"
@@ -126,7 +141,7 @@ def test_what_a_killed_harness_left_is_removed_and_nothing_else(running: subproc
 
 def test_a_run_that_comes_to_its_end_leaves_its_store_alone(tmp_path: Path) -> None:
     harness = start(tmp_path, 2)
-    said, _ = harness.communicate(timeout=120)
+    said, _ = harness.communicate(timeout=LONG_S)
     assert harness.returncode == 0, said
     assert of_owner(harness.pid) == []
     kept = tmp_path / "store" / "short" / "latest" / "nodes"

@@ -6,7 +6,6 @@ What is decided without an engine is shown with one that only remembers what it 
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -14,6 +13,7 @@ from typing import Any
 import pytest
 from docker.errors import APIError, NotFound
 
+from harness.api.cluster import Cluster
 from harness.backends.docker import watcher as vigil_module
 from harness.backends.docker.addresses import Subnet
 from harness.backends.docker.engine import NODE_IMAGE, connect
@@ -30,7 +30,8 @@ from harness.plan.compiler import compile_campaign
 from harness.subjects.subject import REFERENCE
 from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, HostError
 from tests.harness.backends.docker_here import needs_docker
-from tests.harness.backends.test_docker_leftovers import of_owner, start
+from tests.harness.backends.test_docker_leftovers import LONG_S, of_owner, start, wait_for_the_pause
+from tests.waiting import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[3]
 CAMPAIGN = b'name = "x"\nshows = "y"\n[cluster]\nnodes = 2\n[[workloads]]\ntype = "gset"\n'
@@ -357,13 +358,14 @@ def test_a_node_that_a_fault_holds_dead_has_not_ended_badly() -> None:
 
 @needs_docker
 def test_a_relay_that_ends_leaves_the_run_unknown_and_says_so(tmp_path: Path) -> None:
-    harness = start(tmp_path, 60)
+    harness = start(tmp_path, LONG_S)
     client = connect()
     try:
-        relay = _wait_for(client, harness, "relay")
-        _wait_for_load(tmp_path, harness)
+        wait_for_the_pause(harness, tmp_path)
+        relays = client.containers.list(filters={"label": f"{PART}=relay"}, ignore_removed=True)
+        (relay,) = (relay for relay in relays if relay.labels[OWNER].startswith(f"{harness.pid}:"))
         relay.kill()
-        said, _ = harness.communicate(timeout=60)
+        said, _ = harness.communicate(timeout=PATIENCE_S)
         assert harness.returncode == EXIT_UNKNOWN and "the harness failed, not the mesh: the relay ended" in said, said
         assert of_owner(harness.pid) == []
     finally:
@@ -371,40 +373,6 @@ def test_a_relay_that_ends_leaves_the_run_unknown_and_says_so(tmp_path: Path) ->
         harness.kill()
         harness.wait()
         remove_leftovers()
-
-
-def _wait_for(client: Any, harness: subprocess.Popen, part: str) -> Any:
-    """The running container of the harness that is its `part`."""
-    until = time.monotonic() + 60
-    while time.monotonic() < until and harness.poll() is None:
-        for one in client.containers.list(filters={"label": f"{PART}={part}"}, ignore_removed=True):
-            if one.labels[OWNER].startswith(f"{harness.pid}:"):
-                return one
-        time.sleep(0.05)
-    raise AssertionError(f"no {part}")
-
-
-def _wait_for_load(tmp_path: Path, harness: subprocess.Popen) -> None:
-    history = tmp_path / "store" / "short" / "latest" / "history.jsonl"
-    until = time.monotonic() + 60
-    while not (history.exists() and b'"observed"' in history.read_bytes()):
-        assert harness.poll() is None and time.monotonic() < until
-        time.sleep(0.1)
-
-
-WIPE = (
-    CAMPAIGN.replace(b"nodes = 2", b"nodes = 4")
-    + b"""
-[load]
-duration_s = 4.0
-[[faults]]
-fault = "kill"
-nodes = [1]
-disk = "wipe"
-start_s = 2.0
-duration_s = 0.5
-"""
-)
 
 
 @needs_docker
@@ -417,14 +385,17 @@ def test_an_image_that_is_not_ours_needs_no_user_no_directory_and_leaves_no_volu
         f'name = "foreign"\nimage = "{name}"\n'
         'command = ["python3", "-m", "knhk_mesh", "run", "--config", "{config}"]\n'
     )
-    (tmp_path / "wipe.toml").write_bytes(WIPE)
     try:
         client.images.build(path=str(tmp_path), tag=name, rm=True, forcerm=True)
         before = {one.name for one in client.volumes.list()}
-        command = [sys.executable, "-m", "harness", "run", str(tmp_path / "wipe.toml"), "--backend", "docker"]
-        options = ["--subject", str(tmp_path / "s.toml"), "--store", str(tmp_path / "store")]
-        done = subprocess.run([*command, *options], cwd=ROOT, capture_output=True, text=True, timeout=120, check=False)
-        assert done.returncode == EXIT_VALID, done.stdout + done.stderr
+        patience = {"deadline_s": 60, "operation_timeout_ms": 30_000}
+        # The end of the block raises unless the verdict is valid.
+        with Cluster(4, subject=tmp_path / "s.toml", backend="docker", store=tmp_path / "store", **patience) as cluster:
+            cluster[1].invoke("add", 7, object="numbers", type="gset")
+            cluster.converge()
+            cluster.kill(1, disk="wipe").stop()
+            cluster.converge()
+            assert cluster[1].invoke("read", object="numbers") == [7]
         anonymous = {one.name for one in client.volumes.list() if len(one.name) == 64}
         assert anonymous <= before, "the image's own volumes go with the container"
     finally:

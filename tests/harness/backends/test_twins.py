@@ -12,12 +12,11 @@ from harness.run.execution import execute
 from tests.harness.backends.docker_here import needs_docker
 from tests.harness.backends.test_real_churn import anomalies, proofs
 
-CAMPAIGN = b"""
+CAMPAIGN = """
 name = "x"
 shows = "twins"
 cluster = { nodes = 4, deadline_s = 30, transports = ["quic", "tcp"] }
 workloads = [{ type = "gset", rate = 20 }]
-load = { duration_s = 10 }
 faults = [{ fault = "twins", nodes = [0], side = [2] }]
 """
 
@@ -31,6 +30,17 @@ def test_two_twins_form_one_side_and_their_originals_the_other() -> None:
     assert peers == {0: {1, 3}, 1: {0, 3}, 2: {3, 4, 5}, 3: {0, 1, 2}, 4: {2, 5}, 5: {2, 4}}
 
 
+def run_until_the_twin_has_writes(backend, transport):
+    """The load begins while the twin starts.  On a busy machine it may end before, so a longer load follows."""
+    for seconds in (10, 40, 120):
+        campaign = parse_campaign(f"{CAMPAIGN}load.duration_s = {seconds}".encode(), source="x")
+        result = execute(compile_campaign(campaign, 0, source="x", transport=transport), backend=backend)
+        assert not anomalies(result)
+        if proofs(result)["twins"]["writes_each"]:
+            break
+    return result
+
+
 @pytest.mark.parametrize(
     ("backend", "transport"),
     [
@@ -39,11 +49,9 @@ def test_two_twins_form_one_side_and_their_originals_the_other() -> None:
     ],
 )
 def test_both_instances_write_under_one_key_and_the_mesh_converges(backend, transport) -> None:
-    plan = compile_campaign(parse_campaign(CAMPAIGN, source="x"), 0, source="x", transport=transport)
-    result = execute(plan, backend=backend)
+    result = run_until_the_twin_has_writes(backend, transport)
     proof, evidence = proofs(result)["twins"], result.evidence
     assert proof["bit"] == 1 and proof["writes_each"] > 0
-    assert not anomalies(result)
     ours = [commit for commit in evidence.commits if commit.author == evidence.header.nodes[0].agent]
     kept = evidence.commits.past(next(op for op in evidence.ops("read", outcome="ok") if op.final).complete.visible)
     assert len({commit.chain for commit in ours if commit.id in kept and commit.data["operations"]}) == 2

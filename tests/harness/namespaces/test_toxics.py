@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+import knhk
 from harness.backends.namespaces.proxies import missing_tool
 from harness.fit.fit import Where
 from harness.fit.obstacles import fault_support
@@ -33,12 +34,19 @@ def test_a_slicer_finds_the_server_that_takes_one_read_for_a_message(tmp_path):
 
 @needs_namespaces
 def test_toxics_harm_no_correct_server_and_only_traffic_proves_them(tmp_path):
-    faults = """
-    { fault = "toxic", port = "peer", type = "latency", stream = "downstream", attributes = { latency = 5 } },
-    { fault = "toxic", port = "peer", type = "slow_close", stream = "downstream", attributes = { delay = 5 } },
-    { fault = "toxic", port = "unused", type = "timeout" },
-    """
-    result = run(streaming(tmp_path), SLICER + faults, nodes=2, seconds=2)
+    patience = {"deadline_s": 60, "operation_timeout_ms": 30_000}
+    cluster = knhk.Cluster(2, subject=streaming(tmp_path).file, backend="local", store=tmp_path / "store", **patience)
+    try:
+        cluster.fault("toxic", port="peer", type="slicer", attributes={"average_size": 4, "delay": 10000})
+        cluster.fault("toxic", port="peer", type="latency", stream="downstream", attributes={"latency": 5})
+        cluster.fault("toxic", port="peer", type="slow_close", stream="downstream", attributes={"delay": 5})
+        cluster.fault("toxic", port="unused", type="timeout")
+        # A server takes one connection at a time.  So when it has the second element, it has closed the first one's.
+        for element, node in enumerate([0, 1, 0, 1]):
+            cluster[node].invoke("add", element)
+        cluster.converge()
+    finally:
+        result = cluster.close()
     exposure = next(checked for checked in result.verdict.results if "bites" in checked.figures)
     assert list(exposure.figures["bites"].values()) == [2, 2, 2, 0]
     assert not anomalies(result) and result.verdict.validity == "unknown"
