@@ -21,7 +21,7 @@ INSTALLED := $(VENV)/.installed
 MISSING := $(shell test -x $(VENV_PYTHON) || echo environment)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup campaign simulated handful mutants local quorum nightly examples images order containers toxiproxy test test-all check lint types layers branches format docs clean environment
+.PHONY: help setup campaign simulated handful mutants local quorum nightly examples images order containers toxiproxy test test-all test-times check lint types layers branches format docs clean environment
 
 help: ## this list
 	@echo "make [target] [PYTHON=python3.12] [ARGS='options for pytest']"
@@ -57,8 +57,9 @@ quorum: $(INSTALLED)-parallel toxiproxy ## run campaigns with votes and Byzantin
 # The campaigns of `make containers`. They use what only containers have: their own network, packet filter and volume.
 CONTAINER_SET := halves or kills or disconnect or packet-filter
 
+# BASE_IMAGE names an image with the Python of .venv, such as python:3.11-slim. Without it, debootstrap makes one.
 images: $(INSTALLED)-parallel toxiproxy ## build the container images, without any image registry (root, Docker)
-	@PYTHON=$(VENV_PYTHON) compose/build-images
+	@PYTHON=$(VENV_PYTHON) compose/build-images $(if $(BASE_IMAGE),--base $(BASE_IMAGE))
 
 RUN_THE_ORDER := $(VENV_PYTHON) -m pytest harness/campaigns/measurements/the-order.toml --knhk-backend docker
 
@@ -83,16 +84,22 @@ mutants: $(INSTALLED)-run ## hunt every planted bug in the simulator (ARGS="--jo
 toxiproxy: $(MISSING)
 	@faults/install-toxiproxy || echo "campaigns over TCP will be skipped"
 
-# There are more workers than cores, because many tests wait for real processes. The tests of a file run in one
-# worker, because they share the processes that the file starts.
-RUN_TESTS := $(VENV_PYTHON) -m pytest -n 5 --dist loadscope --no-loadscope-reorder
+# The tests of a file run in one worker, because they share the processes that the file starts.
+RUN_TESTS := $(VENV_PYTHON) -m pytest --dist loadscope --no-loadscope-reorder
+# Each worker first collects all tests, so a further worker pays only if the others often wait.
+ONE_WORKER_A_CORE := -n auto --maxprocesses 8
 
-# conftest.py says which tests are in the part "quick".
-test: $(INSTALLED)-test toxiproxy ## run the tests without real nodes, and a few of each real backend; or those that ARGS names
-	$(RUN_TESTS) --part quick $(ARGS)
+# conftest.py says which tests are in which part. The quick ones need no Toxiproxy, whose build takes a minute.
+test: $(INSTALLED)-test $(if $(ARGS),toxiproxy) ## run the quick tests, and one whole run of each kind of subject; or those that ARGS names
+	$(RUN_TESTS) $(ONE_WORKER_A_CORE) --part quick $(ARGS)
 
-test-all: $(INSTALLED)-test toxiproxy ## run all tests, also those with processes and containers
-	$(RUN_TESTS) $(ARGS)
+test-all: $(INSTALLED)-test toxiproxy ## run all tests, also the slow ones and those with processes and containers
+	$(RUN_TESTS) -n 5 $(ARGS)
+
+# If a slow test leaves the quick ones, the next test of its file may have to make what they share. The second run finds it.
+test-times: $(INSTALLED)-test toxiproxy ## measure which tests are slow, and list them in tests/slow.txt; all, or those that ARGS names
+	$(RUN_TESTS) $(ONE_WORKER_A_CORE) --record-slow --part quick --part slow $(ARGS)
+	$(if $(ARGS),,$(RUN_TESTS) $(ONE_WORKER_A_CORE) --record-slow --part quick)
 
 check: lint types layers branches ## lint, format, types and contracts; make -k check shows all
 

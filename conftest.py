@@ -2,15 +2,18 @@
 
 A bundled campaign is found by its path without the topic, such as harness/campaigns/halves.toml.
 
-`--part` selects among three parts.  Each test is in exactly one:
+`--part` selects among four parts, which together have all tests:
 
-    quick        the tests without real nodes, and those with the mark `smoke`
-    containers   the other tests that need a Docker engine
-    rest         the other tests with real nodes
+    quick        what `make test` runs: the tests that are in no other part, and those with the mark `smoke`
+    slow         the tests without real nodes that tests/slow.txt lists; see tests/timing.py
+    real         the tests with real nodes as processes
+    containers   the tests that need a Docker engine
+
+A test with the mark `smoke` leaves `slow` and `real`.  It stays in `containers`, because `make test` starts no engine.
 
 A test has real nodes if it has the mark `real_nodes` or `containers`.  Most such tests need no mark of their own:
-`needs_namespaces` and `needs_docker` are these marks, and a parameter `backend` of "local" or "docker" counts, too.
-A test that lacks its mark is not lost.  It only makes the part `quick` slower.
+`needs_namespaces`, `needs_toxiproxy` and `needs_docker` are these marks, and a parameter `backend` of "local" or
+"docker" counts, too.  A test that lacks its mark is not lost.  It runs in `quick` or in `slow`.
 """
 
 from pathlib import Path
@@ -19,13 +22,14 @@ import pytest
 
 from harness.plan.bundled import in_topic
 
-PARTS = ("quick", "containers", "rest")
+PARTS = ("quick", "slow", "real", "containers")
 OPTIONS_THAT_NAME_TESTS = ("file_or_dir", "keyword", "markexpr", "lf")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     meaning = "run only this part of the tests; no effect beside a path, -k, -m or --lf"
     parser.addoption("--part", action="append", choices=PARTS, help=meaning)
+    parser.addoption("--record-slow", action="store_true", help="write which of these tests are slow to tests/slow.txt")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -50,13 +54,16 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     wanted = config.getoption("part")
     names_tests = any(config.getoption(name, None) for name in OPTIONS_THAT_NAME_TESTS)
     if wanted and not names_tests:
-        config.hook.pytest_deselected(items=[item for item in items if _part_of(item) not in wanted])
-        items[:] = [item for item in items if _part_of(item) in wanted]
+        config.hook.pytest_deselected(items=[item for item in items if _parts_of(item).isdisjoint(wanted)])
+        items[:] = [item for item in items if _parts_of(item).intersection(wanted)]
 
 
-def _part_of(item: pytest.Item) -> str:
-    if item.get_closest_marker("smoke") or not item.get_closest_marker("real_nodes"):
-        return "quick"
-    if item.get_closest_marker("containers"):
-        return "containers"
-    return "rest"
+def _parts_of(item: pytest.Item) -> set[str]:
+    marks = {mark.name for mark in item.iter_markers()}
+    if "containers" in marks:
+        return {"containers", "quick"} if "smoke" in marks else {"containers"}
+    if "smoke" in marks:
+        return {"quick"}
+    if "real_nodes" in marks:
+        return {"real"}
+    return {"slow"} if "slow" in marks else {"quick"}

@@ -21,6 +21,7 @@ from hypothesis import HealthCheck, settings
 
 from harness.plan.bundled import bundled
 from tests.skips import fail_if_unexpected
+from tests.timing import Timing
 from tests.waiting import PATIENCE_S
 
 # A job that a script has in the background ignores SIGINT, and so would every harness that a test starts.
@@ -47,8 +48,9 @@ def chosen_profile(*, environment: Mapping[str, str]) -> str:
     return name
 
 
-def pytest_configure() -> None:
+def pytest_configure(config: pytest.Config) -> None:
     """Load the profile before any test module, and so any property, is imported."""
+    config.pluginmanager.register(Timing(config))
     settings.load_profile(chosen_profile(environment=os.environ))
     gc.set_threshold(20_000)
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # numpy's threads spin at the start of each process
@@ -65,10 +67,10 @@ def pytest_make_collect_report(collector: pytest.Collector):
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
-def pytest_runtest_makereport():
+def pytest_runtest_makereport(item: pytest.Item):
     report = yield
     if os.environ.get("CI") == "true":
-        fail_if_unexpected(report)
+        fail_if_unexpected(report, only_quick=item.config.getoption("part") == ["quick"])
     return report
 
 

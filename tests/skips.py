@@ -9,7 +9,7 @@ EXPECTED = (
     "its licence forbids some uses",
     "names no folder with public histories",
     "chromium is not installed",
-    "^containers: |^docker: |^no image |Docker Compose",  # a stage of their own runs these tests
+    "loro has no wheels for this Python",
 )
 WITHOUT_ROOT = ("needs root|only root",)
 
@@ -19,8 +19,12 @@ def is_expected(reason, *, root=None):
     return any(re.search(pattern, reason) for pattern in (*EXPECTED, *(() if root else WITHOUT_ROOT)))
 
 
-def fail_if_unexpected(report):
-    if report.skipped and not hasattr(report, "wasxfail"):
-        reason = report.longrepr[2].removeprefix("Skipped: ")
-        if not is_expected(reason):
-            report.outcome, report.longrepr = "failed", f"tests/skips.py does not expect this skip in CI: {reason}"
+def fail_if_unexpected(report, *, only_quick=False):
+    """`only_quick` means `make test`, which starts no engine.  Its tests in containers are also in another part."""
+    if not report.skipped or hasattr(report, "wasxfail"):
+        return
+    if only_quick and "containers" in report.keywords:
+        return
+    reason = report.longrepr[2].removeprefix("Skipped: ")
+    if not is_expected(reason):
+        report.outcome, report.longrepr = "failed", f"tests/skips.py does not expect this skip in CI: {reason}"

@@ -1,4 +1,4 @@
-"""Each test is in one part, and a test that the command line names runs in any part."""
+"""Each test is in a part, and a test that the command line names runs in any part."""
 
 import os
 import subprocess
@@ -20,6 +20,13 @@ def test_both(backend): pass
 @pytest.mark.real_nodes(problem=None)
 def test_real(): pass
 
+@pytest.mark.slow
+def test_slow(): pass
+
+@pytest.mark.smoke
+@pytest.mark.slow
+def test_law(): pass
+
 @pytest.mark.smoke
 @pytest.mark.containers
 def test_smoke(): pass
@@ -32,9 +39,10 @@ def test_image(): pass
 @pytest.mark.parametrize(
     ("arguments", "outcomes"),
     [
-        ("--part quick", "plain PASSED, both[sim] PASSED, smoke PASSED"),
-        ("--part containers", "image SKIPPED (no engine)"),
-        ("--part rest", "both[local] PASSED, real PASSED"),
+        ("--part quick", "plain PASSED, both[sim] PASSED, law PASSED, smoke PASSED"),
+        ("--part slow", "slow PASSED"),
+        ("--part containers", "smoke PASSED, image SKIPPED (no engine)"),
+        ("--part real", "both[local] PASSED, real PASSED"),
         ("--part quick test_it.py::test_real", "real PASSED"),
         ("--part quick -k both", "both[sim] PASSED, both[local] PASSED"),
         ("--part quick -m containers", "smoke PASSED, image SKIPPED (no engine)"),

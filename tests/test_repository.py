@@ -18,7 +18,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 from hypothesis import settings
 from packaging.requirements import Requirement
 
@@ -269,13 +268,10 @@ def test_a_wheel_holds_every_module_that_pip_makes_a_command_or_a_plugin_of() ->
     assert not set(table["project"]["entry-points"]["pytest11"].values()) & set(PACKAGES)
 
 
-def test_the_workflows_run_targets_of_the_makefile_and_a_mac() -> None:
-    workflows = {path.stem: yaml.safe_load(path.read_text()) for path in (ROOT / ".github" / "workflows").iterdir()}
+def test_the_pipeline_runs_targets_of_the_makefile() -> None:
     targets = set(re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text(), re.M))
-    for workflow in workflows.values():
-        named = set(re.findall(r"\bmake ([\w-]+)", str(workflow["jobs"])))
-        assert named and named <= targets
-    assert {"simulated", "local"} <= set(re.findall(r"\bmake (\w+)", str(workflows["ci"]["jobs"]["macos"])))
+    named = set(re.findall(r"\bmake (?:--[\w-]+ )?(\w[\w-]*)", (ROOT / ".ci/commands").read_text()))
+    assert named and named <= targets
 
 
 @pytest.mark.parametrize(
@@ -284,17 +280,23 @@ def test_the_workflows_run_targets_of_the_makefile_and_a_mac() -> None:
         ("no namespace can be made here: Operation not permitted", False, False),
         ("only root can mount them", False, True),
         ("only root can mount them", True, False),
-        ("containers: no Docker engine answers", True, True),
+        ("containers: no Docker engine answers", True, False),
+        ("no image knhk-node", False, False),
+        ("Docker Compose is not installed", True, False),
     ],
 )
 def test_ci_expects_few_skips(reason, root, expected):
     assert skips.is_expected(reason, root=root) == expected
 
 
-def test_an_unexpected_skip_becomes_a_failure():
-    report = pytest.TestReport("test", ("", 0, ""), {}, "skipped", ("file", 1, "Skipped: no namespaces"), "setup")
-    skips.fail_if_unexpected(report)
-    assert report.failed and "no namespaces" in report.longrepr
+@pytest.mark.parametrize(
+    ("mark", "only_quick", "outcome"),
+    [("real_nodes", True, "failed"), ("containers", False, "failed"), ("containers", True, "skipped")],
+)
+def test_an_unexpected_skip_becomes_a_failure(mark, only_quick, outcome):
+    report = pytest.TestReport("test", ("", 0, ""), {mark: 1}, "skipped", ("file", 1, "Skipped: it lacks"), "setup")
+    skips.fail_if_unexpected(report, only_quick=only_quick)
+    assert report.outcome == outcome and "it lacks" in str(report.longrepr)
 
 
 def test_each_workflow_with_real_nodes_allows_user_namespaces():

@@ -8,6 +8,27 @@ on:
 concurrency: nightly
 
 jobs:
+  # The stages that `.ci/run all` adds to those of each change. One example needs Python 3.13.
+  stages:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix: { stages: [containers, examples, seeds, local] }
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/machine
+        with: { python: "3.13" }
+      - run: sudo --preserve-env=PYTHON,BASE_IMAGE env "PATH=$PATH" .ci/run ${{ matrix.stages }}
+      - if: always()
+        run: sudo chown -R "$USER" .
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: store of ${{ matrix.stages }}
+          path: store
+          if-no-files-found: ignore
+
   night:
     runs-on: ubuntu-latest
     timeout-minutes: 350
@@ -19,11 +40,7 @@ jobs:
           path: store/nights
           key: nights-${{ github.run_id }}
           restore-keys: nights-
-      - run: |
-          docker pull python:3.11-slim
-          make setup toxiproxy PYTHON=python3.11
-          compose/build-images --base python:3.11-slim
-      - run: make nightly ARGS="--for 5h"
+      - run: .ci/run long-nightly
       # A red night is also published, and the next one is compared with it.
       - if: always()
         run: cat store/nights/latest/report/summary.md >> "$GITHUB_STEP_SUMMARY"
@@ -40,6 +57,7 @@ jobs:
     needs: night
     if: always()
     runs-on: ubuntu-latest
+    timeout-minutes: 15
     permissions: { pages: write, id-token: write }
     environment:
       name: github-pages

@@ -393,7 +393,9 @@ def test_two_processes_do_not_share_a_database(mesh, tmp_path):
     assert_exit(run(second.config), 65)
 
 
-@pytest.mark.parametrize(("campaign", "validity"), [("healthy", "valid"), ("partition", "invalid")])
+@pytest.mark.parametrize(
+    ("campaign", "validity"), [pytest.param("healthy", "valid", marks=pytest.mark.smoke), ("partition", "invalid")]
+)
 def test_the_harness_judges_it_by_its_command_line_alone(campaign: str, validity: str, tmp_path: Path) -> None:
     subject = read_subject(EXAMPLE / "subject.toml")
     source = EXAMPLE / "campaigns" / f"{campaign}.toml"

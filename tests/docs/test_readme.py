@@ -1,7 +1,7 @@
 """Every command in the README runs in a new shell, in the order of the README, and prints what the README shows.
 
 "..." in the README stands for any text.  Commands in LONG take minutes.  Here they only show their help or
-their recipe, and `.ci/run` runs them whole.
+their recipe, and `.ci/run all` runs them whole.
 """
 
 import os
@@ -76,4 +76,4 @@ def test_each_finding_is_on_the_page_of_findings():
 
 @pytest.mark.parametrize("command", LONG)
 def test_the_long_ones_are_stages_of_ci(command):
-    assert re.search(rf"^ *stage .*{command.split()[-1]}\b", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
+    assert re.search(rf"^[^#]*{command}[ ;]", (ROOT / ".ci" / "commands").read_text(), re.MULTILINE)

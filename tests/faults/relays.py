@@ -8,12 +8,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
+
 from faults.toxiproxy import HOW_TO_GET, ToxiproxyError, ToxiproxyServer, find_server
 from harness.backends.local.ports import free_ports
 from tests.waiting import PATIENCE_S
 
 START_S = 30.0
-__all__ = ["HOW_TO_GET", "START_S", "Endpoint", "find_server", "real_server", "relay", "relay_process"]
+needs_toxiproxy = pytest.mark.real_nodes(problem=None if find_server() else HOW_TO_GET)
 
 
 @contextmanager

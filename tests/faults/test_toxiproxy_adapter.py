@@ -18,24 +18,21 @@ import toxiproxy
 
 from faults import toxiproxy as adapter
 from faults.toxics import Toxic
-from faults.toxiproxy import ToxiproxyError, ToxiproxyServer
+from faults.toxiproxy import ToxiproxyError, ToxiproxyServer, find_server
 from harness.backends.local.ports import free_ports
-from tests.faults.relays import HOW_TO_GET, find_server, real_server, relay
+from tests.faults.relays import needs_toxiproxy, real_server, relay
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 UP = "127.0.0.1:9"
 
 
-@pytest.fixture(scope="module", params=["ours", "real"])
+@pytest.fixture(scope="module", params=["ours", pytest.param("real", marks=needs_toxiproxy)])
 def server(request: pytest.FixtureRequest) -> Iterator[ToxiproxyServer]:
     if request.param == "ours":
         with relay() as found:
             yield found
         return
-    binary = find_server()
-    if binary is None:
-        pytest.skip(HOW_TO_GET)
-    with real_server(binary) as found:
+    with real_server(find_server()) as found:
         yield found
 
 
@@ -118,11 +115,9 @@ def test_two_servers_in_one_process_do_not_mix(server: ToxiproxyServer) -> None:
             server.destroy(name)
 
 
+@needs_toxiproxy
 def test_metrics_are_empty_for_a_server_that_has_none() -> None:
-    binary = find_server()
-    if binary is None:
-        pytest.skip(HOW_TO_GET)
-    with real_server(binary) as real:
+    with real_server(find_server()) as real:
         assert real.metrics() == {}
     with relay() as ours:
         ours.create("a", "127.0.0.1:0", UP)

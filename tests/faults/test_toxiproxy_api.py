@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 import requests
 
-from faults.toxiproxy import ToxiproxyServer
-from tests.faults.relays import HOW_TO_GET, find_server, real_server, relay
+from faults.toxiproxy import ToxiproxyServer, find_server
+from tests.faults.relays import needs_toxiproxy, real_server, relay
 
 Json = dict[str, Any]
 NOT_JSON = [b"", b"{", b"nonsense", b'{"name": }', b"[1, 2", b'"text"', b"12", b"[]", b"NaN"]
@@ -20,16 +20,13 @@ NOT_JSON = [b"", b"{", b"nonsense", b'{"name": }', b"[1, 2", b'"text"', b"12", b
 UP = "127.0.0.1:9"
 
 
-@pytest.fixture(scope="module", params=["ours", "real"])
+@pytest.fixture(scope="module", params=["ours", pytest.param("real", marks=needs_toxiproxy)])
 def server(request: pytest.FixtureRequest) -> Iterator[ToxiproxyServer]:
     if request.param == "ours":
         with relay() as found:
             yield found
         return
-    binary = find_server()
-    if binary is None:
-        pytest.skip(HOW_TO_GET)
-    with real_server(binary) as found:
+    with real_server(find_server()) as found:
         yield found
 
 

@@ -1,5 +1,5 @@
 name: machine
-description: Gives an Ubuntu runner what real nodes need.
+description: Gives an Ubuntu runner what real nodes need, and tells .ci/run its Python and its base image.
 inputs:
   python:
     description: The version of Python.
@@ -19,3 +19,9 @@ runs:
         sudo sysctl kernel.yama.ptrace_scope=0
         sudo apt-get update -qq
         sudo apt-get install -y -qq iproute2 nftables e2fsprogs libfaketime strace
+        sudo git config --system safe.directory "$PWD"
+    - shell: bash
+      env: { VERSION: "${{ inputs.python }}" }
+      run: |
+        echo "PYTHON=python$VERSION" >> "$GITHUB_ENV"
+        echo "BASE_IMAGE=python:$VERSION-slim" >> "$GITHUB_ENV"

@@ -54,6 +54,7 @@ def judged(outcome, checker="leaks"):
     return next(result for result in outcome.verdict.results if result.checker == checker)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize(
     ("line", "place"),
     [

@@ -24,6 +24,7 @@ SCENES = {
 }
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("bug", SCENES)
 def test_the_bug_loses_a_write_and_the_correct_program_does_not(tmp_path, bug):
     nodes, faults, journal = SCENES[bug]

@@ -24,6 +24,7 @@ from harness.plan.compiler import compile_campaign
 from harness.run.execution import Result, execute
 from harness.run.store import RunDirectory
 from harness.subjects.subject import REFERENCE, Subject
+from tests.faults.relays import needs_toxiproxy
 
 CAMPAIGN = b"""
 name = "conformance"
@@ -119,7 +120,7 @@ name = "availability"
 options = { ok_min = 0.5 }
 """
 WHERE = [
-    pytest.param(("sim", "quic"), id="sim"),
+    pytest.param(("sim", "quic"), id="sim", marks=pytest.mark.smoke),
     pytest.param(("local", "quic"), id="local-quic", marks=pytest.mark.real_nodes),
     pytest.param(("local", "tcp"), id="local-tcp", marks=pytest.mark.real_nodes),
 ]
@@ -232,7 +233,12 @@ def test_the_header_says_what_the_deadline_rests_on(outcome: Result) -> None:
 @pytest.mark.parametrize(
     ("fault", "transport", "needs"),
     [
-        ('fault = "link"\nloss = 0.1', "tcp", ["the local backend has no loss faults over tcp"]),
+        pytest.param(
+            'fault = "link"\nloss = 0.1',
+            "tcp",
+            ["the local backend has no loss faults over tcp"],
+            marks=needs_toxiproxy,
+        ),
         ('fault = "kill"\nnodes = [0]\ndisk = "torn"', "quic", ["the local backend has no torn write faults"]),
         (
             'fault = "pause"\nnodes = [0]\nafter = { after = "persist", node = 0, count = 3 }',
@@ -250,6 +256,7 @@ def test_what_real_nodes_cannot_do_is_said_before_anything_runs(fault: str, tran
     assert plan_obstacles(plan, "sim") == []
 
 
+@needs_toxiproxy
 def test_a_subject_that_does_not_tell_of_its_peers_is_given_no_fault_on_tcp_links() -> None:
     mute = msgspec.structs.replace(REFERENCE, offers=())
     text = 'name = "x"\nshows = "y"\n[cluster]\ntransports = ["{}"]\n[[workloads]]\ntype = "gset"\n[[faults]]\n{}'

@@ -203,6 +203,7 @@ def test_a_failure_shrinks_to_its_fault(subject):
     assert (len(smallest["operations"]), len(smallest["faults"])) == (0, 1)
 
 
+@pytest.mark.smoke
 def test_a_script_ends_at_a_failure(subject):
     with (
         pytest.raises(AssertionError, match="invariant-failed"),

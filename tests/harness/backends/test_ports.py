@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from faults.toxiproxy import HOW_TO_GET, find_server
 from harness.backends.local import hosts, ports
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.subjects.subject import REFERENCE
+from tests.faults.relays import needs_toxiproxy
 
 TCP = b"""
 name = "x"
@@ -53,7 +53,7 @@ def test_a_port_in_use_is_passed_over(kind: int, monkeypatch: pytest.MonkeyPatch
     assert ports.free_ports(1) == [port]
 
 
-@pytest.mark.skipif(find_server() is None, reason=HOW_TO_GET)
+@needs_toxiproxy
 def test_a_toxiproxy_that_runs_without_its_port_is_found_out(tmp_path: Path) -> None:
     plan = compile_campaign(parse_campaign(TCP, source="x"), 0, source="x")
     cluster = hosts.LocalHosts(plan, REFERENCE)

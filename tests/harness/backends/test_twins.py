@@ -4,11 +4,11 @@ from itertools import product
 
 import pytest
 
-from faults.toxiproxy import HOW_TO_GET, find_server
 from harness.backends.real.wiring import reached
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.run.execution import execute
+from tests.faults.relays import needs_toxiproxy
 from tests.harness.backends.docker_here import needs_docker
 from tests.harness.backends.test_real_churn import anomalies, proofs
 
@@ -44,7 +44,7 @@ def run_until_the_twin_has_writes(backend, transport):
 @pytest.mark.parametrize(
     ("backend", "transport"),
     [
-        pytest.param("local", "tcp", marks=pytest.mark.skipif(find_server() is None, reason=HOW_TO_GET)),
+        pytest.param("local", "tcp", marks=needs_toxiproxy),
         pytest.param("docker", "quic", marks=needs_docker),
     ],
 )

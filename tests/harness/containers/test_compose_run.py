@@ -104,6 +104,7 @@ def files_of(directory):
     return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file() and path.suffix != ".pyc"}
 
 
+@pytest.mark.smoke
 def test_a_project_runs_as_under_compose_and_faults_hit_only_its_copy(engine, shop, tmp_path):
     def container(node):
         (found,) = (one for one in engine.containers.list(all=True, filters=OURS) if one.name.endswith(f".{node}"))

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from faults.toxiproxy import HOW_TO_GET, find_server
 from harness.backends.local.leftovers import PREFIX
 from harness.cli.parser import main
 from harness.diagnose.check_subject import hardships
 from harness.diagnose.check_subject.rules import Rule
+from tests.faults.relays import needs_toxiproxy
 
 pytestmark = pytest.mark.real_nodes
 
@@ -46,8 +46,6 @@ TOGETHER = [
     },
 ]
 """Bugs that do not hide each other, each with the line that tells of it."""
-
-needs_toxiproxy = pytest.mark.skipif(find_server() is None, reason=HOW_TO_GET)
 
 
 @pytest.fixture(autouse=True)

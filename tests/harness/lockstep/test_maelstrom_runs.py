@@ -37,6 +37,7 @@ def second_run_line(run):
     return line
 
 
+@pytest.mark.smoke
 def test_a_correct_program_is_valid_and_gets_a_message_that_is_larger_than_a_pipe(tmp_path):
     run = run_odd(tmp_path, "large")
     assert run.verdict.validity == "valid"

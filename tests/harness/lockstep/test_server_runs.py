@@ -43,6 +43,7 @@ def anomalies_of(run):
     return {anomaly.name for result in run.verdict.results for anomaly in result.anomalies}
 
 
+@pytest.mark.smoke
 def test_a_correct_server_is_valid_under_required_faults(tmp_path):
     run = run_tiny(
         tmp_path,

@@ -174,7 +174,8 @@ def test_the_workflow_to_copy_uses_options_that_exist():
     copied = yaml.safe_load(template + re.search(r"```yaml\n(.*?)```", text, re.S)[1])["jobs"]
     assert copied["pages"] == ours["jobs"]["pages"] | {"needs": "nightly"}
     assert "upload-pages-artifact" in copied["nightly"]["steps"][-1]["uses"]
-    steps = [one.get("run", "") for job in (ours["jobs"]["night"], copied["nightly"]) for one in job["steps"]]
+    steps = [re.search(r"stage_long-nightly.*", (ROOT / ".ci" / "commands").read_text())[0]]
+    steps += [one.get("run", "") for one in copied["nightly"]["steps"]]
     options = [re.search(r"nightly (?:ARGS=\")?(--[^\"]*)", one) for one in steps]
     found = [build_parser().parse_args(["nightly", *one[1].split()]) for one in options if one]
     assert [one.seconds for one in found] == [5 * 3600, 15 * 60]

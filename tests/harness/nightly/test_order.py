@@ -20,6 +20,7 @@ from harness.search import seed
 from harness.search.coverage import Coverage
 from harness.search.results import SweepTotals
 from harness.support.errors import EXIT_BAD_INPUT
+from tests.faults.relays import needs_toxiproxy
 
 TINY = """
 name = "the-order"
@@ -132,6 +133,7 @@ def test_the_bundled_order_has_all_its_parts():
     assert set(campaign.cluster.transports) == set(order.LINKS)
 
 
+@needs_toxiproxy
 def test_the_sweep_of_real_nodes_does_not_open_with_the_order_again():
     real, _, _ = night._lanes(night.Project(), None, 1, Coverage(), only="local")
     opens = {campaign.name: campaign.fit.opening for campaign, _ in real.campaigns}

@@ -106,6 +106,7 @@ def test_exit_codes_need_a_final_command_or_a_met_sometimes(commands, sometimes,
     assert check(history_of(*commands, sometimes=sometimes)).results[0].validity == validity
 
 
+@pytest.mark.smoke
 def test_a_failed_command_is_shown_with_its_name_its_code_and_its_own_words():
     history = history_of(PASSED, (FINAL, "ok", {"exit": 3, "output": "node 0 lacks order 7\n"}))
     (anomaly,) = check(history).results[0].anomalies

@@ -49,6 +49,7 @@ def verdict(node, *types):
     return execute(compile_campaign(campaign, 0, source="c"), subject=subject).verdict
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize(
     ("type", "bug", "anomaly"),
     [("echo", EchoesOldValue, "echo/wrong-echo"), ("unique-ids", CountsAlone, "unique_ids/duplicate-id")],

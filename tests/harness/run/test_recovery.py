@@ -43,7 +43,7 @@ def result_of(outcome, checker):
 @pytest.mark.parametrize(
     ("type", "condition", "action", "nodes"),
     [
-        ("register", f"{STUCK} and action != 'read'", "write", [0, 1, 2]),
+        pytest.param("register", f"{STUCK} and action != 'read'", "write", [0, 1, 2], marks=pytest.mark.smoke),
         ("register", f"{STUCK} and action != 'read' and self.node.number == 2", "write", [2]),
         ("register", f"{STUCK} and action != 'read' and self.node.number", "write", [1, 2]),
         ("register", f"{STUCK} and action == 'read'", "read", [0, 1, 2]),
@@ -163,7 +163,7 @@ def test_servers_may_refuse_a_restart_until_recover_bootstraps_them(tmp_path, ha
     ("admit", "options", "reason"),
     [
         (refuses("1.4 < self.now < 4.2"), {"faults": (PARTITION, AGAIN)}, "during or between the faults"),
-        (refuses("1.4 < self.now < 5"), {}, "during or between the faults"),
+        pytest.param(refuses("1.4 < self.now < 5"), {}, "during or between the faults", marks=pytest.mark.smoke),
         (
             refuses("1.2 < self.now < 4.2"),
             {"faults": ({**PARTITION, "start_s": 0.5, "duration_s": 0.5}, PARTITION, AGAIN)},

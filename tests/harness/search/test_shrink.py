@@ -38,6 +38,7 @@ def shrunk(plan, anomaly, **more):
     return shrinker
 
 
+@pytest.mark.smoke
 def test_a_few_events_are_left_and_show_the_same(last_to_arrive_wins, registers):
     plan = plan_of(registers)
     small = shrunk(plan, ANOMALY).plan

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from checkers.history import read_history
-from faults.toxiproxy import HOW_TO_GET, find_server
 from harness.cli import commands
 from harness.cli.parser import main
 from harness.node import Answer, Config, Persist, Request, Send, SetTimer
 from harness.subjects.sans_io.node_class import CheckedNode, NodeFailed
 from harness.subjects.sans_io.node_process.server import read_journal
+from tests.faults.relays import needs_toxiproxy
 
 EXAMPLE = Path(__file__).parents[3] / "docs" / "examples" / "gossip-log"
 LINES_MAX = 100
@@ -82,6 +82,7 @@ def test_the_mesh_in_the_document_is_one(capsys, tmp_path, own):
     assert code == 0 and "verdict: valid" in said
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("campaign", ["power-cuts", "lossy"])
 def test_the_example_is_valid(capsys, tmp_path, campaign):
     code, said = run(capsys, tmp_path, campaign, EXAMPLE / "subject.toml")
@@ -89,6 +90,7 @@ def test_the_example_is_valid(capsys, tmp_path, campaign):
     assert re.search(r"applies: .* checkers \(not .*visibility", said)
 
 
+@pytest.mark.smoke
 def test_the_bug_in_the_example_is_found(capsys, tmp_path):
     code, said = run(capsys, tmp_path, "power-cuts", EXAMPLE / "hasty.toml")
     assert code == 1 and "lost-write" in said
@@ -207,10 +209,8 @@ def test_a_journal_ends_before_what_was_half_written(tmp_path, left):
 
 
 @pytest.mark.real_nodes
-@pytest.mark.parametrize("transport", ["quic", "tcp"])
+@pytest.mark.parametrize("transport", ["quic", pytest.param("tcp", marks=needs_toxiproxy)])
 def test_the_same_class_keeps_the_node_contract_as_a_process(capsys, transport):
-    if transport == "tcp" and find_server() is None:
-        pytest.skip(HOW_TO_GET)
     code = main(["check-subject", str(EXAMPLE / "subject.toml"), "--transport", transport])
     assert code == 0, capsys.readouterr().out
 

@@ -17,4 +17,5 @@ def test_a_command_warns_once_on_an_untested_python(monkeypatch, capsys, newest,
 
 def test_the_workflow_tests_the_newest_python_that_we_call_tested():
     workflow = yaml.safe_load((Path(__file__).parents[3] / ".github/workflows/ci.yml").read_text())
-    assert workflow["jobs"]["test"]["strategy"]["matrix"]["python"][-1] == "{}.{}".format(*pythons.NEWEST_TESTED)
+    versions = workflow["jobs"]["without-root"]["strategy"]["matrix"]["python"]
+    assert versions[-1] == "{}.{}".format(*pythons.NEWEST_TESTED)

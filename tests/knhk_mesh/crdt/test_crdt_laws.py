@@ -153,6 +153,7 @@ def draw_states(data: st.DataObject, name: str, count: int) -> list[CrdtType]:
 # Operations and deltas
 
 
+@pytest.mark.smoke
 @every_type
 @given(data=st.data())
 def test_an_operation_only_grows_the_state(name, data):
@@ -163,6 +164,7 @@ def test_an_operation_only_grows_the_state(name, data):
         assert before.join(state) == state
 
 
+@pytest.mark.smoke
 @every_type
 @given(data=st.data())
 def test_the_state_after_an_operation_is_the_join_with_its_delta(name, data):
@@ -177,6 +179,7 @@ def test_the_state_after_an_operation_is_the_join_with_its_delta(name, data):
         assert applied.value() == joined.value() == absorbed.value()
 
 
+@pytest.mark.smoke
 @every_type
 @given(data=st.data())
 def test_any_order_duplicates_and_snapshots_give_one_state(name, data):

@@ -32,6 +32,7 @@ def compose():
         pytest.skip("needs the program docker compose")
 
 
+@pytest.mark.containers
 def test_further_files_variables_and_profiles_count(compose, tmp_path):
     (tmp_path / "compose.yaml").write_text(FILE)
     (tmp_path / "test.yaml").write_text(WAYS_OUT)
@@ -41,6 +42,7 @@ def test_further_files_variables_and_profiles_count(compose, tmp_path):
     assert "SHOP_TOKEN is not set" in project.notes[0]
 
 
+@pytest.mark.containers
 def test_an_error_of_compose_is_one_line_without_its_warnings(compose, tmp_path):
     (tmp_path / "compose.yaml").write_text('services: {a: {user: "${SHOP_USER}", image: "${SHOP_IMAGE:?name it}"}}')
     with pytest.raises(BadInput, match=r"^compose.yaml: Compose refuses it: .*SHOP_IMAGE.*name it$") as raised:
