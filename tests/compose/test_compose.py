@@ -25,7 +25,7 @@ def no_compose() -> str | None:
     return None if done.returncode == 0 else "no Docker Compose v2: compose/install-compose builds it"
 
 
-needs_compose = pytest.mark.skipif(no_compose() is not None, reason=str(no_compose()))
+needs_compose = pytest.mark.containers(problem=no_compose())
 
 
 class Mesh:
@@ -34,6 +34,7 @@ class Mesh:
     def __init__(self, transport: str) -> None:
         ports = free_ports(5)
         self.controls, self.api = ports[:4], f"http://127.0.0.1:{ports[4]}"
+        self.tokens: dict[int, str] = {}
         self.project = f"knhk-test-{secrets.token_hex(4)}"
         self.environment = {
             **os.environ,
@@ -50,8 +51,10 @@ class Mesh:
         return done.stdout
 
     def call(self, node: int, path: str, body: object = None):
-        token = self.compose("exec", "-T", f"node{node}", "cat", f"/node/node{node}/node.token").strip()
-        return self.fetch(f"http://127.0.0.1:{self.controls[node]}{path}", body, Authorization=f"Bearer {token}")
+        if node not in self.tokens:
+            self.tokens[node] = self.compose("exec", "-T", f"node{node}", "cat", f"/node/node{node}/node.token").strip()
+        url = f"http://127.0.0.1:{self.controls[node]}{path}"
+        return self.fetch(url, body, Authorization=f"Bearer {self.tokens[node]}")
 
     def when_served(self, node: int, path: str, body: object = None):
         """A node that has no quorum refuses, or gives up.  On a busy machine it may lose its quorum for a while."""
@@ -131,7 +134,6 @@ def test_a_script_is_one(script: str) -> None:
     subprocess.run(["bash", "-n", str(COMPOSE / script)], check=True)
 
 
-@pytest.mark.containers
 @needs_compose
 def test_the_file_is_one_that_compose_takes() -> None:
     told = Mesh("quic").compose("config", "--format", "json")
