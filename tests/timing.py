@@ -18,7 +18,8 @@ LIST = "tests/slow.txt"
 HEADING = "# Tests that are too slow for `make test`. `make test-times` writes this file; see tests/timing.py."
 SLOW_S = 0.05
 NOTICED_S = 2.0
-"""A function is named if its cases together exceed SLOW_S by this time.  Less could be a first import."""
+"""A function is named if its cases together exceed twice SLOW_S by this time.  Less could be a first import, or a
+slower machine."""
 NAMED_MAX = 10
 
 
@@ -31,7 +32,7 @@ class Measured:
 
     @property
     def excess_s(self) -> float:
-        return self.seconds - self.cases * SLOW_S
+        return self.seconds - self.cases * 2 * SLOW_S
 
     def is_slow(self, *, was_slow: bool) -> bool:
         """A listed test must become twice as fast, or each measurement would move the tests near the limit."""

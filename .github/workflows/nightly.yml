@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 120
     strategy:
       fail-fast: false
-      matrix: { stages: [containers, examples, seeds, local] }
+      matrix: { stages: [containers, examples, nightly, seeds, local] }
     steps:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/machine
