@@ -51,6 +51,8 @@ name = "availability"
 options = { ok_min = 0.5 }
 """
 BUGGY = ("reads_of_yesterday", "reads_from_a_cache", "wall_clock_decides", "slot_reused_after_restart")
+RUNS = 3
+BUSY_RUNS_MAX = 10
 
 
 @pytest.fixture(scope="module")
@@ -63,6 +65,20 @@ def plan() -> Plan:
 def test_the_mesh_as_it_is_is_valid(plan: Plan, backend: str) -> None:
     verdict = until_decided(lambda: execute(plan, backend=backend)).verdict
     assert verdict.validity == "valid", verdict
+
+
+def verdicts_that_count(plan: Plan, bug: str, backend: str):
+    """Yield the verdicts of RUNS runs.  A run that a busy machine made unknown says nothing about the bug."""
+    subject = planted(bug, BUGS, backend)
+    counted = busy = 0
+    while counted < RUNS:
+        verdict = execute(plan, backend=backend, subject=subject).verdict
+        if verdict.validity == "unknown" and verdict.load:
+            busy += 1
+            assert busy < BUSY_RUNS_MAX, f"{backend}: the machine stays too busy: {verdict}"
+        else:
+            counted += 1
+            yield verdict
 
 
 @needs_docker
@@ -79,7 +95,7 @@ def test_a_planted_bug_is_invalid_on_all_three(plan: Plan, bug: str, tmp_path: P
     assert json.loads(verdict.read_bytes())["validity"] == "invalid" and launched.returncode == 1, launched.stdout
     assert "node-crashed" not in launched.stdout, "a bug that only makes nodes crash has gone stale"
     for backend in ("local", "docker"):
-        runs = (execute(plan, backend=backend, subject=planted(bug, BUGS, backend)).verdict for _ in range(3))
+        runs = verdicts_that_count(plan, bug, backend)
         found = next((verdict for verdict in runs if verdict.validity == "invalid"), None)
-        assert found is not None, f"{backend}: three runs did not show it"
+        assert found is not None, f"{backend}: {RUNS} runs did not show it"
         assert "crashes" not in {result.checker for result in found.results if result.anomalies}, (backend, found)
