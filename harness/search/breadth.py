@@ -11,6 +11,7 @@ from harness.backends.registry import has_virtual_time
 from harness.backends.support import kind_named
 from harness.fit.abilities import skipped_faults, without_skipped
 from harness.fit.fit import plan_for
+from harness.plan.bundled import CAMPAIGNS
 from harness.search.work import CampaignProgress
 
 P = TypeVar("P", bound=CampaignProgress)
@@ -19,10 +20,12 @@ P = TypeVar("P", bound=CampaignProgress)
 def broadest_first(campaigns: Sequence[P], seed: int) -> list[P]:
     """Return first a few campaigns that together have each checker and each kind of fault, and then the others.
 
-    The next campaign is always the one that adds the most.  The others keep their order.
+    The user's own campaigns stay before those.  After them, the next campaign is always the one that adds the most.
+    The others keep their order.
     """
-    untested = {progress: coverage_of(progress, seed) for progress in campaigns if progress.seeds_left}
-    first: list[P] = []
+    first = [progress for progress in campaigns if not progress.path.resolve().is_relative_to(CAMPAIGNS)]
+    bundled = [progress for progress in campaigns if progress not in first]
+    untested = {progress: coverage_of(progress, seed) for progress in bundled if progress.seeds_left}
     while any(untested.values()):
         broadest = max(untested, key=lambda progress: len(untested[progress]))
         added = untested.pop(broadest)

@@ -36,6 +36,12 @@ def test_make_campaign_runs_on_real_nodes_the_checkers_that_the_simulator_lacks(
     assert "checker ticks" in in_bundled and in_bundled <= covered(on("local", names))
 
 
+def test_a_users_own_campaign_stays_first(tmp_path):
+    (tmp_path / "mine.toml").write_text(bundled()["baseline"].read_text())
+    own = CampaignProgress.of(tmp_path / "mine.toml", where_to("sim", None), [0])
+    assert broadest_first([own, *on("sim", ["forgers"])], 0)[0] is own
+
+
 def test_only_a_time_limit_changes_the_order(tmp_path, monkeypatch):
     begun = []
 
