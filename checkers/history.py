@@ -77,6 +77,7 @@ accepted.
         crashed, bad-exit   {error}: the process ended by itself; it did not end well when it was asked to
         recover     {error}: the adapter's `recover` has returned, or has failed with this error
         backlog     {}: acknowledged writes were still arriving at the deadline, which begins again
+        quiet       {for_ns}: no node has got a request for so long since the heal.  The final reads follow
         excused, expected   {fault, why}: from now on the node may end, and is no core node; that excuse is over
         events-lost {}: some events of the node are missing in the history
         broke-contract   {error}: an answer of the node broke the node contract
@@ -165,8 +166,8 @@ _MANY_OBJECTS = 1_000_000
 LATENCY_MS_MAX = 1e9
 """The greatest latency of a network, eleven days one way.  It keeps computed bounds finite."""
 
+BACKLOG, QUIET = "backlog", "quiet"
 RECOVERY = "recovery"
-BACKLOG = "backlog"
 """Ends the name of a process that sends requests after the final reads, to see whether the nodes serve again."""
 
 Element = int | str

@@ -29,7 +29,7 @@ from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
-from checkers.history import BACKLOG, Deadline
+from checkers.history import BACKLOG, QUIET, Deadline
 from checkers.types import TYPES
 from checkers.values.equal_reads import EqualReads
 from checkers.verdict import Anomaly, CheckResult, Doubt, result
@@ -132,7 +132,11 @@ def _by_reads(evidence: Evidence) -> CheckResult:
     notes = [f"{name}: only one node answers reads at a time, so none were compared" for name in reads.alone[:1]]
     if evidence.told(BACKLOG):
         notes.append("acknowledged writes were still arriving at the deadline, so the deadline began again")
-    if reads.since is not None:
+    if quiet_ns := _quiet_ns(evidence):  # nobody has looked when the nodes became equal
+        notes.append(
+            f"the nodes were first read {quiet_ns / 1e9:g} s after the heal; `deadline_s` can make that longer"
+        )
+    elif reads.since is not None:
         figures["converged_after_ms"] = max(0, reads.since - healed) / 1e6
         if 0 < header.deadline.total_ns < reads.since - healed:
             if reads.since_without_queue(healed) - healed > header.deadline.total_ns:
@@ -143,6 +147,12 @@ def _by_reads(evidence: Evidence) -> CheckResult:
         doubts = [starvation.about(anomaly.message) for anomaly in apart]
         return result(NAME, [], unknown=[*reads.missing, *doubts], figures=figures)
     return result(NAME, apart, unknown=reads.missing, notes=notes, figures=figures)
+
+
+def _quiet_ns(evidence: Evidence) -> int:
+    """How long the nodes got no request after the heal, or 0.  A user's node may have an event of the same name."""
+    times = (event.data.get("for_ns") for event in evidence.told(QUIET))
+    return next((ns for ns in times if type(ns) is int), 0)
 
 
 def _digest(one: Operation) -> _Digest:

@@ -144,7 +144,7 @@ class Cluster:
             check_nodes(absent, plan.core, name, "late")
         initial = (*plan.faults, *map(absence, absent))
         plan = replace(plan, objects=(), operations=(), faults=(*map(seat, seats), *initial), load_ns=LOAD_NS_MAX)
-        plan = replace(plan, recovery=None)  # a script says itself what must work after its faults
+        plan = replace(plan, recovery=None, quiet=None)  # a script says itself what must work after its faults
         check_plan(plan, name)
         require_possible(replace(plan, faults=tuple(replace(fault, required=True) for fault in plan.faults)), where)
         self._directory = RunDirectory.in_store(Path(store or find_project().store).absolute(), name, seed)

@@ -11,6 +11,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import (
     FIRST_LINE,
+    QUIET,
     Element,
     Event,
     FaultEvent,
@@ -202,6 +203,8 @@ class EventWords:
             return f"need not run or recover: {clip(data['why'], 400)}"
         if name == "expected":
             return f"must run and recover: {clip(data['why'], 400)}"
+        if name == QUIET:
+            return f"has had no request for {data['for_ns'] / 1e9:g} s, like all nodes"
         if name == WOKE_LATE:
             return "lets its event loop wake late for the first time"
         if name == "storm":

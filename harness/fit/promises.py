@@ -12,8 +12,13 @@ from faults.kinds.link import Link
 from faults.planned import PlannedFault
 from harness.backends.simulator.disk import SYNC_NS_MAX
 from harness.fit.claims import with_services, with_stale_reads
-from harness.plan.plan import Plan
+from harness.plan.limits import SECOND
+from harness.plan.plan import Plan, Quiet
+from harness.subjects.maelstrom.workloads import NAMES
 from harness.subjects.subject import Subject
+
+QUIET_NS = 10 * SECOND
+"""Maelstrom sends nothing for so long before its final reads."""
 
 
 def within_promises(planned: PlannedFault, subject: Subject) -> PlannedFault:
@@ -36,3 +41,12 @@ def with_protocol_checks(plan: Plan, subject: Subject) -> Plan:
     if not subject.kind.judged_by_protocol:
         return plan
     return with_services(with_stale_reads(plan, subject))
+
+
+def with_quiet_end(plan: Plan, subject: Subject) -> Plan:
+    """End the run as Maelstrom does, if it has final reads for this workload.  Repeated reads could repair a node."""
+    workload = NAMES.get(subject.maelstrom_workload)
+    if workload is None or not workload.has_final_reads:
+        return plan
+    quiet = Quiet(for_ns=max(QUIET_NS, plan.deadline.total_ns), rereads_ns=workload.rereads_s * SECOND)
+    return replace(plan, quiet=quiet)

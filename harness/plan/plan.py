@@ -164,6 +164,14 @@ class Recovery(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """
 
 
+class Quiet(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A time without requests after the heal.  It replaces the wait for equal reads, which could repair a node."""
+
+    for_ns: Annotated[int, in_ns(limits.DEADLINE_S, limits.SECOND)]
+    rereads_ns: Annotated[int, in_ns(limits.DEADLINE_S, limits.SECOND)] = 0
+    """For so long, the final reads are repeated while they differ or lack a write.  With 0, the first answers count."""
+
+
 class Damage(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """What a kill can damage, and what may be lost by that."""
 
@@ -206,6 +214,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     machines: Machines = Machines()
     recovery: Recovery | None = None
     """A script has none."""
+    quiet: Quiet | None = None
     damage: Damage | None = None
     spares_disks: bool = False
     """Whether a power loss leaves the disk as a kill does.  Connections and clocks still lose their power."""

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Hashable, Sequence
 from msgspec.structs import replace
 
 from checkers.evidence.evidence import Evidence
-from checkers.history import BACKLOG, Complete, Invoke, ObjectEntry
+from checkers.history import BACKLOG, QUIET, Complete, Invoke, ObjectEntry
 from checkers.queue.runs import may_repeat
 from checkers.service.membership import WITHIN_S
 from checkers.values.equal_reads import canonical
@@ -23,7 +23,7 @@ from harness.plan.custom import workload_of
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.members import CHECK, MEMBERS
 from harness.plan.network import poor_links
-from harness.plan.plan import Plan, nodes_under
+from harness.plan.plan import Plan, Quiet, nodes_under
 from harness.run.awaited import lacks_writes
 from harness.run.clients import Number, declared
 from harness.run.drain import drain, drain_early
@@ -125,6 +125,13 @@ class Observer:
             if self._is_settled(self._agreed) or backend.now() >= self._until:
                 return self._agreed is not None
             await sleep(backend, self._pause_ns())
+
+    async def stay_quiet(self, quiet: Quiet) -> None:
+        """In place of `converge`, send nothing.  `final_reads` then repeats reads only as `quiet` allows."""
+        await sleep(self._backend, quiet.for_ns)
+        now = self._backend.now()
+        self._until = self._due = now + quiet.rereads_ns
+        self.recorder.node(self.plan.core[0], QUIET, now, now, 0, {"for_ns": quiet.for_ns})
 
     def _is_settled(self, state: Hashable) -> bool:
         """Whether the newest comparison, which gave `state`, ends the wait."""

@@ -64,9 +64,13 @@ class Runner:
         if self.plan.commands is not None:
             await self.clients.finish(observer.poll_ns)
         recovery = Recovery(observer, self.faults)
-        converged = await observer.converge(operator=recovery.operator)
+        note = ""
+        if self.plan.quiet:
+            await observer.stay_quiet(self.plan.quiet)
+        elif not await observer.converge(operator=recovery.operator):
+            note = await observer.explain()
 
-        self._begin("final", "" if converged else await observer.explain())
+        self._begin("final", note)
         await observer.final_reads()
         await run_final_command(observer, self.backend)
         await observer.final_members()

@@ -321,7 +321,8 @@ def _without_waiting(plan: Plan) -> Plan:
     """Return the plan with a run that ends at once after the heal."""
     cluster = replace(plan.cluster, deadline_ns=MILLISECOND)
     objects = tuple(replace(entry, final=()) for entry in plan.objects)
-    return replace(plan, cluster=cluster, objects=objects, recovery=None, deadline=Deadline(total_ns=MILLISECOND))
+    deadline = Deadline(total_ns=MILLISECOND)
+    return replace(plan, cluster=cluster, objects=objects, recovery=None, quiet=None, deadline=deadline)
 
 
 def _without_parts(items: Callable[[], Sequence[T]], parts: int = 0) -> Iterator[tuple[T, ...]]:

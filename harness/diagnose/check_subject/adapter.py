@@ -333,6 +333,7 @@ class _Check:
         if "members" in subject.offers and subject.types and not subject.kind.has_adapter:
             tables["checks"] = [{"name": "membership"}]
         plan = plan_for(campaign_from(tables, source=NAME), 0, where, source=NAME)
+        plan = replace(plan, quiet=None)  # a trial ends as soon as the nodes are equal
         if "leader" in subject.offers:
             first, at_ns = max(op.id for op in plan.operations) + 1, plan.load_ns - 1
             asked = [PlannedOperation(first + n, at_ns, f"observer{n}-leader", n, "", "", "leader") for n in plan.core]

@@ -59,6 +59,10 @@ class MaelstromWorkload(NamedTuple):
     actions: Mapping[str, Action]
     takes: tuple[Takes, ...] = ("integers",)
     has_topology: bool = False
+    has_final_reads: bool = False
+    """Whether Maelstrom reads each node at the end.  It first leaves the nodes alone for a while."""
+    rereads_s: int = 0
+    """For how long Maelstrom repeats those reads while they lack a write."""
 
 
 def stand_ins(name: str, consistency: str) -> dict[str, str]:
@@ -195,15 +199,24 @@ NAMES: dict[str, MaelstromWorkload] = {
         "gset",
         {"add": partial(_add_element, "broadcast", "message"), "read": partial(_read_set, "messages")},
         has_topology=True,
+        has_final_reads=True,
     ),
     "g-set": MaelstromWorkload(
-        "gset", {"add": partial(_add_element, "add", "element"), "read": partial(_read_set, "value")}
+        "gset",
+        {"add": partial(_add_element, "add", "element"), "read": partial(_read_set, "value")},
+        has_final_reads=True,
     ),
-    "g-counter": MaelstromWorkload("gcounter", _GROWING_COUNTER),
-    "pn-counter": MaelstromWorkload("pncounter", _GROWING_COUNTER | {"decrement": partial(_add_delta, -1)}),
+    "g-counter": MaelstromWorkload("gcounter", _GROWING_COUNTER, has_final_reads=True),
+    "pn-counter": MaelstromWorkload(
+        "pncounter", _GROWING_COUNTER | {"decrement": partial(_add_delta, -1)}, has_final_reads=True
+    ),
     "lin-kv": MaelstromWorkload("register", {"read": _read_register, "write": _write, "cas": _cas}, _WITH_KEYS),
     "kafka": MaelstromWorkload(
-        "log", {SEND: _send, POLL: _poll, READ: _read_log, COMMIT: _commit, COMMITTED: _committed}, _WITH_KEYS
+        "log",
+        {SEND: _send, POLL: _poll, READ: _read_log, COMMIT: _commit, COMMITTED: _committed},
+        _WITH_KEYS,
+        has_final_reads=True,
+        rereads_s=10,
     ),
     "txn-list-append": MaelstromWorkload("list-append", {"txn": partial(_transaction, list | None)}),
     "txn-rw-register": MaelstromWorkload("rw-register", {"txn": partial(_transaction, object)}),

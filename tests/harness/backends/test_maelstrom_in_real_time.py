@@ -10,6 +10,7 @@ from functools import partial
 
 import psutil
 import pytest
+from msgspec.structs import replace
 
 from checkers.compose import CANNOT_FOLLOW
 from harness.backends.local import leftovers
@@ -66,6 +67,7 @@ node._receive = watch
 def run(subject, faults="", *, nodes=2, seconds=1.0, deadline_s=20, timeout_ms=5000):
     text = CAMPAIGN.format(faults=faults, nodes=nodes, seconds=seconds, deadline_s=deadline_s, timeout_ms=timeout_ms)
     plan = plan_for(parse_campaign(text.encode(), source="x"), 0, Where("local", subject), source="x")
+    plan = replace(plan, quiet=None)  # a test waits only until the nodes are equal
     assert plan_obstacles(plan, "local", subject) == []
     return execute(plan, backend="local", subject=subject)
 
