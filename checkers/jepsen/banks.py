@@ -13,6 +13,7 @@ from checkers.jepsen.keys import is_pair
 from checkers.linear.explain import show
 from checkers.linear.model import Call, FrozenDict
 from checkers.linear.values import amount, show_amount
+from checkers.places import named
 from checkers.values.balances import WRONG_BALANCE, Bounds
 from checkers.verdict import Anomaly, Unknown
 
@@ -64,16 +65,16 @@ def _judge_read(
     balances, line = read.result or {}, read.line
     strange = [name for name, balance in balances.items() if balance != 0 and str(name) not in accounts]
     if accounts and strange:
-        message = f"line {line} has the account {show(strange[0])}, which is in no transfer and not in the first read"
+        message = f"{named(line)} has the account {show(strange[0])}, which is in no transfer and not in the first read"
         return Anomaly("unexpected-key", message, [line])
     total = _total(balances)
     if total is None:
-        return Anomaly("nil-balance", f"line {line} has a balance that is no number: {show(balances)}", [line])
+        return Anomaly("nil-balance", f"{named(line)} has a balance that is no number: {show(balances)}", [line])
     if expected is not None and total != expected:
-        message = f"line {line} has a total of {show_amount(total)}, and not {show_amount(expected)}"
+        message = f"{named(line)} has a total of {show_amount(total)}, and not {show_amount(expected)}"
         return Anomaly("wrong-total", message, [line])
     if not negative_balances and (debts := {name: balance for name, balance in balances.items() if balance < 0}):
-        return Anomaly("negative-value", f"line {line} has negative balances: {show(debts)}", [line])
+        return Anomaly("negative-value", f"{named(line)} has negative balances: {show(debts)}", [line])
     return None
 
 
@@ -91,7 +92,7 @@ def _wrong_final_balances(transfers: list[Call], reads: list[Call]) -> Iterator[
     for read in finals:
         balances = read.result or {}
         if _total(balances) is not None and (wrong := bounds.first_wrong(balances)):
-            words = f"line {read.line} has {wrong.found} in account {wrong.account}"
+            words = f"{named(read.line)} has {wrong.found} in account {wrong.account}"
             yield Anomaly(WRONG_BALANCE, f"{words}, but its transfers add up to {wrong.expected}", [read.line])
 
 

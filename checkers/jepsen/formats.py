@@ -11,15 +11,21 @@ from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
-from itertools import islice
+from itertools import chain, islice, starmap
+from operator import itemgetter
 from typing import Any
 
 from checkers.history import HistoryError
 from checkers.jepsen import edn
+from checkers.jepsen.fields import Marks, marks_of, process_of, time_of
 from checkers.linear.values import decimal, strict
+from checkers.places import COUNTED, named
 
-Row = tuple[int, Any, Any, Any, Any, Any, Any, Any]
-"""An event: its line, process, type, f, value, key, time and final?.  Values are hashable."""
+Row = tuple[int, Any, Any, Any, Any, Any, Any, Marks | None]
+"""An event: its line, process, type, f, value, key, time and marks.  Values are hashable.
+
+No two events have the same "line": see `checkers.places`.
+"""
 MISSING: Any = object()
 """The value of an event without this field."""
 
@@ -70,8 +76,11 @@ def decode(data: bytes | bytearray) -> str:
     return data.decode("utf-8-sig", "surrogateescape")
 
 
-def rows(text: str, reading: Reading | None = None) -> Iterator[Row]:
-    """Yield the events in the order of the text.  Raises HistoryError, which begins with the line."""
+def rows(text: str, reading: Reading | None = None, events_before: int = 0) -> Iterator[Row]:
+    """Yield the events in the order of the text.  Raises HistoryError, which begins with the line.
+
+    `events_before` were in the part of the file that the caller has left out.
+    """
     reading = reading or Reading()
     if "\r" in text:
         text = re.sub("\r+\n?", "\n", text.replace("\r\n", "\n"))
@@ -83,8 +92,8 @@ def rows(text: str, reading: Reading | None = None) -> Iterator[Row]:
         reading.notes.append(f"line {_line(text, len(text))}: the zero bytes at the end of the file are ignored")
     if not text.isascii() and (byte := re.search(_BYTE, text)):
         reading.notes.append(f"line {_line(text, byte.start())}: bytes that are not UTF-8 are ignored, from here on")
-        return map(_in_utf8, _rows(_STRAY_BYTES.sub("", text), reading))
-    return _rows(text, reading)
+        return map(_in_utf8, _rows(_STRAY_BYTES.sub("", text), reading, events_before))
+    return _rows(text, reading, events_before)
 
 
 def _line(text: str, offset: int) -> int:
@@ -93,15 +102,15 @@ def _line(text: str, offset: int) -> int:
 
 def _in_utf8(event: Row) -> Row:
     if re.search(r"(?<!\\)\\udc[89a-f]", repr(event)):
-        raise HistoryError(f"line {event[0]}: the operation is not UTF-8")
+        raise HistoryError(f"{named(event[0])}: the operation is not UTF-8")
     return event
 
 
-def _rows(text: str, reading: Reading) -> Iterator[Row]:
+def _rows(text: str, reading: Reading, events_before: int) -> Iterator[Row]:
     """A log may begin with any line, also with one that looks like EDN or JSON.  So the first event decides."""
     if _items(text) is None or (not _begins_with_an_event(text) and _INVOCATION_IN_LOG.search(text)):
         return _log(text, reading)
-    return _numbered(text, _items(text) or (), reading)
+    return _numbered(_with_lines(text, _items(text) or (), reading), events_before)
 
 
 def _items(text: str) -> Iterator[tuple[int, Any]] | None:
@@ -126,19 +135,43 @@ def is_event(found: Row) -> bool:
 
 def row(line: int, event: Any) -> Row:
     if type(event) is not dict and not isinstance(event, Mapping):
-        raise HistoryError(f"line {line}: an event is a map with process, type, f and value")
+        raise HistoryError(f"{named(line)}: an event is a map with process, type, f and value")
     get = event.get
-    value, key = strict(event["value"]) if "value" in event else MISSING, get("key")
-    final = get("final?") or get("final")
-    return line, get("process"), get("type"), get("f"), value, key if key is None else strict(key), get("time"), final
+    try:
+        value, key = strict(event["value"]) if "value" in event else MISSING, strict(get("key"))
+    except RecursionError:
+        raise HistoryError(f"{named(line)}: the event is nested too deeply") from None
+    process, time = process_of(get("process")), time_of(get("time"))
+    return line, process, get("type"), get("f"), value, key, time, marks_of(event)
 
 
-def _numbered(text: str, events: Iterable[tuple[int, Any]], reading: Reading) -> Iterator[Row]:
+def _numbered(events: Iterator[tuple[int, Any]], events_before: int) -> Iterator[Row]:
+    """Number the events by their lines, and from the first line with several events on by their count."""
+    count = events_before
+    current = next(events, None)
+    while current is not None:
+        line, event = current
+        count += 1
+        try:
+            following = next(events, None)
+        except HistoryError:
+            yield row(line, event)  # a fault in this event comes first
+            raise
+        if following is not None and following[0] == line:
+            rest = map(itemgetter(1), chain([current, following], events))
+            yield from starmap(row, enumerate(rest, COUNTED + count))
+            return
+        yield row(line, event)
+        current = following
+
+
+def _with_lines(text: str, events: Iterable[tuple[int, Any]], reading: Reading) -> Iterator[tuple[int, Any]]:
+    """Replace the offset of each event by its line."""
     line, counted, whole = 1, 0, False
     try:
         for offset, event in events:
             line, counted, whole = line + text.count("\n", counted, offset), offset, True
-            yield row(line, event)
+            yield line, event
         return
     except edn.EdnError as error:
         problem, at_end = f"line {_line(text, error.offset)}: {error}", error.at_end
@@ -205,9 +238,21 @@ def _log_event(words: str) -> tuple[Any, Any, Any, Any] | None:
         process = int(name) if name.isdecimal() and len(name) < 19 else name.removeprefix(":")
         if ":" in value and _ANOTHER_OPERATION.search(value):
             raise edn.EdnError("two operations are in one line", 0)
-        if process == "nemesis" or kind in ("fail", "info"):  # such a value may be the text of an error
+        if process == "nemesis":
             return process, kind, action.removeprefix(":"), None
+        if kind in ("fail", "info"):
+            return process, kind, action.removeprefix(":"), _steps_if_any(value)
         if value:
             return process, kind, action.removeprefix(":"), edn.first(value)
     form = "an operation is PROCESS :TYPE :F VALUE, with the type invoke, ok, fail or info"
     raise edn.EdnError(form, 0, at_end=not re.search(r":\w++\s++:\S++\s++\S", words))
+
+
+def _steps_if_any(value: str) -> Any:
+    """The value of a call that did not succeed may be the text of an error.  But Kafka's steps show what was polled."""
+    if not value.startswith(("[[:send", "[[:poll")):
+        return None
+    try:
+        return edn.first(value)
+    except edn.EdnError:
+        return None

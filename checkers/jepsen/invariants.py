@@ -1,4 +1,4 @@
-"""The checks of Jepsen and Maelstrom for sets, counters, banks, queues, logs and ids.
+"""The checks of Jepsen and Maelstrom for sets, counters, banks, queues, logs, leases and ids.
 
 Each yields the anomalies and notes of one key, or raises Unknown.  The checkers in `checkers.values` judge what each
 replica shows before and after a heal.  These histories have neither.
@@ -20,10 +20,12 @@ from typing import Any
 from msgspec.structs import replace
 
 from checkers.jepsen import banks
+from checkers.jepsen.leases import leases
 from checkers.jepsen.logs import logs
 from checkers.linear.explain import show
 from checkers.linear.model import Call, UnknownAction
 from checkers.linear.values import amount, show_amount
+from checkers.places import all_named, named
 from checkers.queue.messages import total_queue
 from checkers.verdict import STOPPED_EARLY, Anomaly, CheckResult, LimitReached, Unknown, result
 
@@ -39,8 +41,9 @@ def each_key(name: str, calls: list[Call], options: Mapping[str, Any]) -> CheckR
     keys: dict[Any, list[Call]] = defaultdict(list)
     for call in calls:
         keys[call.key].append(call)
+    parts = {None: calls} if keys and name in _ALL_KEYS_AT_ONCE else keys
     anomalies, notes, unknown = [], [], [] if keys else ["no operation succeeded"]
-    for key, on_key in keys.items():
+    for key, on_key in parts.items():
         head = "" if key is None else f"key {show(key)}: "
         try:
             for found in INVARIANTS[name](on_key, **options):
@@ -64,7 +67,7 @@ def _split(calls: Sequence[Call], writes: tuple[str, ...], shape: Any, words: st
         if call.action != "read" and call.action not in writes:
             raise UnknownAction(call, ("read", *writes))
         if call.action == "read" and call.ok and not isinstance(call.result, shape | None):
-            raise ValueError(f"line {call.line}: a read gives {words}, and not {show(call.result)}")
+            raise ValueError(f"{named(call.line)}: a read gives {words}, and not {show(call.result)}")
     return [call for call in calls if call.action in writes], [
         call for call in calls if call.action == "read" and call.ok
     ]
@@ -81,7 +84,7 @@ def final_set(calls: Sequence[Call]) -> Findings:
     _require(reads)
     last = max(reads, key=attrgetter("end"))
     if last.result is None:
-        raise Unknown(f"the last read (line {last.line}) gave nil, and not a set")
+        raise Unknown(f"the last read ({named(last.line)}) gave nil, and not a set")
     # A read that begins later and ends sooner can still show that a late add is lost.
     shown = {*last.result, *(reads[-1].result or ())}
     late = [add for add in adds if last.start < add.end < reads[-1].start and add.value not in shown]
@@ -126,8 +129,8 @@ def _incomplete(adds: list[Call], finals: list[Call], in_last_read: set[Any]) ->
         elements = set(read.result or ())
         missing = next((add for element, add in acknowledged.items() if element not in elements), None)
         if missing is not None and missing.end < read.start:
-            words = f"{show(missing.value)}, acknowledged in line {missing.line}, is not in the final read"
-            place = f"of process {show(read.process)} (line {read.line})"
+            words = f"{show(missing.value)}, acknowledged in {named(missing.line)}, is not in the final read"
+            place = f"of process {show(read.process)} ({named(read.line)})"
             yield Anomaly("lost", f"{words} {place}", [missing.line, read.line])
 
 
@@ -136,7 +139,7 @@ def _repeats(adds: list[Call], reads: list[Call]) -> Findings:
     repeating = [read for read in reads if len(set(read.result or ())) < len(read.result or ())]
     messages = any(add.action == "broadcast" for add in adds)
     for read in repeating[:1] if messages else repeating:
-        words = f"line {read.line} reads {show(Counter(read.result).most_common(1)[0][0])} more than once"
+        words = f"{named(read.line)} reads {show(Counter(read.result).most_common(1)[0][0])} more than once"
         yield f"{words}, which Maelstrom allows" if messages else Anomaly("duplicated", words, [read.line])
 
 
@@ -144,7 +147,7 @@ def _stale_final_read(reads: list[Call], excuse: str) -> Findings:
     last = set(reads[-1].result or ())
     behind = (read for read in reads if read.final and not last.issubset(read.result or ()))
     if stale := next(behind, None):
-        yield f"the final read in line {stale.line} lacks elements of the last read; {excuse}"
+        yield f"the final read in {named(stale.line)} lacks elements of the last read; {excuse}"
 
 
 def _set(adds: list[Call], reads: list[Call]) -> Findings:
@@ -155,7 +158,7 @@ def _set(adds: list[Call], reads: list[Call]) -> Findings:
         elements = set(read.result or ())
         for element in sorted(elements - seen, key=repr):
             if added.get(element, inf) > read.end:
-                words = f"line {read.line} reads {show(element)}, which was not added, or whose add failed"
+                words = f"{named(read.line)} reads {show(element)}, which was not added, or whose add failed"
                 yield Anomaly("unexpected", words, [read.line])
             elif read.end < last.start:
                 known.setdefault(element, read)
@@ -167,8 +170,8 @@ def _set(adds: list[Call], reads: list[Call]) -> Findings:
 
 
 def _lost(element: Any, call: Call, last: Call) -> Anomaly:
-    message = f"{show(element)}, known by the {call.action} in line {call.line}, is not in the last read"
-    return Anomaly("lost", f"{message} (line {last.line})", [call.line, last.line])
+    message = f"{show(element)}, known by the {call.action} in {named(call.line)}, is not in the last read"
+    return Anomaly("lost", f"{message} ({named(last.line)})", [call.line, last.line])
 
 
 def _counted(calls: Sequence[Call]) -> tuple[list[Call], list[Call]]:
@@ -176,7 +179,7 @@ def _counted(calls: Sequence[Call]) -> tuple[list[Call], list[Call]]:
     adds, reads = _split(calls, ("add",), Number, "a number")
     for add in adds:
         if amount(add.value) is None:
-            raise ValueError(f"line {add.line}: an add has a number, and not {show(add.value)}")
+            raise ValueError(f"{named(add.line)}: an add has a number, and not {show(add.value)}")
     return [add if type(add.value) is int else replace(add, value=amount(add.value)) for add in adds], reads
 
 
@@ -196,10 +199,10 @@ def _in_bounds(adds: list[Call], reads: list[Call]) -> Findings:
         least, most = surely_up(read.start) + maybe_down(after), maybe_up(after) + surely_down(read.start)
         if (found := amount(read.result or 0)) is None or not least <= found <= most:
             possible = f"{show_amount(least)} to {show_amount(most)}" if least < most else f"only {show_amount(least)}"
-            words = f"line {read.line} reads {show(read.result)}; the adds allow {possible}"
+            words = f"{named(read.line)} reads {show(read.result)}; the adds allow {possible}"
             yield Anomaly("out-of-bounds", words, [read.line])
     if nil := next((read for read in reads if read.result is None), None):
-        yield f"line {nil.line}: a read of nil counts as 0"
+        yield f"{named(nil.line)}: a read of nil counts as 0"
     if not any(read.result for read in reads) and not any(add.end < reads[-1].start for add in adds):
         raise Unknown("no add was acknowledged before the last read")
 
@@ -225,7 +228,7 @@ def eventual_counter(calls: Sequence[Call]) -> Findings:
         possible = tuple(add.value for add in adds if add.end >= read.start and add.start <= read.end)
         if read.line not in outside and not is_sum(possible)((amount(read.result) or 0) - certain):
             words = f"the acknowledged adds give {show_amount(certain)}, and no choice of the others gives the rest"
-            yield Anomaly("impossible-sum", f"line {read.line} reads {show(read.result)}; {words}", [read.line])
+            yield Anomaly("impossible-sum", f"{named(read.line)} reads {show(read.result)}; {words}", [read.line])
 
 
 def _sums(values: tuple[Amount, ...]) -> Callable[[Amount], bool]:
@@ -264,7 +267,7 @@ def unique_ids(calls: Sequence[Call]) -> Findings:
     for value, given in by_id.items():
         if len(given) > 1:
             lines = sorted(call.line for call in given)[:2]
-            words = f"the id {show(value)} was given {len(given)} times, first in lines {lines[0]} and {lines[1]}"
+            words = f"the id {show(value)} was given {len(given)} times, first in {all_named(lines)}"
             yield Anomaly("duplicated", words, lines)
     if sum(map(len, by_id.values())) < 2:
         raise Unknown("fewer than two ids were given")
@@ -283,4 +286,7 @@ INVARIANTS: dict[str, Callable[..., Findings]] = {
     "unique-ids": unique_ids,
     "kafka": logs,
     "log": logs,
+    "lease": leases,
 }
+_ALL_KEYS_AT_ONCE = ("lease",)
+"""As in a run, it is enough for these that the keys together have tested something."""

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from msgspec.structs import replace
+
 from checkers.history import HistoryError
 from checkers.linear.explain import show
 from checkers.linear.model import Call
+from checkers.places import named
 from checkers.words import clip
 
 
@@ -23,6 +26,8 @@ def has_keys(calls: list[Call]) -> bool:
 
 def fits_only_keys(calls: list[Call]) -> bool:
     """The same for the other actions of the bundled models.  Nor does a cas turn a plain value into a pair."""
+    if fenced := [call.value for call in calls if call.action == "fenced-write"]:
+        return all(is_pair(call.value) for call in calls) and all(is_pair(value[1]) for value in fenced)
     bare = [call.value for call in calls if call.action in ("get", "dequeue", "acquire", "release")]
     if bare:
         return 2 * sum(is_pair(value) and value[1] is None for value in bare) > len(bare)
@@ -56,11 +61,14 @@ def split_keys(calls: list[Call]) -> list[Call]:
             if call.ok:
                 problem += f" and completes with {show(call.result)}"
             rule = "with independent keys, each value is [key value], and a completion keeps the key"
-            raise HistoryError(f"line {call.line}: {problem}; {rule}")
+            raise HistoryError(f"{named(call.line)}: {problem}; {rule}")
         if call.value is not None or call.ok:
             key, value = call.value or (call.result[0], None)
             result = call.result[1] if is_pair(call.result) else call.result
-            split.append(
-                Call(call.action, value, result, call.start, call.end, key, call.process, call.line, call.final)
-            )
+            split.append(replace(call, value=value, result=result, key=key))
     return split
+
+
+def split_failed(calls: list[Call]) -> list[Call]:
+    """The same for failed calls.  One that names no key is left out, because it had no effect."""
+    return split_keys([call for call in calls if is_pair(call.value)])

@@ -11,58 +11,72 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from checkers.history import HistoryError
+from checkers.jepsen.attempts import MODELS_OF_ATTEMPTS, Attempt
+from checkers.jepsen.fields import NO_MARKS, Marks, require_time
 from checkers.jepsen.finals import mark_finals
 from checkers.jepsen.formats import MISSING, Reading, Row
-from checkers.jepsen.keys import has_keys, may_have_keys, split_keys
+from checkers.jepsen.keys import has_keys, may_have_keys, split_failed, split_keys
 from checkers.jepsen.set_up import without_set_up
 from checkers.linear.explain import show
 from checkers.linear.model import ANY, Call
+from checkers.places import named
 
 ENDS_A_FAULT = ("stop", "heal", "recover", "resume", "restart", "reset")
 FaultSpan = tuple[float, float, str]
 
 
 class Paired(NamedTuple):
-    """`calls` are in the order of their invocations, and without the failed ones."""
+    """`calls` are in the order of their invocations, and without the failed ones, unless the model takes Attempts."""
 
     calls: list[Call]
     faults: list[FaultSpan]
+    failed: list[Call]
 
 
 def pair(
-    events: Iterable[Row], *, independent: bool = False, reading: Reading | None = None, model: str = ""
+    events: Iterable[Row],
+    *,
+    independent: bool = False,
+    by_time: bool = False,
+    reading: Reading | None = None,
+    model: str = "",
 ) -> Paired:
     """With `independent`, each value is [key value], as from jepsen.independent.  Raises HistoryError."""
     reading = reading or Reading()
-    calls, nemesis = _calls(events, reading)
+    calls, nemesis = _calls(events, reading, as_attempts=model in MODELS_OF_ATTEMPTS)
     if model:  # a user's own model may have any action
         calls = without_set_up(calls, reading.notes)
     faults = _faults(nemesis)
     mark_finals(calls, model, healed=_healed(nemesis, faults), is_log=reading.is_log)
-    if not _goes_back(reading.times):
+    is_text = by_time and str in map(type, reading.times)  # such times are kept, to be refused with their line
+    if not is_text and not _goes_back(reading.times):
         reading.times = []
     keyed = independent or has_keys(calls)
-    calls = [call for call in calls if call.end >= 0]
+    failed = [call for call in calls if call.end < 0]
+    if model not in MODELS_OF_ATTEMPTS:
+        calls = [call for call in calls if call.end >= 0]
+    for call in failed:
+        call.end = inf
     if keyed:
-        calls = split_keys(calls)
+        calls, failed = split_keys(calls), split_failed(failed)
     else:
         reading.may_have_keys = may_have_keys(calls)
     keys = set(map(attrgetter("key"), calls))
     reading.has_no_keys = not keyed and keys == {None}
     if None in keys and len(keys) > 1:
         line = next(call.line for call in calls if call.key is None)
-        reading.notes.append(f"line {line}: operations without a key are checked apart from those with one")
-    return Paired(calls, faults)
+        reading.notes.append(f"{named(line)}: operations without a key are checked apart from those with one")
+    return Paired(calls, faults, failed)
 
 
-def _calls(events: Iterable[Row], reading: Reading) -> tuple[list[Call], list[tuple[int, str]]]:
+def _calls(events: Iterable[Row], reading: Reading, *, as_attempts: bool) -> tuple[list[Call], list[tuple[int, str]]]:
     """A failed call ends at -1."""
     calls: list[Call] = []
     flying: dict[Any, Call] = {}
     nemesis: list[tuple[int, str]] = []
     remarks: list[int] = []
-    keep_time = reading.times.append
-    for place, (line, process, kind, action, value, key, time, final) in enumerate(events):
+    keep_time, make = reading.times.append, Attempt if as_attempts else Call
+    for place, (line, process, kind, action, value, key, time, marks) in enumerate(events):
         keep_time(time)
         if type(process) is not int:
             if process in ("nemesis", ":nemesis"):
@@ -70,7 +84,7 @@ def _calls(events: Iterable[Row], reading: Reading) -> tuple[list[Call], list[tu
                 reading.times[-1] = None
                 continue
             if not isinstance(process, str | None):
-                raise HistoryError(f"line {line}: process is {show(process)}, and not an integer or a name")
+                raise HistoryError(f"{named(line)}: process is {show(process)}, and not an integer or a name")
         if value is MISSING:
             value = None
             reading.without_value.add(place)
@@ -79,8 +93,8 @@ def _calls(events: Iterable[Row], reading: Reading) -> tuple[list[Call], list[tu
             if type(action) is not str:
                 raise _wrong(line, "f", action, f"f is {show(action)}, and not the name of an action")
             if call is not None:
-                raise _wrong(line, "process", process, f"process {show(process)} has not completed line {call.line}")
-            call = flying[process] = Call(action, value, ANY, place, inf, key, process, line)
+                raise _wrong(line, "process", process, f"process {show(process)} has not completed {named(call.line)}")
+            call = flying[process] = make(action, value, ANY, place, inf, key, process, line)
             calls.append(call)
         elif kind not in ("ok", "fail", "info"):
             raise _wrong(line, "type", kind, f"type is {show(kind)}; one of invoke, ok, fail, info")
@@ -91,26 +105,34 @@ def _calls(events: Iterable[Row], reading: Reading) -> tuple[list[Call], list[tu
             continue
         elif action != call.action and action is not None:
             raise HistoryError(
-                f"line {line}: completes {show(action)}, but line {call.line} invoked {show(call.action)}"
+                f"{named(line)}: completes {show(action)}, but {named(call.line)} invoked {show(call.action)}"
             )
         elif kind == "ok":
             if key != call.key and key is not None:
                 if call.key is not None:
-                    raise HistoryError(f"line {line}: has the key {show(key)}, but line {call.line} has another")
+                    raise HistoryError(f"{named(line)}: has the key {show(key)}, but {named(call.line)} has another")
                 call.key = key
             call.result, call.end, call.line = value, place, line
         elif kind == "fail":
-            call.end = -1
-        if final:
+            call.end, call.line = -1, line
+        if marks is not None and marks.final:
             call.final = True
+        if as_attempts and isinstance(call, Attempt):
+            _add_details(call, line, kind, value, None if reading.is_log else marks or NO_MARKS)
     if remarks:
-        reading.notes.append(f"line {remarks[0]}: an info without an invocation is ignored ({len(remarks)} in all)")
+        reading.notes.append(f"{named(remarks[0])}: an info without an invocation is ignored ({len(remarks)} in all)")
     return calls, nemesis
+
+
+def _add_details(attempt: Attempt, line: int, kind: str, value: Any, marks: Marks | None) -> None:
+    if kind in ("fail", "info"):
+        attempt.line, attempt.failed, attempt.reported = line, kind == "fail", value
+    attempt.marks = None if marks is None or attempt.marks is None else attempt.marks.joined(marks)
 
 
 def _wrong(line: int, name: str, value: Any, problem: str) -> HistoryError:
     missing = f"the event has no `{name}`; an event has process, type, f and value"
-    return HistoryError(f"line {line}: {missing if value is None else problem}")
+    return HistoryError(f"{named(line)}: {missing if value is None else problem}")
 
 
 def _healed(nemesis: list[tuple[int, str]], faults: list[FaultSpan]) -> float:
@@ -122,6 +144,8 @@ def _healed(nemesis: list[tuple[int, str]], faults: list[FaultSpan]) -> float:
 
 def _goes_back(times: list[Any]) -> bool:
     known = [time for time in times if time is not None]
+    if str in map(type, known):
+        return False
     try:
         return any(map(gt, known, islice(known, 1, None)))
     except TypeError:
@@ -130,14 +154,15 @@ def _goes_back(times: list[Any]) -> bool:
 
 def in_order_of_time(calls: list[Call], times: list[Any]) -> list[Call]:
     """Return the calls with the ranks of their times.  Calls that meet at one time overlap.  Raises HistoryError."""
+    first_time = times[int(calls[0].start)] if calls else None
+    exact: dict[float, Any] = {}
     for call in calls:
-        start, end = times[int(call.start)], times[int(call.end if call.ok else call.start)]
-        if not isinstance(start, int | float | str) or not isinstance(end, int | float | str):
-            raise HistoryError(f"line {call.line}: the operation has no `time`")
-        if end < start:  # type: ignore[operator]
-            raise HistoryError(f"line {call.line}: by `time`, the operation ends before it begins")
-    ranks = {time: rank for rank, time in enumerate(sorted(set(times) - {None}))}
-    rank: dict[float, float] = {place: ranks.get(time, 0) for place, time in enumerate(times)} | {inf: inf}
+        for place in (call.start, call.end) if call.ok else (call.start,):
+            exact[place] = require_time(times[int(place)], call.line, first_time)
+        if call.ok and exact[call.end] < exact[call.start]:
+            raise HistoryError(f"{named(call.line)}: by `time`, the operation ends before it begins")
+    ranks = {time: rank for rank, time in enumerate(sorted(set(exact.values())))}
+    rank: dict[float, float] = {place: ranks[time] for place, time in exact.items()} | {inf: inf}
     return sorted(
         (replace(call, start=rank[call.start], end=rank[call.end]) for call in calls), key=attrgetter("start")
     )

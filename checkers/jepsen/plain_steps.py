@@ -24,7 +24,7 @@ def as_transactions(events: Iterable[Row]) -> Iterator[Row]:
         if event[3] not in ACTIONS or not isinstance(event[1], int | str | None):
             yield event
             continue
-        line, process, kind, action, value, key, time, final = event
+        line, process, kind, action, value, key, time, marks = event
         asked = invoked.pop(process, None)
         if _has_steps(value) or (asked is None and kind in ("info", "fail") and not _is_pair(value)):
             yield event  # a transaction's own event, or a remark
@@ -38,7 +38,7 @@ def as_transactions(events: Iterable[Row]) -> Iterator[Row]:
             steps = _answer(asked, steps)
         elif asked is not None:
             steps = asked  # the completion only acknowledges, with any value
-        yield line, process, kind, "txn", steps, None, time, final
+        yield line, process, kind, "txn", steps, None, time, marks
 
 
 def _answer(asked: Steps, answered: Steps) -> Steps:

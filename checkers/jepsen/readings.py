@@ -17,19 +17,21 @@ from msgspec.structs import replace
 
 from checkers.history import HistoryError
 from checkers.jepsen import edn
+from checkers.jepsen.failed_writes import with_failed_writes
 from checkers.jepsen.formats import Reading
-from checkers.jepsen.keys import fits_only_keys, is_pair, split_keys
+from checkers.jepsen.keys import fits_only_keys, is_pair, split_failed, split_keys
 from checkers.jepsen.pairing import in_order_of_time
 from checkers.linear.explain import show
 from checkers.linear.model import Call, FrozenDict, until
 from checkers.linear.values import plain
+from checkers.places import named
 from checkers.queue.messages import without_drains
 from checkers.verdict import CheckResult
 from checkers.words import clip
 
 ANSWERS = ("read", "get", "dequeue", "drain", "txn", "generate")
 """The actions of the bundled models whose completions have an answer, and not the argument again."""
-AS_WRITTEN = ("mutex", "kafka", "log")
+AS_WRITTEN = ("mutex", "kafka", "log", "lease")
 """These models ignore values, or check them themselves.  So no value is required, and no completion replaces one."""
 REGISTERS = ("register", "cas-register")
 INITIALS_TRIED = 3
@@ -99,7 +101,7 @@ def _completed(calls: list[Call], notes: list[str]) -> list[Call]:
             acknowledged.append(call)
     for call in acknowledged[:1]:
         words = f"{call.action} {show(call.value)} completes with {show(call.result)}, a value of another type"
-        notes.append(f"line {call.line}: {words}; it counts as a success with the invocation's value")
+        notes.append(f"{named(call.line)}: {words}; it counts as a success with the invocation's value")
     return calls
 
 
@@ -118,7 +120,7 @@ def require_values(calls: list[Call], model: str, reading: Reading) -> None:
         else:
             given.add(call.action)
     for action, without in lacking.items():
-        head = f"line {without[0].line}"
+        head = named(without[0].line)
         if model and action not in given:
             what = "event" if not given else f"successful {action}" if action in ANSWERS else action
             raise HistoryError(f"{head}: no {what} has `value`; an event has process, type, f and value")
@@ -137,6 +139,15 @@ def answer(question: Question, judge: Judge) -> tuple[Question, CheckResult]:
         if question.split or not question.reading.may_have_keys or (found := _tried(keyed, judge)) is None:
             raise
         return keyed, replace(found, notes=[*found.notes, "the values fit the model only as [key value]"])
+
+
+def naming_failed_writes(found: CheckResult, question: Question, failed: list[Call]) -> CheckResult:
+    """Let each anomaly name the failed write whose value it has read.  A counter's reads show sums, and no values."""
+    if not found.anomalies or not failed or question.model in ("", *AS_WRITTEN) or question.model.endswith("counter"):
+        return found
+    calls = question.but(by_time=False).prepared([])  # the failed calls have the places of their lines
+    failed = split_failed(failed) if question.split else failed
+    return replace(found, anomalies=with_failed_writes(found.anomalies, calls, failed))
 
 
 def _tried(question: Question, judge: Judge) -> CheckResult | None:
@@ -192,7 +203,7 @@ def _excuses(found: CheckResult, question: Question, judge: Judge) -> list[str]:
         for words, options, again in other_initials:
             if _validity(beginning.but(options=options), judge) == "valid":
                 rest = f"has another anomaly: {again.anomalies[0].message}" if again.anomalies else "is unknown"
-                return [f"with {words}, line {call.line} is legal, but the history {rest}"]
+                return [f"with {words}, {named(call.line)} is legal, but the history {rest}"]
         break
     return []
 
@@ -236,7 +247,7 @@ def _kinder(question: Question, invalid_keys: set[Any]) -> Iterator[tuple[str, Q
     if question.model == "counter" and not question.reading.is_log and any(call.final for call in calls):
         yield "--model pn-counter, which judges only the final reads", question.but(model="pn-counter")
     if question.model not in ("", *AS_WRITTEN) and (changed := _changed(calls)):
-        words = f"the invocations' values in place of the completions', as in line {calls[changed[0]].line}"
+        words = f"the invocations' values in place of the completions', as in {named(calls[changed[0]].line)}"
         yield words, question.but(completions=False)
 
 

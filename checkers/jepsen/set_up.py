@@ -9,14 +9,16 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any
 
-from checkers.jepsen.logs import OF_CONSUMERS, OF_RUNS, WITH_STEPS
+from checkers.jepsen.kafka.steps import OF_CONSUMERS, WITH_STEPS
+from checkers.jepsen.logs import OF_RUNS
 from checkers.linear.explain import show
 from checkers.linear.model import Call
+from checkers.places import named
 from checkers.words import clip
 
 ACTIONS = frozenset(
     [
-        *("read", "write", "cas", "txn", "get", "put", "append", "acquire", "release"),
+        *("read", "write", "cas", "txn", "get", "put", "append", "acquire", "fenced-write", "release"),
         *("add", "broadcast", "transfer", "generate", "enqueue", "dequeue", "drain"),
         *WITH_STEPS,
         *OF_CONSUMERS,
@@ -49,4 +51,4 @@ def without_set_up(calls: list[Call], notes: list[str]) -> list[Call]:
 
 def note_on_set_up(line: int, actions: Collection[str]) -> str:
     names = clip(", ".join(map(show, actions)), 80)
-    return f"line {line}: the model has no {names}; such steps count as set-up, and are ignored"
+    return f"{named(line)}: the model has no {names}; such steps count as set-up, and are ignored"

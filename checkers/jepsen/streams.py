@@ -1,7 +1,8 @@
 """Reads a history with one event in each line, in JSON or EDN, a block at a time.  One list may enclose them.
 
 The result is that of `formats.rows`, which needs the whole text and is several times slower.  That reader gets each
-unusual line.  From the first block with anything but whole events, it gets the rest, so all errors and notes are its.
+unusual line.  From the first block with anything but one whole event in each line, it gets the rest.  So all errors
+and notes are its.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from codecs import BOM_UTF8
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cache
-from itertools import chain, count, islice, repeat
+from itertools import chain, count, islice, repeat, starmap
 from operator import itemgetter
 from typing import Any, Literal
 
@@ -20,6 +21,7 @@ import msgspec
 from checkers.history import HistoryError
 from checkers.jepsen import edn
 from checkers.jepsen.edn_transactions import Atom, Steps, usual_transactions
+from checkers.jepsen.fields import OF_KAFKA, final_mark, process_of, time_of
 from checkers.jepsen.formats import MISSING, Reading, Row, decode, is_event, json_items, row, rows
 from checkers.linear.values import decimal
 
@@ -60,7 +62,7 @@ def stream(chunks: Iterable[bytes], reading: Reading) -> Iterator[Row]:
 
 def _blocks(chunks: Iterator[bytes], reading: Reading) -> Iterator[Iterable[Row]]:
     data, line = bytearray(), 1
-    last, events_in_last = "", 0
+    last, events_in_last, events_read = "", 0, 0
     opener, start = "", _EDN_START
     for chunk in chunks:
         data += chunk
@@ -89,6 +91,7 @@ def _blocks(chunks: Iterator[bytes], reading: Reading) -> Iterator[Iterable[Row]
             break
         yield events
         last, events_in_last, line = text, len(events), line + lines
+        events_read += len(events)
         del data[:end]
     for chunk in chunks:
         data += chunk
@@ -96,12 +99,15 @@ def _blocks(chunks: Iterator[bytes], reading: Reading) -> Iterator[Iterable[Row]
         yield rows(decode(data), reading)
     elif data or opener:  # the last block again tells the format, and that a whole event precedes a torn one
         before = opener + "\n" * (line - 1 - last.count("\n")) + last
-        yield islice(rows(before + data.decode("utf-8", "surrogateescape"), reading), events_in_last, None)
+        rest = rows(before + data.decode("utf-8", "surrogateescape"), reading, events_read - events_in_last)
+        yield islice(rest, events_in_last, None)
 
 
 def _json(text: str, first: int, lines: int) -> list[Row]:
     if text.endswith("},\n"):
         text = text.replace("},\n", "}\n")
+    if any(word in text for word in OF_KAFKA):
+        return [found for line, words in enumerate(text.split("\n"), first) for found in _json_line(words, line)]
     if text.count("}\n{") == lines - 1:  # in JSON, this stands only between two events
         for decoder in _EVENTS:
             with suppress(*_NOT_READ):
@@ -112,7 +118,24 @@ def _json(text: str, first: int, lines: int) -> list[Row]:
         try:
             found += _json_rows([_EVENTS[-1].decode(words)], line)
         except _NOT_READ:
-            found += [row(line, event) for _, event in json_items(words.strip(), 0, "")]
+            found += _json_line(words, line)
+    return found
+
+
+def _json_line(words: str, line: int) -> list[Row]:
+    return _only_row(json_items(words.strip(), 0, ""), line)
+
+
+def _edn_line(words: str, line: int) -> list[Row]:
+    # After the offset 0, a vector is a wrong event, and not the history.
+    return _only_row(edn.items(f" {words}", 1), line)
+
+
+def _only_row(items: Iterable[tuple[int, Any]], line: int) -> list[Row]:
+    """Return the event of a line, if it has one.  Raises ValueError for several, which `rows` must number."""
+    found = [row(line, event) for _, event in islice(items, 2)]
+    if len(found) > 1:
+        raise ValueError("the line has several events")
     return found
 
 
@@ -120,13 +143,13 @@ def _json_rows(events: Iterable[_Event], first: int) -> list[Row]:
     return [
         (
             line,
-            event.process,
+            event.process if type(event.process) is int else process_of(event.process),
             event.type,
             event.f,
             event.value,
             event.key,
-            event.time,
-            event.marked_final or event.final,
+            event.time if type(event.time) is int else time_of(event.time),
+            final_mark(event.marked_final, event.final) if event.marked_final or event.final else None,
         )
         for line, event in enumerate(events, first)
     ]
@@ -149,6 +172,8 @@ def _edn_lines(keys: tuple[str, ...]) -> Callable[[str], list[tuple[str, ...]]]:
 
 
 def _edn(text: str, first: int) -> list[Row]:
+    if any(word in text for word in OF_KAFKA):
+        return [found for line, words in enumerate(text.split("\n"), first) for found in _edn_line(words, line)]
     events, others = usual_transactions(text, first)
     if not events:
         return _any_edn(text, first)
@@ -170,14 +195,16 @@ def _any_edn(text: str, first: int) -> list[Row]:
         columns["value"] = [value if word else MISSING for word, value in zip(words[3], columns["value"], strict=True)]
     if "final?" in keys or "final" in keys:
         marks = zip(*(columns.get(key, repeat(None)) for key in _EDN_KEYS[-2:]), strict=False)
-        columns["final?"] = [marked or final for marked, final in marks]
+        columns["final?"] = list(starmap(final_mark, marks))
+    for name, convert in (("process", process_of), ("time", time_of)):
+        if name in columns and str in map(type, columns[name]):
+            columns[name] = map(convert, columns[name])
     found: list[Any] = list(zip(count(first), *(columns.get(key, repeat(None)) for key in _EDN_KEYS[:-1])))
     if not any(unusual):
         return found
     mixed: list[Row] = []
     for event, whole in zip(found, unusual, strict=True):
-        # After the offset 0, a vector is a wrong event, and not the history.
-        mixed += [row(event[0], item) for _, item in edn.items(f" {whole}", 1)] if whole else [event]
+        mixed += _edn_line(whole, event[0]) if whole else [event]
     return mixed
 
 

@@ -6,7 +6,7 @@ The events are a stream, because a long history would not fit into memory.  So e
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import dataclass
 from itertools import groupby
 from operator import itemgetter
@@ -15,10 +15,12 @@ from typing import Any
 from msgspec.structs import replace
 
 from checkers.history import HistoryError
+from checkers.jepsen.fields import require_time
 from checkers.jepsen.formats import Reading, Row
 from checkers.jepsen.plain_steps import as_transactions
 from checkers.jepsen.readings import quoted
 from checkers.jepsen.set_up import note_on_set_up
+from checkers.places import named
 from checkers.transactions.initial import guess_initial
 from checkers.transactions.isolation import SCANS, isolated
 from checkers.transactions.models import DEFAULT, MODELS, models_named
@@ -124,8 +126,9 @@ def _without_set_up(rows: Iterable[Row], reading: Reading, final: set[int]) -> I
     actions = {*ACTIONS}
     skipped: dict[str, int] = {}  # for an action, its first line
     latest: Any = None
-    last_line = None
-    for line, process, kind, action, value, _, time, is_final in rows:
+    invoked_as_final: set[Any] = set()  # the processes
+    line_taken = None
+    for line, process, kind, action, value, _, time, marks in rows:
         if action != "txn":
             if process in NEMESIS:
                 continue
@@ -134,25 +137,35 @@ def _without_set_up(rows: Iterable[Row], reading: Reading, final: set[int]) -> I
                     skipped.setdefault(action, line)
                     continue
                 actions.add(action)  # its completion may have no value
-        if time is not None:
+        if time is not None and type(time) is not str:
             try:
                 if time < latest:
                     reading.time_goes_back = True
             except TypeError:  # the first time, or one of another kind
                 pass
             latest = time
-        if is_final and line != last_line:
-            final.add(line)
-        elif line == last_line and not is_final:  # a line with final and other events names no single read
-            final.discard(line)
-        last_line = line
+        if marks is not None or invoked_as_final:
+            _note_final(line, process, kind, marks is not None and marks.final, invoked_as_final, final)
+        line_taken = line
         yield line, process, kind, value
     if not skipped:
         return
     action, line = next(iter(skipped.items()))
-    if last_line is None:
-        raise HistoryError(f"line {line}: {show(action)} is no transaction, and the history has none")
+    if line_taken is None:
+        raise HistoryError(f"{named(line)}: {show(action)} is no transaction, and the history has none")
     reading.notes.append(note_on_set_up(line, skipped))
+
+
+def _note_final(line: int, process: Any, kind: Any, marked: bool, invoked_as_final: set[Any], final: set[int]) -> None:
+    """The mark may be on the invocation, on the completion, or on both."""
+    if not isinstance(process, Hashable):  # the scan refuses it
+        return
+    if kind != "invoke" and (marked or process in invoked_as_final):
+        final.add(line)
+    if kind == "invoke" and marked:
+        invoked_as_final.add(process)
+    else:
+        invoked_as_final.discard(process)
 
 
 def _looks_like_steps(value: Any) -> bool:
@@ -164,11 +177,10 @@ def _looks_like_steps(value: Any) -> bool:
 def _in_order_of_time(rows: Iterable[Row]) -> Iterator[Row]:
     """Events at one time keep the order of their lines, but only within a process."""
     timed = [row for row in rows if row[1] not in NEMESIS]
-    for line, _, _, _, _, _, time, _ in timed:
-        if not isinstance(time, int | float | str):
-            raise HistoryError(f"line {line}: the event has no `time`")
-        if isinstance(time, str) != isinstance(timed[0][6], str):
-            raise HistoryError(f"line {line}: `time` is {show(time)}, but line {timed[0][0]} has {show(timed[0][6])}")
+    first_time = timed[0][6] if timed else None
+    for place, row in enumerate(timed):
+        if (exact := require_time(row[6], row[0], first_time)) is not row[6]:
+            timed[place] = (*row[:6], exact, row[7])
     _require_ends_after_beginnings(timed)
     timed.sort(key=itemgetter(6))
     for _, group in groupby(timed, key=itemgetter(6)):
@@ -188,7 +200,7 @@ def _require_ends_after_beginnings(rows: list[Row]) -> None:
         if kind == "invoke":
             invoked_at[process] = time
         elif time < invoked_at.pop(process, time):
-            raise HistoryError(f"line {line}: by `time`, the operation ends before it begins")
+            raise HistoryError(f"{named(line)}: by `time`, the operation ends before it begins")
 
 
 def _steps(events: Iterable[Event]) -> Iterator[Any]:

@@ -17,6 +17,7 @@ from checkers.linear.explain import anomaly, contradiction, show, unexplained_an
 from checkers.linear.model import Call, Model, UnknownAction
 from checkers.linear.search import TURN, Search
 from checkers.linear.zones import suspects
+from checkers.places import named
 from checkers.verdict import STOPPED_EARLY, Anomaly, CheckResult, LimitReached, result
 
 NAME = "linearizable"
@@ -122,7 +123,7 @@ def _by_key(calls: Iterable[Call], model: Model) -> dict[Any, list[Call]]:
             if call.action not in actions:
                 raise UnknownAction(call, actions)
             if (fits := actions[call.action]) is not None and not fits(call):
-                raise ValueError(f"line {call.line}: the value of this {call.action} has not the form of the model")
+                raise ValueError(f"{named(call.line)}: the value of this {call.action} has not the form of the model")
         keys[call.key].append(call)
     return keys
 
@@ -150,5 +151,5 @@ def _last_call(found: Decision) -> Call:
 
 def _how_far(key: Any, found: Decision) -> str:
     ended = sorted((call for call in found.calls if call.ok), key=lambda call: call.end)
-    place = f"operation {found.furthest + 1:,} of {len(ended):,} (line {ended[found.furthest].line})"
+    place = f"operation {found.furthest + 1:,} of {len(ended):,} ({named(ended[found.furthest].line)})"
     return f"{'' if key is None else f'key {show(key)}: '}the search came to {place} within the limit of {found.limit}"

@@ -13,6 +13,7 @@ from typing import Any
 
 from checkers.linear.model import Call, Model, until
 from checkers.linear.values import plain
+from checkers.places import named, place_data
 from checkers.verdict import Anomaly
 
 CALLS_SHOWN = 8
@@ -90,7 +91,7 @@ def _fewest(calls: Sequence[Call], model: Model, invalid: Invalid) -> Sequence[C
 def unexplained_anomaly(key: Any, last: Call, model: Model) -> Anomaly:
     """Return the anomaly of a key for which only the call is known at which the check stopped."""
     head = "" if key is None else f"key {show(key)}: "
-    place = f"the check stopped at {describe(last, model)} (line {last.line})"
+    place = f"the check stopped at {describe(last, model)} ({named(last.line)})"
     return Anomaly("not-linearizable", f"{head}no order of the operations is legal; {place}", [last.line])
 
 
@@ -113,16 +114,17 @@ def _in_order(calls: list[Call], model: Model) -> str:
     for call in calls:
         ended = [earlier for earlier in running if earlier.end < call.start]
         overlaps = bool(running) and running[-1].end >= call.start
-        after = "".join(f", after line {earlier.line}" for earlier in ended) if overlaps else ""
+        after = "".join(f", after {named(earlier.line)}" for earlier in ended) if overlaps else ""
         words += "; meanwhile " if overlaps else "; then " if running else ""
-        words += f"{describe(call, model)} (line {call.line}{after})"
+        words += f"{describe(call, model)} ({named(call.line)}{after})"
         running = [*(earlier for earlier in running if earlier.end >= call.start), call]
     return words
 
 
 def _data(call: Call, model: Model) -> dict[str, Any]:
-    names = ("action", "value", "start", "process", "line", *(("result", "end") if call.ok else ()))
-    return {"words": describe(call, model), **{name: plain(getattr(call, name)) for name in names}}
+    names = ("action", "value", "start", "process", *(("result", "end") if call.ok else ()))
+    fields = {name: plain(getattr(call, name)) for name in names}
+    return {"words": describe(call, model), **place_data(call.line), **fields}
 
 
 def describe(call: Call, model: Model) -> str:

@@ -15,11 +15,16 @@ store that acknowledges a write and loses it; a lease that ends too early.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
+from math import inf
 from operator import attrgetter
+from typing import Any
 
+from msgspec.structs import replace
+
+from checkers.calls import Call
 from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
@@ -36,9 +41,10 @@ NOT_TESTED = "no holder tried to write after it had lost its lock, so fencing wa
 class _Hold:
     """`writes` are the accepted ones, and `tried` all."""
 
-    acquire: Operation
-    writes: list[Operation] = field(default_factory=list)
-    tried: list[Operation] = field(default_factory=list)
+    acquire: Call
+    place: str
+    writes: list[Call] = field(default_factory=list)
+    tried: list[Call] = field(default_factory=list)
 
     @property
     def token(self) -> int | None:
@@ -46,82 +52,122 @@ class _Hold:
 
     def __str__(self) -> str:
         token = "" if self.acquire.result is None else f", token {short(self.acquire.result)}"
-        return f"owner {short(self.acquire.value)} (node {self.acquire.node}{token})"
+        return f"owner {short(self.acquire.value)} ({self.place}{token})"
 
 
-_Bound = Callable[[_Hold], int | None]
+_Bound = Callable[[_Hold], float | None]
 _ORDERS: tuple[tuple[_Bound, _Bound], ...] = (
-    (lambda hold: hold.acquire.completed_at, lambda hold: hold.acquire.invoked_at),
-    (lambda hold: hold.writes[0].completed_at, lambda hold: hold.writes[0].invoked_at),
+    (lambda hold: hold.acquire.end, lambda hold: hold.acquire.start),
+    (lambda hold: hold.writes[0].end, lambda hold: hold.writes[0].start),
     (attrgetter("token"), attrgetter("token")),
 )
 """Pairs (end, begin).  A hold is later than another if its begin is greater than the other's end."""
+
+
+class Lock:
+    """The holds of one lock, from its calls in a run or in a file.  The failed calls are among them, and are not `ok`.
+
+    `place_of` tells a message where an acquire was.  `strays` are the accepted writes that belong to no hold.
+    """
+
+    def __init__(self, calls: Iterable[Call], place_of: Callable[[Call], str]) -> None:
+        self._holds: list[_Hold] = []
+        self.strays: list[Call] = []
+        current: dict[Any, _Hold] = {}
+        for call in calls:
+            if call.action == ACQUIRE and call.ok:
+                current[call.process] = _Hold(call, place_of(call))
+                self._holds.append(current[call.process])
+            elif call.action == RELEASE:
+                current.pop(call.process, None)
+            elif call.action == WRITE:
+                self._add_write(call, current.get(call.process))
+        self._holds.sort(key=lambda hold: hold.acquire.end)
+
+    def _add_write(self, write: Call, hold: _Hold | None) -> None:
+        """A write counts only with the token of its client's hold, because shrinking may delete the write's acquire."""
+        if hold is not None and _token_of(write) == [hold.acquire.result]:
+            hold.tried.append(write)
+            if write.ok:
+                hold.writes.append(write)
+        elif write.ok:
+            self.strays.append(write)
+
+    def anomalies(self) -> list[Anomaly]:
+        return [*_stale_holders([hold for hold in self._holds if hold.writes]), *_stale_tokens(self._holds)]
+
+    def writers(self) -> int:
+        return sum(bool(hold.writes) for hold in self._holds)
+
+    def late_writes(self) -> int:
+        """Count the writes that began after the next holder had acquired."""
+        pairs = pairwise(self._holds)
+        return sum(write.start > following.acquire.end for hold, following in pairs for write in hold.tried)
+
+
+def too_few_holders(writers: int) -> list[str]:
+    """The reason for unknown, if there is one."""
+    return [f"{writers} holders have written, at least 2 are needed"] if writers < 2 else []
 
 
 def check(evidence: Evidence, options: Options) -> CheckResult:
     """Judge each lock apart."""
     anomalies: list[Anomaly] = []
     writers = late = 0
-    for entry in (entry for entry in evidence.header.objects if entry.type == TYPE):
-        holds = _holds(list(evidence.ops(object=entry.name)))
-        writing = [hold for hold in holds if hold.writes]
-        anomalies += [*_stale_holders(writing), *_stale_tokens(holds)]
-        writers += len(writing)
-        late += _late_writes(holds)
-    unknown = [f"{writers} holders have written, at least 2 are needed"] if writers < 2 else []
+    for name in (entry.name for entry in evidence.header.objects if entry.type == TYPE):
+        lock = _lock_of(list(evidence.ops(object=name)))
+        for found in lock.anomalies():
+            anomalies.append(replace(found, message=f"{name}: {found.message}", data={"object": name}))
+        writers += lock.writers()
+        late += lock.late_writes()
+    unknown = too_few_holders(writers)
     figures = {"holders": writers, "late_writes": late} | ({"too_few_answers": True} if unknown else {})
     return result(NAME, anomalies, unknown=unknown, notes=[] if late else [NOT_TESTED], figures=figures)
 
 
-def _holds(operations: Sequence[Operation]) -> list[_Hold]:
-    """A write counts only with the token of its client's hold, because shrinking may delete the write's acquire."""
-    holds: list[_Hold] = []
-    current: dict[str, _Hold] = {}
-    for op in operations:
-        if op.action == ACQUIRE and op.ok:
-            current[op.process] = _Hold(op)
-            holds.append(current[op.process])
-        elif op.action == RELEASE:
-            current.pop(op.process, None)
-        elif op.action == WRITE and (hold := current.get(op.process)) and _token_of(op) == [hold.acquire.result]:
-            hold.tried.append(op)
-            hold.writes += [op] if op.ok else []
-    return holds
+def _lock_of(operations: list[Operation]) -> Lock:
+    node_of = {op.number: op.node for op in operations}
+    return Lock(map(_call, operations), lambda acquire: f"node {node_of[acquire.line]}")
 
 
-def _token_of(write: Operation) -> list[object]:
-    return write.value[:1] if isinstance(write.value, list) else []
+def _call(op: Operation) -> Call:
+    end = op.completed_at if op.ok else inf
+    return Call(op.action, op.value, op.result, op.invoked_at, end, process=op.process, line=op.number)
+
+
+def _token_of(write: Call) -> list[object]:
+    return list(write.value[:1]) if isinstance(write.value, list | tuple) else []
 
 
 def _stale_holders(holds: list[_Hold]) -> Iterator[Anomaly]:
     stale: dict[_Hold, _Hold] = {}
     for end, begin in _ORDERS:
-        known = sorted((hold for hold in holds if begin(hold) is not None), key=lambda hold: hold.writes[0].number)
-        times = [hold.writes[0].number for hold in known]
+        known = sorted((hold for hold in holds if begin(hold) is not None), key=lambda hold: hold.writes[0].end)
+        times = [hold.writes[0].end for hold in known]
         latest = _running_max(known, begin)
         for hold in known:
-            before = bisect_left(times, hold.writes[-1].invoked_at)
+            before = bisect_left(times, hold.writes[-1].start)
             if before and (begin(latest[before - 1]) or 0) > (end(hold) or 0):
                 stale.setdefault(hold, latest[before - 1])
     for hold, later in stale.items():
         first = later.writes[0]
-        write = next(write for write in hold.writes if write.invoked_at > first.number)
-        message = f"{write.object}: a write of {hold} was accepted after a write of the later holder, {later}"
-        cited = {hold.acquire.number, hold.writes[0].number, later.acquire.number, first.number, write.number}
-        yield Anomaly(STALE_HOLDER, message, sorted(cited), {"object": write.object})
+        write = next(write for write in hold.writes if write.start > first.end)
+        message = f"a write of {hold} was accepted after a write of the later holder, {later}"
+        cited = {hold.acquire.line, hold.writes[0].line, later.acquire.line, first.line, write.line}
+        yield Anomaly(STALE_HOLDER, message, sorted(cited))
 
 
 def _stale_tokens(holds: list[_Hold]) -> Iterator[Anomaly]:
     """An owner that acquires its own lock again may get the same token."""
     numbered = [hold for hold in holds if hold.token is not None]
-    times = [hold.acquire.number for hold in numbered]
+    times = [hold.acquire.end for hold in numbered]
     greatest = _running_max(numbered, attrgetter("token"))
     for hold in numbered:
-        if before := bisect_left(times, hold.acquire.invoked_at):
+        if before := bisect_left(times, hold.acquire.start):
             old, new = greatest[before - 1].acquire, hold.acquire
             if new.result < old.result or (new.result == old.result and new.value != old.value):
-                message = f"{new.object}: {hold} acquired after {greatest[before - 1]}, and its token is not greater"
-                yield Anomaly(STALE_TOKEN, message, [old.number, new.number], {"object": new.object})
+                message = f"{hold} acquired after {greatest[before - 1]}, and its token is not greater"
+                yield Anomaly(STALE_TOKEN, message, [old.line, new.line])
 
 
 def _running_max(holds: list[_Hold], key: _Bound) -> list[_Hold]:
@@ -129,13 +175,6 @@ def _running_max(holds: list[_Hold], key: _Bound) -> list[_Hold]:
         return hold if (key(hold) or 0) > (key(best) or 0) else best
 
     return list(accumulate(holds, greater))
-
-
-def _late_writes(holds: list[_Hold]) -> int:
-    """Count the writes that began after the next holder had acquired."""
-    return sum(
-        write.invoked_at > following.acquire.number for hold, following in pairwise(holds) for write in hold.tried
-    )
 
 
 CHECKER = Checker(

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from checkers.calls import ANY as ANY
 from checkers.calls import Call as Call
+from checkers.places import named
 from checkers.words import clip
 
 ILLEGAL: Any = object()
@@ -55,7 +56,7 @@ class UnknownAction(ValueError):
 
     def __init__(self, call: Call, actions: Collection[str]) -> None:
         action = json.dumps(call.action, ensure_ascii=False)
-        super().__init__(f"line {call.line}: the model has no {clip(action, 60)}; only {', '.join(actions)}")
+        super().__init__(f"{named(call.line)}: the model has no {clip(action, 60)}; only {', '.join(actions)}")
 
 
 def until(calls: Sequence[Call], end: float, reads: Collection[str] = ()) -> list[Call]:

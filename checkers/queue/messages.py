@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from checkers.linear.explain import show
 from checkers.linear.model import Call, UnknownAction
+from checkers.places import named
 from checkers.verdict import Anomaly, Unknown
 
 ACTIONS = ("enqueue", "dequeue", "drain")
@@ -52,7 +53,9 @@ def count_messages(
         yield from _lost(gone, takers)
     elif len(gone) < len(missing):
         late = next(call for call in missing if call.end >= empty_at)
-        raise Unknown(f"{show(late.value)} (line {late.line}) never came out, but no drain finished after its enqueue")
+        raise Unknown(
+            f"{show(late.value)} ({named(late.line)}) never came out, but no drain finished after its enqueue"
+        )
     elif gone:
         yield f"messages that never came out: {len(gone)}; dequeues of unknown outcome, which may have them: {takers}"
 
@@ -64,12 +67,15 @@ def _extra(
     for message, taken in dequeues.items():
         sent, lines = enqueues.get(message, []), [call.line for call in taken]
         if all(call.start > taken[0].end for call in sent):
-            words = f"line {lines[0]} dequeues {show(message)}, which was not enqueued before, or whose enqueue failed"
+            words = (
+                f"{named(lines[0])} dequeues {show(message)}, which was not enqueued before, or whose enqueue failed"
+            )
             yield Anomaly("unexpected", words, lines[:1])
         elif len(taken) > len(sent) + sum(line in forgettable for line in lines):
             allowed += repeats
             if not repeats:
-                words = f"{show(message)} came out {len(taken)} times, first in line {lines[0]} and last in {lines[-1]}"
+                places = f"first in {named(lines[0])} and last in {named(lines[-1])}"
+                words = f"{show(message)} came out {len(taken)} times, {places}"
                 yield Anomaly("duplicated", words, [sent[0].line, lines[0], lines[-1]])
     if allowed:
         yield f"messages that came out more than once, which is allowed: {allowed}"
@@ -78,11 +84,11 @@ def _extra(
 def _lost(gone: list[Call], takers: int) -> Iterator[Anomaly]:
     if not takers:
         for call in gone:
-            words = f"{show(call.value)} is lost: line {call.line} acknowledged it, and it never came out"
+            words = f"{show(call.value)} is lost: {named(call.line)} acknowledged it, and it never came out"
             yield Anomaly("lost", words, [call.line])
         return
     words = (
-        f"{len(gone)} acknowledged messages never came out, such as {show(gone[0].value)} (line {gone[0].line}); "
+        f"{len(gone)} acknowledged messages never came out, such as {show(gone[0].value)} ({named(gone[0].line)}); "
         f"dequeues of unknown outcome can have taken only {takers}"
     )
     yield Anomaly("lost", words, [call.line for call in gone[: takers + 1]])
@@ -103,7 +109,7 @@ def without_drains(calls: Sequence[Call]) -> list[Call]:
         elif isinstance(call.result, tuple | frozenset):
             expanded += [replace(call, action="dequeue", value=None, result=taken) for taken in (*call.result, None)]
         else:
-            raise ValueError(f"line {call.line}: a drain gives a list of messages, and not {show(call.result)}")
+            raise ValueError(f"{named(call.line)}: a drain gives a list of messages, and not {show(call.result)}")
     return expanded
 
 
@@ -133,6 +139,6 @@ def total_queue(calls: Sequence[Call], *, repeats: bool = True) -> Iterator[Anom
         if not unfinished:
             raise
     if unfinished:
-        raise Unknown(f"the drain in line {unfinished.line} did not finish, and may have taken any message")
+        raise Unknown(f"the drain in {named(unfinished.line)} did not finish, and may have taken any message")
     if not any(call.ok and (call.action == "enqueue" or call.result is not None) for call in finished):
         raise Unknown("no message went in or came out")

@@ -51,7 +51,7 @@ def cycle_anomaly(
 
 
 def order_in_words(scan: Scan, edge: Edge) -> str:
-    sentence = f"line {scan.line(edge.source)} ended before line {scan.line(edge.target)} began"
+    sentence = f"{scan.name(edge.source)} ended before {scan.name(edge.target)} began"
     if edge.kind == PROCESS:
         sentence += ", in the same process"
     return sentence
@@ -60,5 +60,5 @@ def order_in_words(scan: Scan, edge: Edge) -> str:
 def _gap(scan: Scan, edges: list[Edge]) -> Reason:
     kinds = Counter(KINDS[edge.kind] for edge in edges)
     counts = ", ".join(f"{count:,} {kind}" for kind, count in kinds.most_common())
-    ends = f"from line {scan.line(edges[0].source)} to line {scan.line(edges[-1].target)}"
+    ends = f"from {scan.name(edges[0].source)} to {scan.name(edges[-1].target)}"
     return Reason(None, f"{len(edges):,} more edges lead {ends} ({counts})")

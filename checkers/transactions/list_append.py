@@ -156,7 +156,7 @@ class ListAppend(Scan):
         if value is None:
             return ()
         if not isinstance(value, list | tuple):
-            raise ValueError(f"line {self.line(txn)}: the read of key {show(name)} is {show(value)}, and not a list")
+            raise ValueError(f"{self.name(txn)}: the read of key {show(name)} is {show(value)}, and not a list")
         return tuple(value)
 
     def _append_again(self, txn: int, key: Key, element: Any) -> None:
@@ -174,7 +174,7 @@ class ListAppend(Scan):
 
     def _report_future_read(self, txn: int, key: Key, element: Any) -> None:
         if self.wants("future-read"):
-            read = f"line {self.line(txn)} read {show(element)} in key {show(key.name)}"
+            read = f"{self.name(txn)} read {show(element)} in key {show(key.name)}"
             self.report("future-read", f"{read}, but it appended that only later", key.name, txn)
 
     def _update(self, txn: int, key: Key, read: Elements) -> None:
@@ -232,7 +232,7 @@ class ListAppend(Scan):
         self._check_elements(txn, key, longest)
         txn, first = key.forks[0]
         other = key.longest_reader()
-        problem = f"line {self.line(other)} read it as {self.show_version(key.name, key.order)}"
+        problem = f"{self.name(other)} read it as {self.show_version(key.name, key.order)}"
         self.report_read("incompatible-order", txn, key.name, first, problem, other)
 
     def _check_elements(self, txn: int, key: Key, read: Elements) -> None:
@@ -246,10 +246,10 @@ class ListAppend(Scan):
                 self.report_read("garbage-read", txn, key.name, read, f"no transaction appended {show(element)}")
             elif writer < 0:
                 failed = -writer
-                problem = f"{show(element)} is from line {self.line(failed)}, which failed"
+                problem = f"{show(element)} is from {self.name(failed)}, which failed"
                 self.report_read("G1a", txn, key.name, read, problem, failed)
             elif failed and self.ok(writer):
-                message = f"line {self.line(writer)} appended to key {show(key.name)} after line {self.line(failed)}"
+                message = f"{self.name(writer)} appended to key {show(key.name)} after {self.name(failed)}"
                 self.report("dirty-update", f"{message}, which failed", key.name, writer, failed, txn)
                 failed = NOBODY
 
@@ -282,7 +282,7 @@ class ListAppend(Scan):
             intermediate.add(version)
             if versions.get(following, never_read) < version and self.wants("reordered-appends"):
                 writer = abs(key.writers[element])
-                problem = f"line {self.line(writer)} appended {show(element)} before {show(following)}"
+                problem = f"{self.name(writer)} appended {show(element)} before {show(following)}"
                 self.report_read("reordered-appends", key.longest_reader(), key.name, key.order, problem, writer)
         if intermediate.isdisjoint(key.reads[1::2]):  # the usual case, and much faster than the loop
             return
@@ -291,7 +291,7 @@ class ListAppend(Scan):
                 continue
             writer = writers[length - 1]
             if writer not in (reader, NOBODY):
-                problem = f"line {self.line(writer)} went on to append more"
+                problem = f"{self.name(writer)} went on to append more"
                 self.report_read("G1b", reader, key.name, key.order[:length], problem, writer)
 
     def _check_lost(self, key: Key, unread: list[Append]) -> None:
@@ -318,22 +318,22 @@ class ListAppend(Scan):
     def _explain_wr(self, key: Key, index: KeyIndex, writer: int, reader: int) -> Reason:
         last_elements = (key.order[length - 1] for length in index.lengths_read[reader] if length)
         element = next(element for element in last_elements if key.writers.get(element) == writer)
-        append = f"line {self.line(writer)} appended {show(element)} to key {show(key.name)}"
-        return Reason(key.name, f"{append}, and line {self.line(reader)} read that")
+        append = f"{self.name(writer)} appended {show(element)} to key {show(key.name)}"
+        return Reason(key.name, f"{append}, and {self.name(reader)} read that")
 
     def _explain_rw(self, key: Key, index: KeyIndex, reader: int, writer: int) -> Reason:
         length = min(index.lengths_read[reader])
         missed = index.first_append_after(writer, length)
         shown = self.show_version(key.name, key.order[:length])
-        read = f"line {self.line(reader)} read key {show(key.name)} as {shown}"
-        return Reason(key.name, f"{read}, without the {show(missed)} that line {self.line(writer)} appended")
+        read = f"{self.name(reader)} read key {show(key.name)} as {shown}"
+        return Reason(key.name, f"{read}, without the {show(missed)} that {self.name(writer)} appended")
 
     def _explain_ww(self, key: Key, index: KeyIndex, first: int, second: int) -> Reason:
         length = min(index.versions[element] for element in index.appended[first] if element in index.versions)
         later = index.first_append_after(second, length)
         witness = index.first_reader(index.versions.get(later, len(key.order)))
         seen = "both" if later in index.versions else "only the first"
-        first_append = f"line {self.line(first)} appended {show(key.order[length - 1])} to key {show(key.name)}"
-        second_append = f"line {self.line(second)} appended {show(later)}"
-        proof = f"line {self.line(witness)} read {seen}"
+        first_append = f"{self.name(first)} appended {show(key.order[length - 1])} to key {show(key.name)}"
+        second_append = f"{self.name(second)} appended {show(later)}"
+        proof = f"{self.name(witness)} read {seen}"
         return Reason(key.name, f"{first_append} before {second_append}, as {proof}", [witness])

@@ -73,15 +73,54 @@ MODELS["read-atomic"] = Consistency(1, _ATOMIC | {READ_ATOMIC_RULE})
 MODELS["causal"] = Consistency(1, _ATOMIC | set(RULES))
 
 
+_LEVELS = {
+    "pl-1": "read-uncommitted",
+    "pl-2": "read-committed",
+    "pl-si": "snapshot-isolation",
+    "pl-3": "serializable",
+}
+OTHER_NAMES = {
+    **{
+        prefix + level: prefix + name
+        for prefix in ("", "strong-session-", "strong-")
+        for level, name in _LEVELS.items()
+    },
+    "pl-2.99": "repeatable-read",
+    "pl-ss": DEFAULT,
+    "conflict-serializable": "serializable",
+    "causal-cerone": "causal",
+}
+"""Elle's other names for our models, in lower case."""
+_BETWEEN = {
+    ("read-committed", "repeatable-read"): ("cursor-stability", "pl-cs"),
+    ("read-committed", "read-atomic"): ("monotonic-atomic-view",),
+    ("read-committed", "snapshot-isolation"): (
+        *("monotonic-view", "pl-2l", "monotonic-snapshot-read", "pl-msr", "consistent-view", "pl-2+"),
+        *("forward-consistent-view", "pl-fcv", "parallel-snapshot-isolation", "prefix", "rola"),
+    ),
+    ("read-committed", "serializable"): ("update-serializable", "pl-3u", "view-serializable"),
+}
+"""Elle's models that we do not decide, by a weaker and a stronger one that we do."""
+
+
 def models_named(consistency_models: str | Iterable[str]) -> list[str]:
-    """Return the names in a list, or in a string with commas.  Raises ValueError."""
+    """Return our names for those in a list, or in a string with commas.  Raises ValueError."""
     names = consistency_models
     listed = names if isinstance(names, Iterable) and not isinstance(names, str) else str(names).split(",")
-    found = [str(name).strip() for name in listed]
-    for name in found or [""]:
-        if name not in MODELS:
-            raise ValueError(f'no consistency model "{name}"; one of {", ".join(MODELS)}')
-    return found
+    return [_our_name(str(name).strip()) for name in list(listed) or [""]]
+
+
+def _our_name(given: str) -> str:
+    """In Clojure, the name is a keyword."""
+    name = given.removeprefix(":").lower()
+    name = OTHER_NAMES.get(name, name)
+    if name in MODELS:
+        return name
+    for (weaker, stronger), names in _BETWEEN.items():
+        if name in names:
+            advice = f"it is broken if {weaker} is, and holds if {stronger} does"
+            raise ValueError(f'the consistency model "{given}" is not decided here; {advice}')
+    raise ValueError(f'no consistency model "{given}"; one of {", ".join(MODELS)}')
 
 
 def ruled_out(anomalies: Collection[str]) -> tuple[list[str], list[str]]:

@@ -13,6 +13,7 @@ from collections.abc import Collection, Iterator
 from itertools import count, repeat
 from typing import Any, NamedTuple
 
+from checkers.places import named
 from checkers.transactions import list_append, rw_register
 from checkers.transactions.graph import NOBODY
 from checkers.transactions.scan import Steps, show
@@ -83,8 +84,8 @@ class ObservedRegisters(rw_register.RwRegister):
             return BadRead("garbage-read", reader, name, value, "no transaction wrote that")
         line = self.line(abs(writer))
         if writer < 0:
-            return BadRead("G1a", reader, name, value, f"that is from line {line}, which failed", (-writer,))
-        return BadRead("G1b", reader, name, value, f"line {line} went on to overwrite that", (writer,))
+            return BadRead("G1a", reader, name, value, f"that is from {named(line)}, which failed", (-writer,))
+        return BadRead("G1b", reader, name, value, f"{named(line)} went on to overwrite that", (writer,))
 
 
 class ObservedLists(list_append.ListAppend):
@@ -135,12 +136,12 @@ class ObservedLists(list_append.ListAppend):
             if writer == NOBODY:
                 yield BadRead("garbage-read", reader, key.name, value, f"no transaction appended {show(element)}")
             elif writer < 0:
-                problem = f"{show(element)} is from line {self.line(-writer)}, which failed"
+                problem = f"{show(element)} is from {self.name(-writer)}, which failed"
                 yield BadRead("G1a", reader, key.name, value, problem, (-writer,))
         for element, following in key.follows.items():
             if following in places and places[following] < places.get(element, len(value)):
                 writer = key.writers[element]
-                problem = f"line {self.line(writer)} appended {show(element)} before {show(following)}"
+                problem = f"{self.name(writer)} appended {show(element)} before {show(following)}"
                 yield BadRead("reordered-appends", reader, key.name, value, problem, (writer,))
         last_shown = [element for element in value if element in key.follows and key.follows[element] not in places]
         yield from self._unfinished(key, version, last_shown)
@@ -153,5 +154,5 @@ class ObservedLists(list_append.ListAppend):
             writer = key.writers[element]
             for reader in version.readers:
                 if reader != writer:
-                    problem = f"line {self.line(writer)} went on to append more"
+                    problem = f"{self.name(writer)} went on to append more"
                     yield BadRead("G1b", reader, key.name, version.value, problem, (writer,))

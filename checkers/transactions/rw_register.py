@@ -154,14 +154,14 @@ class RwRegister(Scan):
         if writer == NOBODY:
             self.report_read("garbage-read", readers[0], key.name, version, "no transaction wrote that")
         elif writer < 0:
-            problem = f"that is from line {self.line(-writer)}, which failed"
+            problem = f"that is from {self.name(-writer)}, which failed"
             self.report_read("G1a", readers[0], key.name, version, problem, -writer)
         elif version not in key.intermediate:
             self.graph.add(WR, [writer] * len(readers), readers, key)
             if not self.ok(writer):
                 self._confirmed_by[writer] = min(readers[0], self._confirmed_by.get(writer, readers[0]))
         elif others := [reader for reader in readers if reader != writer]:
-            problem = f"line {self.line(writer)} went on to overwrite that"
+            problem = f"{self.name(writer)} went on to overwrite that"
             self.report_read("G1b", others[0], key.name, version, problem, writer)
 
     def _overwrites(self, key: Key, order: int) -> Iterator[tuple[Any, dict[int, int], int]]:
@@ -234,7 +234,7 @@ class RwRegister(Scan):
                     yield Version(key.name, value, writer, key.readers.get(value, []))
 
     def explain(self, edge: Edge) -> Reason:
-        source, target = f"line {self.line(edge.source)}", f"line {self.line(edge.target)}"
+        source, target = self.name(edge.source), self.name(edge.target)
         if edge.kind == WR:
             key: Key = edge.about
             value = show(key.installed_by(edge.source))
@@ -249,5 +249,5 @@ class RwRegister(Scan):
             sentence += " after reading it"
         else:
             used = "wrote" if witness == writer else "read"
-            sentence += f", as line {self.line(witness)} {used} {show(version)} before {target} began"
+            sentence += f", as {self.name(witness)} {used} {show(version)} before {target} began"
         return Reason(key.name, sentence, [writer, witness])

@@ -26,6 +26,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from checkers.linear.values import Truth
+from checkers.places import all_named, named, place_data
 from checkers.transactions.cycles import EXAMPLES
 from checkers.transactions.graph import NOBODY, PROCESS, REALTIME, Edge, Graph
 from checkers.transactions.initial import IMPOSSIBLE, INITIAL_STATES, InitialRegisters
@@ -160,7 +161,7 @@ class Scan(ABC):
                         self.outcomes["info"] += 1
                         self._add_unacknowledged(line, asked, instant_before, earlier)
                         take(txn, _writes(asked))
-                        message = f"line {line} was asked {show(asked)}, but answered {show(steps)}"
+                        message = f"{named(line)} was asked {show(asked)}, but answered {show(steps)}"
                         self.report("wrong-steps", message, None, txn)
                         continue
                     steps = self._checked(steps, line)
@@ -170,19 +171,19 @@ class Scan(ABC):
                 add_end(len(texts))
                 take(txn, steps)
             except (TypeError, RecursionError):
-                raise ValueError(f"line {line}: processes, keys and written values are numbers or strings") from None
+                raise ValueError(f"{named(line)}: processes, keys and written values are numbers or strings") from None
 
     def _accept_without_invocation(self, line: int, process: Any) -> None:
         """Some files have only answers.  But a late answer to a time-out would count its transaction twice."""
         if process in self._timed_out:
-            problem = f"process {show(process)} timed out in line {self._timed_out[process]}"
-            raise ValueError(f"line {line}: completes no invocation; {problem}. Keep only one of the two lines")
+            problem = f"process {show(process)} timed out in {named(self._timed_out[process])}"
+            raise ValueError(f"{named(line)}: completes no invocation; {problem}. Keep only one of the two lines")
         self._uninvoked.append(line)
         self._time_implies_process_order = False
 
     def _count_unacknowledged(self, line: int, process: Any, kind: Any) -> None:
         if kind not in ("info", "fail"):
-            raise ValueError(f"line {line}: type is {show(kind)}; one of invoke, ok, fail, info")
+            raise ValueError(f"{named(line)}: type is {show(kind)}; one of invoke, ok, fail, info")
         self.outcomes[kind] += 1
         if kind == "info" and not self._lacks_invocation(line):
             self._timed_out[process] = line
@@ -203,12 +204,12 @@ class Scan(ABC):
             if f != "r":
                 if initial.has(key, value):
                     problem = f"key {show(key)} has {show(value)} from the start; each write needs its own value"
-                    raise ValueError(f"line {self.line(abs(txn))}: {problem}")
+                    raise ValueError(f"{self.name(abs(txn))}: {problem}")
                 translated.append((f, key, value))
             elif (version := initial.hide(key, value)) is not IMPOSSIBLE:
                 translated.append((f, key, version))
             elif self.wants("garbage-read"):
-                read = f"line {self.line(txn)} read key {show(key)} as {show(value)}"
+                read = f"{self.name(txn)} read key {show(key)} as {show(value)}"
                 self.report("garbage-read", f"{read}, but the key began as {show(initial.of(key))}", key, txn)
         self.take(txn, translated)
 
@@ -222,7 +223,7 @@ class Scan(ABC):
             return []
         if len(self._uninvoked) == self.count:
             return ["the history has no invocations, so real time was not checked"]
-        first = f"line {self._uninvoked[0]}: completes no invocation ({len(self._uninvoked):,} in all)"
+        first = f"{named(self._uninvoked[0])}: completes no invocation ({len(self._uninvoked):,} in all)"
         return [f"{first}, so real time was not checked for its beginning"]
 
     def _checked(self, steps: Any, line: int) -> Steps:
@@ -233,15 +234,15 @@ class Scan(ABC):
 
     def malformed(self, line: int, steps: Any) -> ValueError:
         form = f'a transaction is a list of steps ["{self.WRITE}", key, value] and ["r", key, result]'
-        return ValueError(f"line {line}: the value is {show(steps)}; {form}")
+        return ValueError(f"{named(line)}: the value is {show(steps)}; {form}")
 
     def repeated(self, txn: int, key: Any, value: Any) -> ValueError:
         line = self.line(abs(txn))
         problem = f"{show(value)} was written to key {show(key)} before"
         others_were_invoked = len(self._uninvoked) < abs(txn)
         if self._lacks_invocation(line) and others_were_invoked:
-            return ValueError(f"line {line}: completes no invocation; it may be a second answer, since {problem}")
-        return ValueError(f"line {line}: {problem}; each write to a key needs its own value")
+            return ValueError(f"{named(line)}: completes no invocation; it may be a second answer, since {problem}")
+        return ValueError(f"{named(line)}: {problem}; each write to a key needs its own value")
 
     def cyclic_components(self, order: int) -> list[list[Edge]]:
         """Add the edges of process order and real time, and return the components that have cycles."""
@@ -261,6 +262,9 @@ class Scan(ABC):
     def line(self, txn: int) -> int:
         return self._table[txn * _FIELDS + _LINE]
 
+    def name(self, txn: int) -> str:
+        return named(self.line(txn))
+
     def ok(self, txn: int) -> bool:
         return txn > 0 and self._table[txn * _FIELDS + _AFTER] != NOBODY
 
@@ -277,7 +281,7 @@ class Scan(ABC):
 
     def described(self, txn: int) -> dict[str, Any]:
         steps = msgspec.json.decode(self._steps[self._ends[txn - 1] : self._ends[txn]])
-        return {"line": self.line(txn), "process": plain(self.process(txn)), "steps": steps}
+        return {**place_data(self.line(txn)), "process": plain(self.process(txn)), "steps": steps}
 
     def wants(self, name: str) -> bool:
         """Whether the anomaly needs another example.  If not, it is counted here, and the caller saves the words."""
@@ -300,19 +304,19 @@ class Scan(ABC):
             self.counts["lost-write"] = 0
             self.examples["lost-write"] = []
         if self.wants("lost-write"):
-            write = f"line {self.line(writer)} wrote {show(value)} to key {show(key)} and was acknowledged"
-            read = f"line {self.line(reader)} began later and read {self.show_version(key, shown)} at the end"
+            write = f"{self.name(writer)} wrote {show(value)} to key {show(key)} and was acknowledged"
+            read = f"{self.name(reader)} began later and read {self.show_version(key, shown)} at the end"
             self.report("lost-write", f"{write}, but {read}", key, writer, reader)
 
     def report_lost_update(self, key: Any, shown: Any, first: int, second: int) -> None:
         if self.wants("lost-update"):
-            both = f"lines {self.line(first)} and {self.line(second)} both"
+            both = f"{all_named([self.line(first), self.line(second)])} both"
             read = f"read key {show(key)} as {self.show_version(key, shown)}"
             self.report("lost-update", f"{both} {read}, and both wrote to it", key, first, second)
 
     def report_read(self, name: str, txn: int, key: Any, shown: Any, problem: str, *others: int) -> None:
         if self.wants(name):
-            message = f"line {self.line(txn)} read key {show(key)} as {self.show_version(key, shown)}, but {problem}"
+            message = f"{self.name(txn)} read key {show(key)} as {self.show_version(key, shown)}, but {problem}"
             self.report(name, message, key, txn, *others)
 
 
@@ -333,7 +337,23 @@ def plain(value: Any) -> Any:
 
 
 def show(value: Any) -> str:
-    return short(value) if isinstance(value, str) else clip(short(plain(value)), 72)
+    return short(value) if isinstance(value, str) else clip(short(_with_sets(value)), 72)
+
+
+class _SetInWords(str):
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return str(self)
+
+
+def _with_sets(value: Any) -> Any:
+    """As `plain`.  But JSON would make a list of a set, so a set is written as in EDN."""
+    if isinstance(value, set | frozenset):
+        return _SetInWords(f"#{{{' '.join(sorted(map(show, value)))}}}")
+    if isinstance(value, list | tuple):
+        return [element if type(element) is int else _with_sets(element) for element in value]
+    return plain(value)
 
 
 def _repeats(steps: Any, asked: Any) -> bool:

@@ -51,10 +51,10 @@ def _proofs(order: VersionOrder, first: Precedence) -> list[tuple[Precedence, li
 
 
 def _rule_in_words(scan: Scan, precedence: Precedence, path: list[Edge]) -> str:
-    older_writer = f"line {scan.line(precedence.older.writer)}, the writer of {show(precedence.older.value)}"
+    older_writer = f"{scan.name(precedence.older.writer)}, the writer of {show(precedence.older.value)}"
     if precedence.reader != NOBODY:
-        return f"line {scan.line(precedence.reader)} read {show(precedence.newer.value)} and comes after {older_writer}"
-    newer_writer = f"line {scan.line(precedence.newer.writer)}"
+        return f"{scan.name(precedence.reader)} read {show(precedence.newer.value)} and comes after {older_writer}"
+    newer_writer = scan.name(precedence.newer.writer)
     if RW in (path[0].kind, path[-1].kind):  # under snapshot isolation, such a path allows that the two overlap
         return f"{newer_writer} cannot come before {older_writer}"
     return f"{newer_writer} comes after {older_writer}"
@@ -71,7 +71,7 @@ def _edge_in_words(scan: Scan, accesses: Accesses, edge: Edge) -> str:
     if edge.kind in (PROCESS, REALTIME):
         return order_in_words(scan, edge)
     version = edge.about
-    source, target = f"line {scan.line(edge.source)}", f"line {scan.line(edge.target)}"
+    source, target = scan.name(edge.source), scan.name(edge.target)
     key, value = f"key {show(version.key)}", scan.show_version(version.key, version.value)
     if edge.kind == WR:
         return f"{source} wrote {value} to {key}, and {target} read that"

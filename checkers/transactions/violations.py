@@ -22,6 +22,7 @@ from heapq import heappop, heappush
 from itertools import islice
 from typing import NamedTuple
 
+from checkers.places import all_named
 from checkers.transactions.causes import Causes, Link, Miss
 from checkers.transactions.cycle_words import EDGES_AT_EACH_END, EDGES_MAX, GAP
 from checkers.transactions.cycles import EXAMPLES
@@ -63,7 +64,7 @@ class Violations:
 
     def __init__(self, causes: Causes, misses: list[Miss], labels: list[int] | None) -> None:
         self._causes, self._misses, self._labels = causes, misses, labels
-        self._line = causes.scan.line
+        self._line, self._name = causes.scan.line, causes.scan.name
         self._steps = 0
 
     def anomalies(self, *, breaks_read_atomic: bool) -> list[Anomaly]:
@@ -204,7 +205,7 @@ class Violations:
                 txns.append(link.source)
                 edges.append(_edge(KINDS[link.kind], link.key, self._sentence(link, cited)))
             elif place == left_out.start:
-                ends = f"from line {self._line(link.source)} to line {self._line(links[left_out.stop].source)}"
+                ends = f"from {self._name(link.source)} to {self._name(links[left_out.stop].source)}"
                 txns.append(link.source)
                 edges.append(_edge(GAP, None, f"{len(left_out):,} more edges lead {ends}"))
         if miss is not None:
@@ -218,7 +219,7 @@ class Violations:
 
     def _sentence(self, link: Link, witnesses: list[int]) -> str:
         """Also adds the other transactions that prove the link to `witnesses`."""
-        source, target = f"line {self._line(link.source)}", f"line {self._line(link.target)}"
+        source, target = self._name(link.source), self._name(link.target)
         if link.kind == REALTIME:
             return f"{source} was acknowledged before {target}, which is a final read"
         if link.key is None or link.version is None:
@@ -229,23 +230,23 @@ class Violations:
         later = show(link.key.written[link.target])
         if link.miss is None:
             witnesses.append(link.version.readers[0])
-            return f"{write} before {target} appended {later}, as line {self._line(witnesses[-1])} read both"
+            return f"{write} before {target} appended {later}, as {self._name(witnesses[-1])} read both"
         chain = self._chain(link.miss)
         witnesses += [step.target for step in chain]
-        reader = f"line {self._line(link.miss.reader)}"
+        reader = self._name(link.miss.reader)
         return f"{write} before {target} wrote {later}, as {reader} read {later} although {self._knew(chain)}"
 
     def _knew(self, chain: list[Link]) -> str:
         """Tell in a few words why the last transaction of the chain knew the first."""
-        first = f"line {self._line(chain[0].source)}"
+        first = self._name(chain[0].source)
         if chain[0].kind == REALTIME:
             return f"it is a final read, and {first} was acknowledged"
         if len(chain) == 1:
             return f"it read from {first}" if chain[0].kind == WR else f"it follows {first} in the same process"
-        between = [str(self._line(link.source)) for link in chain[1:]]
+        between = [self._line(link.source) for link in chain[1:]]
         if len(between) > 6:
-            between[3:-3] = ["..."]
-        return f"it knew {first} through {'line' if len(between) == 1 else 'lines'} {', '.join(between)}"
+            return f"it knew {first} through {all_named(between[:3], ', ')}, ..., {all_named(between[-3:], ', ')}"
+        return f"it knew {first} through {all_named(between, ', ')}"
 
     def _write(self, key: ObservedKey, writer: int) -> str:
         verb = "appended" if self._causes.of_lists else "wrote"
@@ -254,13 +255,13 @@ class Violations:
     def _missed(self, miss: Miss) -> str:
         key = miss.key
         value = self._causes.scan.show_version(key.name, miss.version.value)
-        read = f"yet line {self._line(miss.reader)} read key {show(key.name)} as {value}"
-        writer, written = f"line {self._line(miss.writer)}", show(key.written[miss.writer])
+        read = f"yet {self._name(miss.reader)} read key {show(key.name)} as {value}"
+        writer, written = self._name(miss.writer), show(key.written[miss.writer])
         if self._causes.of_lists:
             return f"{read}, without the {written} that {writer} appended"
         if not miss.version.shown:
             return f"{read}, although {writer} wrote {written} to it"
-        return f"{read}, from line {self._line(miss.version.shown[0])}, which {writer} overwrote with {written}"
+        return f"{read}, from {self._name(miss.version.shown[0])}, which {writer} overwrote with {written}"
 
 
 def _name(chain: list[Link]) -> str:

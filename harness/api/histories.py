@@ -22,14 +22,22 @@ from checkers.history import HistoryError, gc_disabled
 from checkers.jepsen.formats import Reading, Row, decode, row
 from checkers.jepsen.invariants import INVARIANTS, each_key
 from checkers.jepsen.other_model import other_model
-from checkers.jepsen.pairing import FaultSpan, pair
-from checkers.jepsen.readings import REGISTERS, Question, answer, require_values, with_other_readings
+from checkers.jepsen.pairing import FaultSpan, Paired, pair
+from checkers.jepsen.readings import (
+    REGISTERS,
+    Question,
+    answer,
+    naming_failed_writes,
+    require_values,
+    with_other_readings,
+)
 from checkers.jepsen.streams import stream
 from checkers.linear.decide import linearizable
 from checkers.linear.initial import initial_by_key
 from checkers.linear.model import Call, Model
 from checkers.linear.models import MODELS
 from checkers.linear.values import strict
+from checkers.places import public_number
 from checkers.transactions.models import DEFAULT, WORKLOADS, models_named
 from checkers.verdict import CheckResult, LimitReached, result
 from harness.api.limits import Limits, Progress
@@ -43,6 +51,7 @@ TEXT_BYTES_MAX = 512 << 20
 SECONDS, MEMORY_MB = 60.0, 2000
 OTHER_READINGS_S = 2.0
 """The checks with other options get this time together, and a few times that of the first check."""
+EVENTS_ARE_COUNTED = "some events share a line, so they are named by their count: the file begins with event 1"
 
 History = str | os.PathLike[str] | Iterable[Mapping[str, Any]]
 
@@ -77,19 +86,20 @@ def check(
 
             require(not independent, "model", "", f"{name} has no option independent")
             transactions = Transactions(read, name, by_time=by_time, **_frozen(options))
-            return _check_transactions(transactions, limits, explain=explain, again=_can_be_read_again(history))
+            found = _check_transactions(transactions, limits, explain=explain, again=_can_be_read_again(history))
+            return _with_public_numbers(found)
 
-        def paired() -> tuple[Question, list[FaultSpan]]:
+        def paired() -> tuple[Question, Paired]:
             reading = Reading()
-            calls, faults = pair(read(reading), independent=independent, reading=reading, model=name)
-            require_values(calls, name, reading)
-            return Question(calls, name, options, reading, by_time=by_time), faults
+            pairs = pair(read(reading), independent=independent, by_time=by_time, reading=reading, model=name)
+            require_values(pairs.calls, name, reading)
+            return Question(pairs.calls, name, options, reading, by_time=by_time), pairs
 
         judge = partial(_judge, own=None if name else chosen, source=source, limits=limits)
         question, faults, found = _check_calls(paired, judge, limits, explain=explain)
         drawn = {"faults": [] if by_time and question.reading.times else faults}
         anomalies = [replace(item, data={**item.data, **drawn}) for item in found.anomalies]
-        return replace(found, anomalies=anomalies if isinstance(chosen, Model) else found.anomalies)
+        return _with_public_numbers(replace(found, anomalies=anomalies) if isinstance(chosen, Model) else found)
     except (HistoryError, ValueError) as error:
         raise BadInput(source, "", str(error) + _hint_at_model(history, name, limits)) from None
     except LimitReached:
@@ -97,6 +107,14 @@ def check(
     except MemoryError:
         pass  # the end of this block frees the memory
     return result("history", [], unknown=["the check needs more memory than this process may use"])
+
+
+def _with_public_numbers(found: CheckResult) -> CheckResult:
+    """Give the anomalies the numbers that their messages have, and say if these count events."""
+    anomalies = [replace(item, events=list(map(public_number, item.events))) for item in found.anomalies]
+    if all(new.events == old.events for new, old in zip(anomalies, found.anomalies, strict=True)):
+        return found
+    return replace(found, anomalies=anomalies, notes=[*found.notes, EVENTS_ARE_COUNTED])
 
 
 def _hint_at_model(history: History, name: str, limits: Limits) -> str:
@@ -116,7 +134,7 @@ class _Checked(NamedTuple):
 
 
 def _check_calls(
-    paired: Callable[[], tuple[Question, list[FaultSpan]]],
+    paired: Callable[[], tuple[Question, Paired]],
     judge: Callable[..., CheckResult],
     limits: Limits,
     *,
@@ -130,12 +148,14 @@ def _check_calls(
 
     def all_steps() -> _Checked:
         nonlocal checked
-        question, faults = paired()
+        question, pairs = paired()
         question, found = answer(question, partial(judge, explain=explain))
-        checked = _Checked(question, faults, found)
+        checked = _Checked(question, pairs.faults, found)
         limits.allow_at_most(OTHER_READINGS_S + 3 * limits.spent())
         limits.require_some_left()  # the checker may have caught LimitReached, which comes only once
         with_notes = with_other_readings(found, question, partial(judge, explain=False), hints=explain)
+        if explain:
+            with_notes = naming_failed_writes(with_notes, question, pairs.failed)
         return checked._replace(found=with_notes)
 
     try:

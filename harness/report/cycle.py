@@ -11,6 +11,7 @@ from textwrap import wrap
 from typing import Any
 
 from checkers.names import NO_NAMES, NodeNames
+from checkers.places import named_in_data
 from checkers.transactions.cycle_words import GAP
 from checkers.transactions.violations import MISSED
 from checkers.verdict import Anomaly
@@ -85,7 +86,7 @@ def _lines(transaction: dict[str, Any], keys: list[Any], names: NodeNames) -> It
     """Yield the text and the style of each line of a box.  A long transaction shows only its steps on `keys`."""
     process, steps = transaction["process"], transaction["steps"]
     place = f" on {names.of(transaction['node'])}" if "node" in transaction else ""  # only a run of ours names it
-    yield f"line {transaction['line']}, process {process!s:.40}{place}", "title"
+    yield f"{named_in_data(transaction)}, process {process!s:.40}{place}", "title"
     shown = steps if len(steps) <= STEPS_MAX else [step for step in steps if step[1] in keys][:STEPS_MAX]
     for function, key, value in shown:
         name, text = json.dumps(key, ensure_ascii=False), json.dumps(value, ensure_ascii=False)

@@ -12,6 +12,7 @@ from typing import Any
 from checkers.evidence.evidence import Evidence
 from checkers.jepsen.pairing import FaultSpan
 from checkers.names import NO_NAMES, NodeNames, names_in
+from checkers.places import named_in_data
 from checkers.verdict import Anomaly, CheckResult
 from harness.report.cycle import finding
 from harness.report.html import Markup, page, tag, validity
@@ -40,7 +41,7 @@ def intervals(anomaly: Anomaly, faults: Iterable[FaultSpan], names: NodeNames = 
         width = max(width, x[begin] + CHARACTER * len(what))
     for row, call in enumerate(calls):
         y, left, right = top + ROW * row, x[call["start"]], x[call.get("end", last + 1)]
-        words, process = f"{call['words']} (line {call['line']})", call["process"]
+        words, process = f"{call['words']} ({named_in_data(call)})", call["process"]
         parts += [
             tag("text", names.in_text(process) if isinstance(process, str) else f"process {process}", x=0, y=y + 34),
             tag("text", words, x=left, y=y + 18),

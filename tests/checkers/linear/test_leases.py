@@ -2,13 +2,19 @@
 
 import pytest
 
+import knhk
 from checkers.checker import Options
+from checkers.jepsen import edn
+from checkers.jepsen.export import edn_lines
 from checkers.linear import leases
 from tests.checkers.histories import Book, evidence, header
 
 
 def judged(steps):
-    """A step is a node with "a" and its token, "w" for an accepted write, "f" or "i" for another outcome, or "r"."""
+    """A step is a node with "a" and its token, "w" for an accepted write, "f" or "i" for another outcome, or "r".
+
+    The export of the run must get the same verdict.
+    """
     book, tokens = Book(header(lock="lease")), {}
     for node, step, *token in steps.split():
         node = int(node)
@@ -20,7 +26,10 @@ def judged(steps):
         else:
             sent = int(token[0]) if token else tokens[node]
             book.do("fenced-write", node, "lock", [sent, 1], {"w": "ok", "f": "fail", "i": "info"}[step])
-    found = leases.check(evidence(book.header, book.events), Options())
+    run = evidence(book.header, book.events)
+    found = leases.check(run, Options())
+    exported = knhk.check([event for _, event in edn.items("\n".join(edn_lines(run)))], "lease")
+    assert (exported.validity, exported.figures.get("anomalies")) == (found.validity, found.figures.get("anomalies"))
     return [anomaly.name for anomaly in found.anomalies] or found.validity
 
 
@@ -50,3 +59,13 @@ def test_mixed_writes_are_found_if_the_acquires_overlap_and_have_no_tokens():
     for node in (1, 0, 1):
         book.do("fenced-write", node, "lock", [None, 1])
     assert leases.check(evidence(book.header, book.events), Options()).validity == "invalid"
+
+
+@pytest.mark.parametrize(("token", "expected"), [(8, "valid"), (7, "invalid")])
+def test_a_file_may_have_several_locks_and_no_owners(token, expected):
+    events = []
+    for process, key, given in (0, "x", 7), (1, "y", 1), (2, "x", token):
+        for f, value, answer in ("acquire", None, given), ("fenced-write", [given, 0], [given, 0]):
+            events.append({"process": process, "type": "invoke", "f": f, "value": [key, value]})
+            events.append({"process": process, "type": "ok", "f": f, "value": [key, answer]})
+    assert knhk.check(events, "lease").validity == expected

@@ -99,7 +99,7 @@ def test_a_valid_verdict_that_time_contradicts_says_so():
 
 
 @pytest.mark.parametrize(
-    ("times", "message"), [((1, None), "has no `time`"), ((2, 1), "ends before it begins"), ((1, "2"), "`time` is")]
+    ("times", "message"), [((1, None), "has no `time`"), ((2, 1), "ends before it begins"), ((1, "b"), "`time` is")]
 )
 def test_by_time_needs_times(times, message):
     with pytest.raises(knhk.BadInput, match=f"line 2: .*{message}"):
