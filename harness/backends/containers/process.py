@@ -129,6 +129,10 @@ class NodeContainers(Process):
             return 0.0
         return time.monotonic() - self.started_at
 
+    def is_running(self) -> bool:
+        """Whether all containers run, and no fault has paused them or begun to end them.  It does not block."""
+        return self._wanted and not self._frozen and all(container.runs() for container in self.containers)
+
     def exit_code(self) -> int | None:
         codes = self._codes.copy()
         if failure := next(filter(None, codes), None):

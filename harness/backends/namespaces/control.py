@@ -231,10 +231,14 @@ class AdapterControl(NodeControl):
                     raise NotReady(f"node {number} ended while starting (exit {code})", process.log_tail())
             if problem is None:
                 return
-            if time.monotonic() > until:
+            if time.monotonic() > until and not self._may_need_longer(node):
                 said = f"node {node} is not ready after {seconds:g} s (start_s): {problem}"
                 raise NotReady(said, self._machines.processes[node].log_tail())
             await asyncio.sleep(ATTEMPT_EVERY_S)
+
+    def _may_need_longer(self, node: int) -> bool:
+        """Whether something else than the subject's `start_s` still gives the node time to start."""
+        return False
 
     async def _why_not_ready(self, instance: int) -> str | None:
         """Ask the client's `ready`.  Without that method, the node must answer a read or list its members."""

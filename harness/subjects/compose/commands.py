@@ -64,14 +64,20 @@ def has_commands(project: ComposeProject) -> bool:
 
 def _find_commands(project: ComposeProject, files: Sequence[Path], source: str) -> tuple[Command, ...]:
     """Return the commands of all nodes.  Raises BadInput if there is no template that can run."""
-    commands = []
-    for number, node in enumerate(project.nodes):
+    listed: dict[str, list[tuple[str, str]]] = {}
+    for container in project.in_build_order():
         try:
-            listed = _listed(_image(project, node, files), _binds(node))
+            image = _image(project, container, files)
+            if container.role:
+                listed[container.name] = _listed(image, _binds(container))
         except _UNREADABLE as error:
             problem = clip(str(getattr(error, "stderr", None) or error), 300)
-            raise BadInput(source, "", f"the test commands of {node.service} cannot be read: {problem}") from None
-        commands += [Command(template, name, number) for template, name in listed]
+            raise BadInput(source, "", f"the test commands of {container.service} cannot be read: {problem}") from None
+    commands = [
+        Command(template, name, number)
+        for number, node in enumerate(project.nodes)
+        for template, name in listed[node.name]
+    ]
     neither = f'no service has test commands in {DIRECTORY}/TEMPLATE/; add some, or name a client by adapter = "..."'
     require(bool(commands), source, "", neither)
     driven = {command.template for command in commands if command.name.startswith(DRIVERS)}

@@ -11,10 +11,12 @@ import os
 import re
 import subprocess
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 from checkers.words import clip
 from harness.subjects.compose.project import Spec
+from harness.subjects.compose.secret_values import add_values
 from harness.support.errors import BadInput, require
 
 HANDED_IN = "KNHK_COMPOSE_CONFIGS"
@@ -25,6 +27,7 @@ ERROR_CHARACTERS_MAX = 400
 NO_COMPOSE = "needs the program `docker compose`, version 2 or later; install Docker's Compose plugin"
 _WARNING = re.compile(r'time="[^"]*" level=warning|WARN\[')
 _UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set')
+_SECCOMP = re.compile(r"seccomp[=:](.+)")
 
 _configs: dict[str, Spec] = {}
 """The projects that this process has read, by their files."""
@@ -51,9 +54,8 @@ def _ask_compose(files: Sequence[Path]) -> Spec:
     for file in files:
         require(os.access(file, os.R_OK) and file.is_file(), str(file), "", "there is no such compose file")
     source = ", ".join(file.name for file in files)
-    options = [word for file in files for word in ("--file", str(file))]
     try:
-        done = _compose([*options, "config", "--format", "json"], files[0].parent)
+        done = _compose([*_options(files), "config", "--format", "json"], files[0].parent)
         if done.returncode and _compose(["version"], files[0].parent).returncode:
             raise BadInput(source, "", NO_COMPOSE)
     except OSError:
@@ -69,15 +71,38 @@ def _ask_compose(files: Sequence[Path]) -> Spec:
         raise BadInput(source, "", NO_COMPOSE) from None
     if unset := sorted(set(_UNSET.findall(done.stderr))):
         config[UNSET_VARIABLES] = unset
+    add_values(config, partial(_ask_again, files))
+    _resolve_seccomp_profiles(config, files[0].parent)
     return config
 
 
-def _compose(arguments: Sequence[str], directory: Path) -> subprocess.CompletedProcess[str]:
+def _options(files: Sequence[Path]) -> list[str]:
+    return [word for file in files for word in ("--file", str(file))]
+
+
+def _ask_again(files: Sequence[Path], options: Sequence[str], config_options: Sequence[str], text: str) -> Spec:
+    arguments = [*_options(files), *options, "config", *config_options, "--format", "json"]
+    try:
+        config: Spec = json.loads(_compose(arguments, files[0].parent, text).stdout)
+    except (OSError, subprocess.TimeoutExpired, ValueError):
+        return {}
+    return config
+
+
+def _resolve_seccomp_profiles(config: Spec, directory: Path) -> None:
+    """Compose leaves only these paths relative to the project's directory, and a run's project lies elsewhere."""
+    for service in config.get("services", {}).values():
+        for index, option in enumerate(service.get("security_opt", ())):
+            if (profile := _SECCOMP.fullmatch(option)) and (directory / profile[1]).is_file():
+                service["security_opt"][index] = f"seccomp={(directory / profile[1]).absolute()}"
+
+
+def _compose(arguments: Sequence[str], directory: Path, text: str = "") -> subprocess.CompletedProcess[str]:
     """Compose looks for `.env` in its directory, too.  The result must not depend on where the user stands."""
     return subprocess.run(
         ["docker", "compose", *arguments],
         cwd=directory,
-        stdin=subprocess.DEVNULL,
+        input=text,
         capture_output=True,
         encoding="utf-8",
         errors="replace",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from graphlib import TopologicalSorter
 from typing import Any, NamedTuple, Protocol
 
 from harness.plan.commands import Command
@@ -41,6 +42,13 @@ class ComposeProject:
 
     def of_role(self, role: str) -> list[Container]:
         return [node for node in self.nodes if node.role == role]
+
+    def in_build_order(self) -> list[Container]:
+        """Return all containers, each after those that it depends on.  Its image may be built from one of theirs."""
+        containers = (*self.nodes, *self.jobs)
+        needs = {container.service: container.spec.get("depends_on", {}) for container in containers}
+        services = list(TopologicalSorter(needs).static_order())
+        return sorted(containers, key=lambda container: services.index(container.service))
 
     def has_disks(self, nodes: Iterable[Container]) -> bool:
         return all(map(self.own_volumes, nodes))

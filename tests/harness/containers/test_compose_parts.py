@@ -1,26 +1,22 @@
 """The decisions of the compose backend that need no engine."""
 
-import asyncio
 import socket
 import struct
 from pathlib import Path
-from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
 
 from harness.backends.containers import process
 from harness.backends.containers.compose import binds
-from harness.backends.containers.compose.definitions import health_command, restart_policy
+from harness.backends.containers.compose.definitions import hostname_of, restart_policy
 from harness.backends.containers.compose.names import addresses, names
 from harness.backends.containers.compose.resolver import TYPE_A, TYPE_PTR, Zone, answer
-from harness.backends.containers.compose.start_order import StartOrder
 from harness.backends.containers.compose.storage import Storage
-from harness.backends.containers.container import Executed
 from harness.backends.containers.process import NodeContainers, RestartPolicy
 from harness.subjects.compose.project import ComposeProject, Container
 from harness.subjects.compose.refusals import check_services
-from harness.support.errors import BadInput, NotReady
+from harness.support.errors import BadInput
 
 
 def member(service, copy=1, **spec):
@@ -138,11 +134,13 @@ def test_restart_policies(spec, policy):
     assert restart_policy(spec) == policy
 
 
-def test_the_services_health_check_comes_before_its_images():
-    image = {"Healthcheck": {"Test": ["CMD", "echo", "$$"]}}
-    assert health_command({"healthcheck": {"interval": "1s"}}, image) == ["echo", "$$"]
-    assert health_command({"healthcheck": {"test": ["CMD-SHELL", "echo $$A"]}}, image) == ["/bin/sh", "-c", "echo $A"]
-    assert health_command({"healthcheck": {"disable": True}}, image) == health_command({}, {}) == []
+def test_an_image_is_built_after_those_of_the_services_that_it_depends_on():
+    nodes = [member("api", depends_on={"base": {}, "unused": {}}), member("base", depends_on={"os": {}}), member("os")]
+    assert [node.service for node in project(*nodes).in_build_order()] == ["os", "base", "api"]
+
+
+def test_a_long_name_of_a_service_gives_a_hostname_that_linux_accepts():
+    assert len(hostname_of(member("long" * 20))) == 63
 
 
 class FakeContainer:
@@ -205,34 +203,3 @@ def test_a_node_of_several_containers_crashes_as_a_whole():
     assert node.exit_code() is None
     containers[1].end(5)
     assert not containers[2].runs() and node.exit_code() == 5
-
-
-def start_all(*, checks, job_code):
-    """Start an app that needs a healthy db, and a job for which nothing waits.  Return what happened in turn."""
-    happened, started = [], {}
-    members = [member("app", depends_on={"db": {"condition": "service_healthy"}}), member("db"), member("job")]
-
-    def check(command, timeout_s):
-        happened.append(f"check {checks[0]}")
-        return Executed(checks.pop(0), "")
-
-    async def launch(number):
-        happened.append(members[number].service)
-        code = job_code if number == 2 else None
-        started[number] = Mock(containers=[Mock(execute=check)], exit_code=lambda: code, log_tail=list)
-
-    async def start():
-        services = SimpleNamespace(
-            members=members, started=started, health_command=lambda _: ["ping"], is_job=(2).__eq__
-        )
-        order = StartOrder(services, launch, start_s=60)
-        await asyncio.gather(*map(order.start, range(3)))
-
-    asyncio.run(start())
-    return [step for step in happened if step != "job"]
-
-
-def test_a_service_starts_when_its_dependency_is_healthy_and_a_failed_job_ends_the_start():
-    assert start_all(checks=[1, 0], job_code=0) == ["db", "check 1", "check 0", "app"]
-    with pytest.raises(NotReady, match=r"job-1 ended while starting \(exit 2\)"):
-        start_all(checks=[0], job_code=2)

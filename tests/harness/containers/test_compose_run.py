@@ -25,11 +25,13 @@ pytestmark = pytest.mark.containers
 OURS = {"label": f"{OWNER}={owner_mark()}"}
 TILL, CLERK_1, CLERK_2 = range(3)
 ADDRESSES = "getent ahostsv4 {} | cut -d' ' -f1 | sort -u"
+SAFE = "open $esame"
 AS_UNDER_COMPOSE = {
     "cat /proc/sys/kernel/hostname": "front-desk",
     "echo $CURRENCY": "euro",
     "echo $PRICE": "5$ each",
     "cat /run/secrets/pin": "4711",
+    "cat /run/secrets/safe": SAFE,
     "cat /hours.conf": "nine to five",
     "ls /tmp/opened": "/tmp/opened",
     "cat /proc/1/comm": "docker-init",
@@ -87,6 +89,7 @@ def shop(engine, tmp_path, monkeypatch):
     """The project's directory.  The user has a volume of the project's name for the ledger, and no image yet."""
     directory = shutil.copytree(Path(__file__).with_name("shop"), tmp_path / "shop")
     write_root(directory / "image" / "root.tar")
+    (directory / ".env").write_text(f"SHOP_SAFE='{SAFE}'\n")
     name = f"knhk-test-shop-{secrets.token_hex(4)}"
     monkeypatch.setenv("SHOP_IMAGE", name)
     monkeypatch.setenv("SHOP_LEDGER", name)
@@ -160,5 +163,6 @@ def test_a_project_runs_as_under_compose_and_faults_hit_only_its_copy(engine, sh
     assert "clerk-1 (1)" in crashes.notes[0]
     assert (cluster.path / "nodes" / "till" / "node.log").read_text().count("Serving HTTP") == 4  # each start
     assert (cluster.path / "nodes" / "jobs" / "stock-up" / "node.log").exists()
+    assert not any(b"esame" in content for content in files_of(cluster.path).values())
     assert files_of(shop) == before
     assert not engine.containers.list(all=True, filters=OURS) and not engine.volumes.list(filters=OURS)

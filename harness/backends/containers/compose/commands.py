@@ -64,6 +64,7 @@ class CommandControl(ComposeControl):
         self._threads = ThreadPoolExecutor(AT_ONCE_MAX)  # commands must not hold up the threads in which faults run
         self._kills: list[asyncio.Task[None]] = []
         """Nothing starts until these have ended."""
+        self._asked_if_ready: set[int] = set()
         machines.logs.append(COMMANDS_LOG)
 
     def _has_client(self, node: int) -> bool:
@@ -107,8 +108,15 @@ class CommandControl(ComposeControl):
             return await self._run(Command(op.object, op.action, instance))
         if op.action == READY and self._machines.runs(instance):
             await asyncio.gather(*self._kills)  # the wait for them must not take the final command's time
+            self._forget_old_pass(instance)
             return Answer("ok", await self._why_not_ready(instance) is None)
         return await super().invoke(instance, op)
+
+    def _forget_old_pass(self, node: int) -> None:
+        """A node is first asked after the heal.  A health check from before that says nothing about its recovery."""
+        if node in self._monitors and node not in self._asked_if_ready:
+            self._asked_if_ready.add(node)
+            self._monitors[node].forget_pass()
 
     async def _run(self, command: Command) -> Answer:
         until = time.monotonic() + TIME_SHARE * self._timeout_s

@@ -3,20 +3,26 @@
 An exit under a restart policy becomes the event "exited", and `checkers.service.crashes` judges it.  Many services end
 until their database is up, so an exit before the service is ready is marked as part of its start.  A service without a
 health check and without a client shows no readiness; it counts as ready when it has run for STEADY_S.
+
+The load waits for each node's health check, also if no service depends on it.  But Compose starts a project even if
+such a check never passes.  So that wait only has an end, and never fails.  If the node's client has got an answer,
+the service is up, and its first check need not wait for the interval.
 """
 
 from __future__ import annotations
 
 import asyncio
+import sys
 import time
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 from checkers.service.restarts import EXITED, STAYS_DOWN
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S
 from harness.backends.containers.compose.definitions import RESOLVER
+from harness.backends.containers.compose.health_monitor import PATIENCE_S_MAX, HealthMonitor
 from harness.backends.containers.compose.services import Services
-from harness.backends.containers.compose.start_order import StartOrder, why_unhealthy
+from harness.backends.containers.compose.start_order import StartOrder
 from harness.backends.containers.machines import ContainerMachines
 from harness.backends.containers.process import Exit
 from harness.backends.namespaces.client import ClientProcess
@@ -25,13 +31,12 @@ from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.real.hosts import for_all, together
 from harness.subjects.subject import Subject
 from harness.support.errors import NotReady
+from harness.support.output import say
 
 STEADY_S = 3.0
 """A service that has run for so long has come up."""
 LAST_TRIES = 5
 """A service stays down if it ends so often after the run, and never comes up."""
-AFTER_CHECK_S = 0.2
-"""A health check starts a process.  Without a rest, the checks would slow down the services' start."""
 RESOLV_CONF = Path("/etc/resolv.conf")
 
 
@@ -45,20 +50,58 @@ class ComposeControl(AdapterControl):
         """Whether the start is over."""
         self._came_up: set[int] = set()
         self._last_exits: dict[int, Exit] = {}
+        self._monitors: dict[int, HealthMonitor] = {}
+        self._unawaited: set[int] = set()
+        """The nodes whose health checks did not pass at the start, and so say nothing about them."""
 
     async def start(self) -> None:
         await asyncio.to_thread(self._services.serve_names)
         for node in range(self._nodes):
             await self.install(node)
-        order = StartOrder(self._services, self._launch_container, self._subject.start_s)
+        self._start_monitors()
+        order = StartOrder(self._services, self._launch_container, self._monitors, self._subject.start_s)
         steps = [partial(order.start, number) for number in range(len(self._services.members))]
         steps += [partial(self._open_client, node) for node in range(self._nodes)]
         try:
             await together(steps)
+            checked = [node for node in range(self._nodes) if node in self._monitors]
+            await for_all([node for node in checked if not self._answers_clients(node)], self._await_health)
             await self._await_cluster()
+            await for_all([node for node in checked if self._answers_clients(node)], self._await_health)
         except NotReady:
             self._refuse_unknown_job()
             raise
+
+    def _start_monitors(self) -> None:
+        for number in range(len(self._services.members)):
+            if check := self._services.health_check(number):
+                latest = partial(self._services.started.get, number)
+                self._monitors[number] = HealthMonitor(check, latest, start_s=self._subject.start_s)
+                self._monitors[number].start()
+
+    def _answers_clients(self, node: int) -> bool:
+        return node in self._clients and node not in self._idle
+
+    async def _await_health(self, node: int) -> None:
+        """Wait while a check is due within `start_s`, or within its start period.  Raises NotReady if the node ends."""
+        monitor, process = self._monitors[node], self._services.started[node]
+        if self._answers_clients(node):
+            monitor.hurry()
+        until = time.monotonic() + max(self._subject.start_s, min(monitor.check.start_period_s, PATIENCE_S_MAX))
+        while problem := monitor.health.problem():
+            process.trim_log()
+            if (code := process.exit_code()) is not None:
+                raise NotReady(f"node {node} ended while starting (exit {code})", process.log_tail())
+            keeps_ending = process.restarts and time.monotonic() > until
+            if monitor.due_at > until or monitor.health.cannot_run or keeps_ending:
+                self._unawaited.add(node)
+                service = self._services.members[node].service
+                _warn_once(f"the load does not wait longer for {service} to become healthy: {problem}")
+                return
+            await asyncio.sleep(ATTEMPT_EVERY_S)
+
+    def _may_need_longer(self, node: int) -> bool:
+        return node in self._monitors and self._monitors[node].is_starting()
 
     def _refuse_unknown_job(self) -> None:
         for node, process in self._machines.processes.copy().items():
@@ -104,16 +147,19 @@ class ComposeControl(AdapterControl):
     async def _why_not_ready(self, instance: int) -> str | None:
         if not self._services.started[instance].up_for_s():
             return "it has ended, and its restart policy starts it again"
-        if problem := await why_unhealthy(self._services, instance, awaited=False):
-            await asyncio.sleep(AFTER_CHECK_S)
+        if problem := await super()._why_not_ready(instance):
             return problem
-        return await super()._why_not_ready(instance)
+        if not self.is_up or instance not in self._monitors or instance in self._unawaited:
+            return None
+        if self._answers_clients(instance):
+            self._monitors[instance].hurry()
+        return self._monitors[instance].health.problem()
 
     def _exited(self, number: int, exit: Exit) -> None:
         if self._services.is_job(number):
             return
-        shows_readiness = number in self._clients or bool(self._services.health_command(number))
-        if shows_readiness or exit.after_s >= STEADY_S:
+        was_healthy = number in self._monitors and self._monitors[number].has_ever_passed
+        if number in self._clients or was_healthy or exit.after_s >= STEADY_S:
             self._came_up.add(number)
         is_starting = not self.is_up or number not in self._came_up
         self._last_exits[number] = exit
@@ -139,7 +185,13 @@ class ComposeControl(AdapterControl):
 
     async def stop(self) -> None:
         """A job runs only if the start has failed."""
+        await asyncio.gather(*(monitor.stop() for monitor in self._monitors.values()))
         jobs = [job for number, job in self._services.started.items() if self._services.is_job(number)]
         await asyncio.gather(*(asyncio.to_thread(job.kill) for job in jobs), return_exceptions=True)
         await super().stop()
         self._services.close()
+
+
+@cache
+def _warn_once(line: str) -> None:
+    say(line, file=sys.stderr)

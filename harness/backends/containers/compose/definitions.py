@@ -13,6 +13,7 @@ OF_THE_HOLDER = ("hostname", "domainname", "extra_hosts", "dns", "dns_search", "
 OF_THE_START = ("build", "pull_policy", "profiles", "develop", "depends_on", "restart", "scale", "deploy")
 RESOLVER = "127.0.0.11"
 """Where programs expect the resolver of a Docker network."""
+HOSTNAME_CHARACTERS_MAX = 63
 
 
 def literal(text: str) -> str:
@@ -30,7 +31,7 @@ def image_of(project: ComposeProject, container: Container) -> str:
 
 
 def hostname_of(container: Container) -> str:
-    return str(container.spec.get("hostname", container.name))
+    return str(container.spec.get("hostname", container.name[:HOSTNAME_CHARACTERS_MAX]))
 
 
 def restart_policy(spec: Spec) -> RestartPolicy:
@@ -42,18 +43,6 @@ def restart_policy(spec: Spec) -> RestartPolicy:
         return NEVER
     restarts_max = int(attempts or 0) or None
     return RestartPolicy(after_failure=True, after_success=condition != "on-failure", restarts_max=restarts_max)
-
-
-def health_command(spec: Spec, image: Spec) -> list[str]:
-    """Return the words of the service's health check, or else of its image's.  Without a check, return no words."""
-    check = spec.get("healthcheck", {})
-    if check.get("disable"):
-        return []
-    test = [literal(word) for word in check.get("test", ())] or (image.get("Healthcheck") or {}).get("Test")
-    form, *words = test or ["NONE"]
-    if form == "CMD-SHELL":
-        return [*(image.get("Shell") or ("/bin/sh", "-c")), *words]
-    return words if form == "CMD" else []
 
 
 def needs_compose_to_start(spec: Spec) -> bool:

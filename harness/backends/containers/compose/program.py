@@ -8,7 +8,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import closing
 from pathlib import Path
 
@@ -19,6 +19,7 @@ from harness.backends.containers.compose.definitions import image_of
 from harness.backends.docker.engine import connect, engine_errors
 from harness.backends.local.processes import OWNER, owner_mark
 from harness.subjects.compose.project import ComposeProject
+from harness.subjects.compose.secret_values import secrets_of
 from harness.support.errors import BadInput, HostError
 from harness.support.output import say
 from harness.support.progress import state_of
@@ -31,17 +32,28 @@ _provided: set[str] = set()
 
 
 def compose(
-    file: Path, name: str, *words: str, timeout_s: float = TIMEOUT_S, tell: Callable[[str], None] | None = None
+    file: Path,
+    name: str,
+    *words: str,
+    variables: Mapping[str, str],
+    timeout_s: float = TIMEOUT_S,
+    tell: Callable[[str], None] | None = None,
 ) -> None:
     """Run a command of Compose on the project `name`.  `tell` gets its last line each second.  Raises HostError."""
     command = ["docker", "compose", "--progress", "plain", "--project-name", name, "--file", str(file), *words]
     environment = {key: value for key, value in os.environ.items() if not key.startswith("COMPOSE_")}
-    environment[OWNER] = owner_mark()
+    environment |= {**variables, OWNER: owner_mark()}
     until = time.monotonic() + timeout_s
     with tempfile.TemporaryFile() as output, engine_errors("docker compose"):
         # Ctrl-C must not reach Compose: the engine would still finish its last container, after the clean-up.
         child = subprocess.Popen(
-            command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=environment, start_new_session=True
+            command,
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            cwd=file.parent,  # Compose would read a `.env` in the user's current directory
+            env=environment,
+            start_new_session=True,
         )
         try:
             while not _has_ended(child):
@@ -77,7 +89,7 @@ def provide_images(project: ComposeProject, source: str) -> None:
 
     Raises BadInput.  `source` is the file that its message names.
     """
-    wanted = {container.service: image_of(project, container) for container in (*project.nodes, *project.jobs)}
+    wanted = {container.service: image_of(project, container) for container in project.in_build_order()}
     if _provided.issuperset(wanted.values()):
         return
     try:
@@ -92,7 +104,7 @@ def provide_images(project: ComposeProject, source: str) -> None:
                 f"the engine has no image {image}, and the harness pulls none; run `docker compose pull {service}`"
             )
             raise BadInput(source, f"services.{service}.image", problem)
-    for image in sorted(missing):
+    for image in [image for image in builders if image in missing]:
         try:
             _build(project, builders[image], image)
         except HostError as error:
@@ -117,5 +129,14 @@ def _build(project: ComposeProject, service: str, image: str) -> None:
     say(what, file=sys.stderr)
     with tempfile.TemporaryDirectory() as directory, state_of(what, every_s=10) as show:
         file = Path(directory, "compose.json")
-        file.write_text(json.dumps(project.config))
-        compose(file, project.name, "build", service, timeout_s=BUILD_TIMEOUT_S, tell=lambda line: show(0, line))
+        secrets = secrets_of(project.config)
+        file.write_text(json.dumps(project.config | secrets.sections))
+        compose(
+            file,
+            project.name,
+            "build",
+            service,
+            variables=secrets.environment,
+            timeout_s=BUILD_TIMEOUT_S,
+            tell=lambda line: show(0, line),
+        )

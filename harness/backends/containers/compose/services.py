@@ -17,6 +17,7 @@ from typing import Any
 
 from harness.backends.containers.compose import definitions
 from harness.backends.containers.compose.definitions import escaped, hostname_of, image_of
+from harness.backends.containers.compose.health_check import HealthCheck, health_check
 from harness.backends.containers.compose.names import addresses, names
 from harness.backends.containers.compose.program import compose
 from harness.backends.containers.compose.resolver import Resolver, Zone
@@ -29,6 +30,7 @@ from harness.backends.local.assertions import VARIABLE
 from harness.backends.local.machines import LOG
 from harness.backends.real.hosts import for_all, together
 from harness.subjects.compose.project import ComposeProject, Spec
+from harness.subjects.compose.secret_values import secrets_of
 
 ASSERTIONS = "/.knhk-assertions.jsonl"
 """Where a container has the file for its assertions."""
@@ -49,6 +51,7 @@ class Services:
         machines.addresses = addresses(project, self.members)
         ips = [[address.partition("/")[0] for address in own] for own in machines.addresses]
         self.zone = Zone(names(project, self.members), ips, list(map(hostname_of, self.members)), self._runs)
+        self._secrets = secrets_of(project.config)
         self._resolver: Resolver | None = None
         self._images: list[Spec] = []
         self._holders: dict[int, Any] = {}
@@ -66,8 +69,9 @@ class Services:
     def namespace(self, number: int) -> str:
         return self._namespaces[number]
 
-    def health_command(self, number: int) -> list[str]:
-        return definitions.health_command(self.members[number].spec, self._images[number])
+    def health_check(self, number: int) -> HealthCheck | None:
+        api_version = self._machines.workshop.client.api.api_version
+        return health_check(self.members[number].spec, self._images[number], api_version=api_version)
 
     def _runs(self, number: int) -> bool:
         return number in self._containers and self._containers[number].runs()
@@ -103,8 +107,8 @@ class Services:
 
     def _write_project(self, storage: Storage) -> None:
         services = {self._key(number): self._service(number, storage) for number in range(len(self.members))}
-        kept = {key: value for key, value in self._project.config.items() if key in ("secrets", "configs")}
-        self._file.write_text(json.dumps({"services": services, "volumes": storage.volumes(), **kept}))
+        project = {"services": services, "volumes": storage.volumes(), **self._secrets.sections}
+        self._file.write_text(json.dumps(project))
 
     def _service(self, number: int, storage: Storage) -> Spec:
         member, workshop = self.members[number], self._machines.workshop
@@ -138,7 +142,7 @@ class Services:
         return self._machines.directory / "compose.json"
 
     def _compose(self, *words: str) -> None:
-        compose(self._file, self._machines.workshop.name("project"), *words)
+        compose(self._file, self._machines.workshop.name("project"), *words, variables=self._secrets.environment)
 
     def create(self, *numbers: int) -> None:
         """Make these containers, or all, but start none."""

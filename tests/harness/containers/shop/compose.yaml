@@ -21,7 +21,7 @@ services:
     extra_hosts: ["supplier:127.0.0.9"]
     env_file: till.env
     environment: { PRICE: "5$$ each" }
-    secrets: [pin]
+    secrets: [pin, safe]
     configs: [{ source: hours, target: /hours.conf }]
     post_start: [{ command: [touch, /tmp/opened] }]
     init: true
@@ -30,7 +30,7 @@ services:
     shm_size: 23m
     sysctls: { net.core.somaxconn: 321 }
     volumes: ["/usr:/usr:ro", "ledger:/ledger", "board:/board", "./prices.txt:/prices.txt", "./uploads:/uploads"]
-    healthcheck: { test: "test -e $$PWD/opened", interval: 1h }
+    healthcheck: { test: "test -e $$PWD/opened", interval: 200ms, retries: 100 }
     depends_on:
       stock-up: { condition: service_completed_successfully }
 
@@ -53,5 +53,6 @@ volumes:
   ledger: { external: true, name: "${SHOP_LEDGER}" }
 secrets:
   pin: { file: pin.txt }
+  safe: { environment: SHOP_SAFE }
 configs:
   hours: { content: nine to five }

@@ -1,5 +1,6 @@
 """Compose reads the user's files, and `init --compose` turns them into a subject that only lacks its client."""
 
+import json
 import shutil
 import subprocess
 
@@ -7,6 +8,7 @@ import pytest
 
 from harness.cli.init import init_compose
 from harness.project import find_project
+from harness.subjects.compose.secret_values import secrets_of
 from harness.subjects.compose.template import BLANK
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
@@ -24,6 +26,18 @@ services:
     pid: !reset null
   proxy: { profiles: [unused] }
 """
+WITH_SECRETS = """
+include: [vault/compose.yaml]
+services:
+  api: { image: app, secrets: [password, empty, unset], configs: [motto], security_opt: ["seccomp=calls.json"] }
+secrets:
+  password: { environment: SHOP_PASSWORD }
+  empty: { environment: SHOP_EMPTY }
+  unset: { environment: SHOP_UNSET }
+configs:
+  motto: { environment: SHOP_MOTTO }
+"""
+VAULT = "services: { vault: { image: app, secrets: [key] } }\nsecrets: { key: { environment: SHOP_KEY } }"
 
 
 @pytest.fixture
@@ -40,6 +54,25 @@ def test_further_files_variables_and_profiles_count(compose, tmp_path):
     project = read_project(tmp_path, compose='["compose.yaml", "test.yaml"]').compose_project
     assert [node.name for node in project.nodes] == ["api-1", "api-2", "debugger"]
     assert "SHOP_TOKEN is not set" in project.notes[0]
+
+
+@pytest.mark.containers
+def test_secrets_and_paths_keep_their_meaning_away_from_the_projects_directory(compose, tmp_path, monkeypatch):
+    (tmp_path / "vault").mkdir()
+    (tmp_path / "vault/compose.yaml").write_text(VAULT)
+    (tmp_path / "vault/.env").write_text("SHOP_KEY='in$cluded'\n")
+    (tmp_path / "compose.yaml").write_text(WITH_SECRETS)
+    (tmp_path / ".env").write_text("SHOP_PASSWORD='=ses$$ame\nopen'\nSHOP_EMPTY=\nSHOP_MOTTO=overruled\n")
+    (tmp_path / "calls.json").touch()
+    monkeypatch.setenv("SHOP_MOTTO", "from the shell")
+    config = read_project(tmp_path).compose_project.config
+    sections, environment = secrets_of(config)
+    entries = sections["secrets"] | sections["configs"]
+    values = {name: environment.get(entry["environment"]) for name, entry in entries.items()}
+    expected = {"password": "=ses$$ame\nopen", "key": "in$cluded", "motto": "from the shell"}
+    assert values == {**expected, "empty": "", "unset": None}
+    assert "ses$" not in json.dumps(sections)
+    assert config["services"]["api"]["security_opt"] == [f"seccomp={tmp_path}/calls.json"]
 
 
 @pytest.mark.containers
