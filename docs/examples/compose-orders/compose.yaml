@@ -19,7 +19,7 @@ services:
     volumes: ["redis-data:/data"]
     healthcheck:
       test: redis-cli ping | grep -q PONG
-      interval: 5s
+      interval: 1s
 
   migrate:
     <<: *app
@@ -34,7 +34,7 @@ services:
     ports: ["127.0.0.1:8000:8000"]
     healthcheck:
       test: [CMD, wget, -qO-, "http://127.0.0.1:8000/health"]
-      interval: 5s
+      interval: 1s
 
   worker:
     <<: *app

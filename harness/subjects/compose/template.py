@@ -22,6 +22,7 @@ compose = {compose}
 adapter = {client}
 types = ["gset"]   # what the client has: gset needs add and read; register needs write and read
 start_s = 60       # the longest wait for the services to become ready
+# deadline_s = 45  # the time to recover after the faults, 10 by default; raise it if lost work is retried later
 # jobs = ["NAME"]  # further services that run once and end, such as a migration
 
 # These roles are guesses. A role takes the load unless it has load = false.
@@ -31,6 +32,7 @@ WITH_COMMANDS = """\
 name = {name}
 compose = {compose}
 start_s = 60       # the longest wait for the services to become ready, and then for setup_complete
+# deadline_s = 45  # the time for health checks to pass after the faults, 10 by default; the final command follows
 # jobs = ["NAME"]  # further services that run once and end, such as a migration
 """
 

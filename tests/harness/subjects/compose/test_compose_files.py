@@ -110,6 +110,8 @@ def test_init_writes_its_guesses_and_a_client_that_must_be_filled_in(tmp_path, m
     fill_in(tmp_path / "client.py")
     assert "self.port = 8000\n" in (tmp_path / "client.py").read_text()
     assert "# def ready(self)" in (tmp_path / "client.py").read_text()
+    file.write_text(file.read_text().replace("# deadline_s", "deadline_s"))
+    assert read_subject(file).deadline_s == 45
     assert read_subject(file).layout == read_project(tmp_path).layout
 
 
