@@ -16,6 +16,10 @@ This checker is never invalid.  It is unknown if one of these is true:
     - A second run of a simulated program differed, so the simulator does not control all that the program does.
     - Too few operations were answered under load.
 
+A busy machine can hide a fault's effect from the harness, or keep the nodes from meeting the fault.  So a proof that
+fails while no processor was idle names that load, and outside load allows another try.  No load explains a value that
+crossed, a link that the proof calls `unaffected`, or a subject that uses no disk or no network.
+
 Complexity: O(1) an event.  Cannot see: whether a fault hit something important.
 """
 
@@ -33,7 +37,7 @@ from checkers.evidence.spans import Condition, Span
 from checkers.exposure.crossing import Shown, crossings
 from checkers.exposure.situations import reached
 from checkers.history import FaultEntry, FaultEvent
-from checkers.verdict import CheckResult, result
+from checkers.verdict import CheckResult, Doubt, result
 
 NAME = "exposure"
 BYPASSED = (
@@ -44,6 +48,10 @@ NO_DISK = "keep the data in the node's data directory (node.data), or say durabl
 NO_PEERS = "give each node its peers, and let the nodes share no file; or say networked = false in the subject's file"
 NO_EFFECT = "had no visible effect"
 POWER_LOSSES = ("lose-unsynced", "torn")
+LOAD_SHARE = 0.1
+"""A proof rests on a few looks.  So outside load for this share of the fault's time can spoil it."""
+LEAD_NS = 2_000_000_000
+"""That time begins so long before the fault, because a proof compares with what it has seen then."""
 
 
 class ExposureOptions(Options, frozen=True, kw_only=True):
@@ -63,12 +71,16 @@ class ExposureOptions(Options, frozen=True, kw_only=True):
 
 def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
     """Unknown if there is any reason, else valid.  The figures count the effects of each fault."""
-    unknown: list[str] = []
+    unknown: list[str | Doubt] = []
     notes: list[str] = []
     crossed = [] if options.services else crossings(evidence, clients_dial=options.clients_dial)
     if crossed:
         unknown.append(_crossing(crossed))
-    unknown += [str(event.evidence["fault_lost"]) for _, event in evidence.faults if "fault_lost" in event.evidence]
+    for _, event in evidence.faults:
+        if "fault_lost" in event.evidence:
+            reason = str(event.evidence["fault_lost"])
+            load = _load_during(Span(event.begun or event.t, event.t), evidence)
+            unknown.append(load.about(reason) if load else reason)
     for repeated in evidence.told("repeated"):
         difference = repeated.data.get("difference")
         if not difference:
@@ -105,7 +117,10 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
         figures["packets_lost_by_switch"] = sum(lost)
         if any(lost):
             notes.append(f"the switch itself lost {sum(lost)} packets, beside the faults")
-    if crossed or any(map(_may_be_bypassed, faults)):
+    suspects = list(filter(_may_be_bypassed, faults))
+    if any(fault.load and fault.entry.effects.network == "blocked" for fault in suspects):
+        figures["bypassed"] = True  # no anomaly may rest on a cut without a proof
+    if crossed or any(fault.load is None for fault in suspects):
         figures["bypassed"] = True
         if unknown:
             unknown.insert(0, BYPASSED)
@@ -120,9 +135,18 @@ def _faults_of(evidence: Evidence) -> list[_Fault]:
     return [_Fault(entry, evidence, silent=silent, unused=unused) for entry in evidence.header.faults]
 
 
-def _judge_faults(faults: list[_Fault], evidence: Evidence, options: ExposureOptions) -> tuple[list[str], list[str]]:
+def _load_during(fault: Span, evidence: Evidence) -> Doubt | None:
+    when = Span(max(0, fault.begin - LEAD_NS), fault.end)
+    load = evidence.starvation(when, share=LOAD_SHARE)
+    return load if load and load.load == "outside" else evidence.starvation(when)
+
+
+def _judge_faults(
+    faults: list[_Fault], evidence: Evidence, options: ExposureOptions
+) -> tuple[list[str | Doubt], list[str]]:
     """Return the reasons for an unknown verdict, and the notes.  Only a required fault gives a reason."""
-    unknown, notes = [], []
+    unknown: list[str | Doubt] = []
+    notes = []
     unheard = evidence.reach.unheard()
     for fault in faults:
         entry = fault.entry
@@ -139,6 +163,8 @@ def _judge_faults(faults: list[_Fault], evidence: Evidence, options: ExposureOpt
             notes.append(f"required {name}: {problem}")
         elif options.services and fault.met_no_message:
             notes.append(f"{name}: in force, but no node used its links")
+        elif fault.load:
+            unknown.append(fault.load.about(f"required {name}: {problem}"))
         else:
             unknown.append(f"required {name}: {problem}")
     return unknown, notes
@@ -215,6 +241,17 @@ class _Fault:
         self.impossible = self._stages["lifted"].evidence.get("skipped") if "lifted" in self._stages else None
         """Why the backend could not carry out the fault, as it found only during the run."""
         self.missed = self._missed(silent, len(evidence.header.nodes))
+        self.load = self._load(evidence)
+        """The load that may be why the fault has no proof."""
+
+    def _load(self, evidence: Evidence) -> Doubt | None:
+        is_refuted = any(event.evidence.get("unaffected") for event in self._events)
+        if not evidence.starved or is_refuted or self.missed or self.impossible or not self._events:
+            return None
+        if self.problem() is None:
+            return None
+        first, last = self._events[0], self._events[-1]
+        return _load_during(Span(first.begun or first.t, last.t), evidence)
 
     def _missed(self, silent: set[int], nodes: int) -> str | None:
         """A message if the fault hit only disks or links that the subject does not use."""

@@ -8,6 +8,10 @@ answer are not counted.
 Another fault can hide the effect: a cut link has no round trip, and a dead node reports nothing.  So the links are
 observed at intervals, and such a link is judged by the times when the effect could show.
 
+A busy machine can hide the effect, too: it lengthens the round trip before the fault, and delays each report.  But it
+cannot make an echo pass a cut, or return sooner than the added latency allows.  Links with such an echo are counted as
+`unaffected`.  Without any, `checkers.exposure` blames a failed proof on the load, if there was some.
+
 One case is not detected: a link that bypasses the relay, and whose echoes come less often than the fault lasts.
 """
 
@@ -17,12 +21,12 @@ import asyncio
 import time
 from collections import Counter
 from collections.abc import Awaitable, Callable
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from faults.fault import Proof
 from faults.kinds.cut import Cut
 from faults.kinds.kind import LinksFault
-from faults.kinds.link import Link
+from faults.kinds.link import SHARE_SEEN, Link
 from faults.toxiproxy import ToxiproxyServer
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.interference import Edge, Interference
@@ -34,6 +38,16 @@ LOOK_EVERY_S = 0.2
 EARLY_LOOKS, EARLY_LOOK_EVERY_S = 4, 0.5
 REDIAL_NS = 1_000_000_000
 """A link needs this long to carry data again after another fault has blocked it."""
+IN_FLIGHT_NS = 500_000_000
+"""A node that has answered under the fault has read the echoes from before the fault so much later."""
+
+
+class _Report(NamedTuple):
+    """What a node has said about a link, at some time between `asked_ns` and `answered_ns`."""
+
+    figures: dict[str, Any]
+    asked_ns: int
+    answered_ns: int
 
 
 class LinkProof(Protocol):
@@ -94,6 +108,8 @@ class ObservedProof:
         self._hidden_ns: dict[Edge, int] = {}  # when another fault last hid this one
         self._shown: dict[Edge, bool | None] = {}
         self._visible_ns: dict[Edge, int] = {}  # for how long the fault could show, at the look in `_shown`
+        self._first: dict[Edge, _Report] = {}  # under the fault
+        self._unaffected: set[Edge] = set()
 
     async def begin(self) -> None:
         """Observe every link without the fault.  Wait a little for links that are still being dialled."""
@@ -129,7 +145,12 @@ class ObservedProof:
             if isinstance(trip, int) and trip > 0:
                 known[link] = min(trip, known.get(link, trip))
 
+    def note_in_force(self) -> None:
+        """Count the fault's time from now.  A busy relay needs long to confirm it, and passes echoes until then."""
+        self._begun_ns = time.monotonic_ns()
+
     async def watch(self) -> None:
+        self.note_in_force()
         while True:
             await asyncio.sleep(LOOK_EVERY_S)
             await self._look()
@@ -139,7 +160,11 @@ class ObservedProof:
         await self._look()
         shown = [found for found in map(self._result, self._fault.links) if found is not None]
         meant = self._fault.shows_on(len(shown))
-        return {"bites": sum(shown), "bit": min(sum(shown), meant), "of": meant, "links": len(self._fault.links)}
+        proof: Proof = {"bites": sum(shown), "bit": min(sum(shown), meant), "of": meant}
+        proof["links"] = len(self._fault.links)
+        if unaffected := [link for link in self._unaffected if self._result(link) is False]:
+            proof["unaffected"] = len(unaffected)
+        return proof
 
     def _result(self, link: Edge) -> bool | None:
         """Return whether the link showed the fault.  None if the link cannot tell."""
@@ -162,15 +187,34 @@ class ObservedProof:
         now_ns = time.monotonic_ns()
         visible = [link for link in self._fault.links if not self._is_hidden(link)]
         reports = await self._links()
+        answered_ns = time.monotonic_ns()
         for link in visible:
             if self._is_hidden(link):
                 continue
-            visible_ns = now_ns - self._hidden_ns.get(link, self._begun_ns)
+            if reports[link] and link not in self._shared:
+                self._note_whether_unaffected(link, _Report(reports[link], now_ns, answered_ns))
+            visible_ns = now_ns - max(self._hidden_ns.get(link, 0), self._begun_ns)
             shown = self._shows(link, reports[link], visible_ns)
             # A round trip lags behind the other faults, so it does not refute an earlier one.
             proven = isinstance(self._fault, Link) and self._shown.get(link)
             if link not in self._shared or (shown is not None and not proven):
                 self._shown[link], self._visible_ns[link] = shown, visible_ns
+
+    def _note_whether_unaffected(self, link: Edge, report: _Report) -> None:
+        """Only an echo counts that was sent and received while the fault was surely in force."""
+        first = self._first.setdefault(link, report)
+        echo_age_ns, trip_ns = report.figures.get("last_echo_ns"), report.figures.get("round_trip_ns")
+        if not isinstance(echo_age_ns, int):
+            return
+        on_its_way_ns = IN_FLIGHT_NS + 2 * self._others.latency_ns(self._fault, link)
+        after_first_ns = report.asked_ns - echo_age_ns - first.answered_ns
+        if not isinstance(self._fault, Link):
+            if after_first_ns > on_its_way_ns:
+                self._unaffected.add(link)
+        elif isinstance(trip_ns, int) and trip_ns != first.figures.get("round_trip_ns"):
+            least_ns = (self._fault.latency_ms - self._fault.jitter_ms) * 1e6
+            if after_first_ns > on_its_way_ns + trip_ns and trip_ns < SHARE_SEEN * least_ns:
+                self._unaffected.add(link)
 
     def _shows(self, link: Edge, report: dict[str, Any], visible_ns: int) -> bool | None:
         before = self._before[link]

@@ -33,7 +33,7 @@ from harness.plan.campaign import campaign_from
 from harness.plan.custom import workload_named
 from harness.plan.plan import PlannedOperation
 from harness.run.clients import ANSWERED_FALSE
-from harness.run.execution import Result, execute
+from harness.run.execution import Result, execute, until_decided
 from harness.run.store import NODES as NODES_FOLDER
 from harness.run.store import RunDirectory
 from harness.subjects.adapter.adapter import NO_CAS
@@ -340,9 +340,13 @@ class _Check:
             plan = replace(plan, operations=(*plan.operations, *asked))
         if reasons := plan_obstacles(plan, where.backend, subject):
             raise RunBroken("; ".join(reasons))
-        directory = RunDirectory.in_store(self._store, NAME, 0)
-        self.logs = directory.path
-        return execute(plan, backend=where.backend, subject=subject, directory=directory)
+
+        def run() -> Result:
+            directory = RunDirectory.in_store(self._store, NAME, 0)
+            self.logs = directory.path
+            return execute(plan, backend=where.backend, subject=subject, directory=directory)
+
+        return until_decided(run) if plan.faults else run()  # outside load may hide the effect of a fault
 
 
 def _writer(run: Result) -> int:

@@ -40,6 +40,7 @@ async def cut(mesh: Mesh) -> str:
     proof = ObservedProof(CUT, mesh.hosts.control.agents(), lambda node: mesh.get(node, "/status"))
     await proof.begin()
     async with mesh.cut():
+        proof.note_in_force()
         crossed = await asyncio.gather(*(_crosses(mesh, source, "cut", CUT_S) for source in BOTH))
         seen = await proof.evidence()
     came = "a write crossed while the relay let nothing pass"

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from checkers.exposure.exposure import BYPASSED
-from checkers.history import FaultEntry
+from checkers.history import FaultEntry, NodeEvent
 from tests.checkers.histories import Book, header
 
 
@@ -58,6 +58,58 @@ def test_a_cut_that_shows_on_some_links_only_says_what_may_be_wrong():
     found = book.judge("exposure", writes_min=0, reads_min=0)
     assert found.validity == "unknown"
     assert found.notes == [BYPASSED, "required fault f0 (cut 0 from 1): had an effect on only 1 of 2 links"]
+
+
+SECOND = 10**9
+LINKS = {"links": ((0, 1), (1, 0))}
+
+
+def on_a_busy_machine(kind, targets, proof, *, busy_s=(8, 14), own=False):
+    """A fault from second 10 to 14, which ends with `proof`."""
+    book = Book(header(s="gset", faults=[FaultEntry("f0", kind, True, kind, **targets)]))
+    book.phase("load")
+    book.at = 10 * SECOND
+    book.fault("f0", "injected")
+    book.at = 14 * SECOND
+    book.fault("f0", "lifted", **proof)
+    begin, end = busy_s
+    data = {"for_ns": (end - begin) * SECOND, "own": own}
+    book.events.append(NodeEvent(node=0, name="starved", monotonic=0, wall=0, t=end * SECOND, data=data))
+    return book
+
+
+def judged(book):
+    return book.judge("exposure", writes_min=0, reads_min=0)
+
+
+FAILED_PROOFS = {
+    "latency over TCP": ("link", LINKS, {"bites": 1, "bit": 1, "of": 2}),
+    "cut over TCP": ("cut", LINKS, {"bites": 0, "bit": 0, "of": 2}),
+    "counts of a relay or the switch": ("cut", LINKS, {"bites": 0}),
+    "clock": ("skew", {"nodes": (0,)}, {"bites": 0, "bit": 0, "of": 1}),
+    "clock after a restart": ("kill", {"nodes": (0,)}, {"bites": 1, "fault_lost": "its clock did not show"}),
+    "twins": ("twins", {"nodes": (0,)}, {"bites": 1, "writes_each": 0}),
+}
+
+
+@pytest.mark.parametrize("fault", FAILED_PROOFS.values(), ids=FAILED_PROOFS)
+def test_a_proof_that_fails_beside_outside_load_names_the_load(fault):
+    found = judged(on_a_busy_machine(*fault))
+    assert (found.validity, found.load) == ("unknown", "outside")
+    assert ["no idle processor" in note for note in found.notes] == [True]
+    assert judged(on_a_busy_machine(*fault, own=True)).load == "own"
+    long_before = judged(on_a_busy_machine(*fault, busy_s=(0, 7)))
+    assert (long_before.validity, long_before.load) == ("unknown", None)
+
+
+def test_load_is_no_reason_if_the_proof_holds():
+    assert judged(on_a_busy_machine("cut", LINKS, {"bites": 2, "bit": 2, "of": 2})).validity == "valid"
+
+
+@pytest.mark.parametrize("kind", ["cut", "link"])
+def test_no_load_explains_a_link_on_which_data_passed_the_fault(kind):
+    found = judged(on_a_busy_machine(kind, LINKS, {"bites": 0, "bit": 0, "of": 2, "unaffected": 1}))
+    assert (found.notes[0], found.load) == (BYPASSED, None)
 
 
 def lying(cut_first, *, liar=2, apart=(2,)):

@@ -139,3 +139,43 @@ def test_a_fault_is_judged_by_the_times_when_no_other_hides_it(monkeypatch, faul
         others.in_force = {other: OTHERS[other]} if other in OTHERS else {}
         result = asyncio.run(observed.evidence() if step else observed.begin())
     assert (result["bit"], result["of"]) == found
+
+
+def watched(monkeypatch, fault, before, looks, *, confirmed_s=0.0):
+    """The proof of `fault`, which the relay confirms after `confirmed_s`.  `looks` has what all links say, by time."""
+    clock, told = [0], [before]
+    monkeypatch.setattr(proof.time, "monotonic_ns", lambda: clock[0])
+
+    async def status(node):
+        return {"peers": [{"agent": str(b), **told[0]} for a, b in LINKS if a == node]}
+
+    async def run():
+        observed = ObservedProof(fault, ["0", "1", "2"], status)
+        await observed.begin()
+        clock[0] = int(confirmed_s * S)
+        observed.note_in_force()
+        for at_s, told[0] in looks.items():
+            clock[0] = int(at_s * S)
+            found = await observed.evidence()
+        return found["bit"], found.get("unaffected", 0)
+
+    return asyncio.run(run())
+
+
+def test_echoes_pass_until_a_busy_relay_has_confirmed_the_cut(monkeypatch):
+    assert watched(monkeypatch, Cut(links=LINKS), peer(0.1), {4: peer(2.6)}, confirmed_s=1.5) == (4, 0)
+
+
+CUT, SLOW = Cut(links=LINKS), Link(links=LINKS, latency_ms=30)
+NOT_PROVEN = {
+    "a late node read an old echo": (CUT, peer(0.1), {2: peer(0.1), 4: peer(2.1)}, 0),
+    "echoes pass the cut": (CUT, peer(0.1), {2: peer(0.1), 4: peer(0.1)}, 4),
+    "slow before": (SLOW, peer(0.1, trip_ms=90), {1: peer(0.1, trip_ms=35), 4: peer(0.1, trip_ms=40)}, 0),
+    "no new round trip": (SLOW, peer(0.1), {1: peer(0.1), 4: peer(0.1)}, 0),
+    "faster than the latency": (SLOW, peer(0.1), {1: peer(0.1), 4: peer(0.1, trip_ms=2)}, 4),
+}
+
+
+@pytest.mark.parametrize(("fault", "before", "looks", "unaffected"), NOT_PROVEN.values(), ids=NOT_PROVEN)
+def test_a_link_is_unaffected_only_if_no_load_could_explain_its_echoes(monkeypatch, fault, before, looks, unaffected):
+    assert watched(monkeypatch, fault, before, looks) == (0, unaffected)
