@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from checkers.jepsen.keys import is_pair
 from checkers.linear.explain import show
-from checkers.linear.leases import ACQUIRE, NOT_TESTED, RELEASE, WRITE, Lock, too_few_holders
+from checkers.linear.holds import ACQUIRE, NOT_TESTED, RELEASE, WRITE, Lock, too_few_holders
 from checkers.linear.model import Call, UnknownAction
 from checkers.places import named
 from checkers.verdict import Anomaly, Unknown

@@ -1,0 +1,136 @@
+"""The holds of one lock, and the anomalies among them.  `checkers.linear.leases` states the rules.
+
+Runs and files share this module.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+from itertools import accumulate, pairwise
+from operator import attrgetter
+from typing import Any
+
+from checkers.calls import Call
+from checkers.verdict import Anomaly
+from checkers.words import short
+
+ACQUIRE, WRITE, RELEASE = "acquire", "fenced-write", "release"
+STALE_HOLDER, STALE_TOKEN = "stale-holder", "stale-token"
+NOT_TESTED = "no holder tried to write after it had lost its lock, so fencing was not tested"
+
+
+@dataclass(eq=False)
+class _Hold:
+    """`writes` are the accepted ones, and `tried` all."""
+
+    acquire: Call
+    place: str
+    writes: list[Call] = field(default_factory=list)
+    tried: list[Call] = field(default_factory=list)
+
+    @property
+    def token(self) -> int | None:
+        return self.acquire.result if type(self.acquire.result) is int else None
+
+    def __str__(self) -> str:
+        token = "" if self.acquire.result is None else f", token {short(self.acquire.result)}"
+        return f"owner {short(self.acquire.value)} ({self.place}{token})"
+
+
+_Bound = Callable[[_Hold], float | None]
+_ORDERS: tuple[tuple[_Bound, _Bound], ...] = (
+    (lambda hold: hold.acquire.end, lambda hold: hold.acquire.start),
+    (lambda hold: hold.writes[0].end, lambda hold: hold.writes[0].start),
+    (attrgetter("token"), attrgetter("token")),
+)
+"""Pairs (end, begin).  A hold is later than another if its begin is greater than the other's end."""
+
+
+class Lock:
+    """The holds of one lock, from its calls in a run or in a file.  The failed calls are among them, and are not `ok`.
+
+    `place_of` tells a message where an acquire was.  `strays` are the accepted writes that belong to no hold.
+    """
+
+    def __init__(self, calls: Iterable[Call], place_of: Callable[[Call], str]) -> None:
+        self._holds: list[_Hold] = []
+        self.strays: list[Call] = []
+        current: dict[Any, _Hold] = {}
+        for call in calls:
+            if call.action == ACQUIRE and call.ok:
+                current[call.process] = _Hold(call, place_of(call))
+                self._holds.append(current[call.process])
+            elif call.action == RELEASE:
+                current.pop(call.process, None)
+            elif call.action == WRITE:
+                self._add_write(call, current.get(call.process))
+        self._holds.sort(key=lambda hold: hold.acquire.end)
+
+    def _add_write(self, write: Call, hold: _Hold | None) -> None:
+        """A write counts only with the token of its client's hold, because shrinking may delete the write's acquire."""
+        if hold is not None and _token_of(write) == [hold.acquire.result]:
+            hold.tried.append(write)
+            if write.ok:
+                hold.writes.append(write)
+        elif write.ok:
+            self.strays.append(write)
+
+    def anomalies(self) -> list[Anomaly]:
+        return [*_stale_holders([hold for hold in self._holds if hold.writes]), *_stale_tokens(self._holds)]
+
+    def writers(self) -> int:
+        return sum(bool(hold.writes) for hold in self._holds)
+
+    def late_writes(self) -> int:
+        """Count the writes that began after the next holder had acquired."""
+        pairs = pairwise(self._holds)
+        return sum(write.start > following.acquire.end for hold, following in pairs for write in hold.tried)
+
+
+def too_few_holders(writers: int) -> list[str]:
+    """The reason for unknown, if there is one."""
+    return [f"{writers} holders have written, at least 2 are needed"] if writers < 2 else []
+
+
+def _token_of(write: Call) -> list[object]:
+    return list(write.value[:1]) if isinstance(write.value, list | tuple) else []
+
+
+def _stale_holders(holds: list[_Hold]) -> Iterator[Anomaly]:
+    stale: dict[_Hold, _Hold] = {}
+    for end, begin in _ORDERS:
+        known = sorted((hold for hold in holds if begin(hold) is not None), key=lambda hold: hold.writes[0].end)
+        times = [hold.writes[0].end for hold in known]
+        latest = _running_max(known, begin)
+        for hold in known:
+            before = bisect_left(times, hold.writes[-1].start)
+            if before and (begin(latest[before - 1]) or 0) > (end(hold) or 0):
+                stale.setdefault(hold, latest[before - 1])
+    for hold, later in stale.items():
+        first = later.writes[0]
+        write = next(write for write in hold.writes if write.start > first.end)
+        message = f"a write of {hold} was accepted after a write of the later holder, {later}"
+        cited = {hold.acquire.line, hold.writes[0].line, later.acquire.line, first.line, write.line}
+        yield Anomaly(STALE_HOLDER, message, sorted(cited))
+
+
+def _stale_tokens(holds: list[_Hold]) -> Iterator[Anomaly]:
+    """An owner that acquires its own lock again may get the same token."""
+    numbered = [hold for hold in holds if hold.token is not None]
+    times = [hold.acquire.end for hold in numbered]
+    greatest = _running_max(numbered, attrgetter("token"))
+    for hold in numbered:
+        if before := bisect_left(times, hold.acquire.start):
+            old, new = greatest[before - 1].acquire, hold.acquire
+            if new.result < old.result or (new.result == old.result and new.value != old.value):
+                message = f"{hold} acquired after {greatest[before - 1]}, and its token is not greater"
+                yield Anomaly(STALE_TOKEN, message, [old.line, new.line])
+
+
+def _running_max(holds: list[_Hold], key: _Bound) -> list[_Hold]:
+    def greater(best: _Hold, hold: _Hold) -> _Hold:
+        return hold if (key(hold) or 0) > (key(best) or 0) else best
+
+    return list(accumulate(holds, greater))
