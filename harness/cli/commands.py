@@ -218,6 +218,9 @@ def show(path: Path, *, event: int | None) -> int:
     small = path / SMALLEST / HISTORY
     shown = small if small.is_file() else whole
     history, verdict = _judged(shown)
+    if shown == small and not failing_anomalies(verdict):  # earlier versions have stored such runs
+        shown = whole
+        history, verdict = _judged(shown)
     header = history.header
     record({**run_record(history, verdict), "run": shown.parent})
     say(f"{header.campaign} seed {header.seed}: {verdict.validity}")

@@ -99,9 +99,11 @@ def _lines_with_numbers(plan: Plan, run: EventWords | None, cited: Collection[in
 def final_lines(run: EventWords, cited: Collection[int]) -> list[str]:
     """Return the end of a schedule whose anomaly cites reads after the heal: the last of them, with their results.
 
-    The reads with which the observer waits for equal nodes count, too.  They are no steps of the plan either.
+    The reads with which the observer waits for equal nodes count, too, and so do its requests after the final reads.
+    They are no steps of the plan either.
     """
-    cited_operations = [op for op in run.evidence.operations if op.number in cited or op.invoked_at in cited]
+    operations = (*run.evidence.operations, *run.evidence.recovery)
+    cited_operations = [op for op in operations if op.number in cited or op.invoked_at in cited]
     finals = [op for op in cited_operations if op.final or op.process.startswith(OBSERVER)]
     reads = [f"        {run.say(op.number)}" for op in finals if op.object][-CITED_SHOWN:]
     return ["    then the heal and the final reads", *reads] if finals else []

@@ -31,7 +31,7 @@ from harness.search.cuts import Cut, cuts_of
 from harness.search.neighbours import BUDGETS, DEADLINES
 from harness.search.pool import Pool, end_pools
 from harness.search.room import ClusterSlot, Room, read_machine
-from harness.search.target import Target, checker_of, judged_only_for
+from harness.search.target import Target, checker_of, judged_only_for, needs_recovery
 from harness.support.errors import BadInput
 
 TRIES = 2
@@ -61,7 +61,8 @@ class RealShrinker:
         stored: Result | None = None,
         jobs: int | None = None,
     ) -> None:
-        self.plan = self._original = judged_only_for(plan, target)
+        with_recovery = stored is None or needs_recovery(stored, target)
+        self.plan = self._original = judged_only_for(plan, target, with_recovery=with_recovery)
         self.shown: Result | None = None
         self.runs = 0
         self.finished = False

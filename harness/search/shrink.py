@@ -32,6 +32,7 @@ from harness.explain.leaders import with_changes_only, with_questions
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import SHRINK_BADLY, size
 from harness.fit.fit import SIMULATOR, Where
+from harness.plan.campaign import Expect
 from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan, encode_plan
 from harness.run.execution import Result, execute
@@ -39,7 +40,7 @@ from harness.search import clues, simpler
 from harness.search.certain_links import with_one_certain_link
 from harness.search.other_leader import with_other_leaders
 from harness.search.simpler import LOAD_NS_MIN as LOAD_NS_MIN
-from harness.search.target import WITH_A_CAUSE, Target, judged_only_for, leading_anomaly
+from harness.search.target import WITH_A_CAUSE, Target, judged_only_for, leading_anomaly, needs_recovery
 from harness.support.errors import BadInput
 
 T = TypeVar("T")
@@ -63,8 +64,8 @@ ASK_EVERY_NS = 10 * MILLISECOND
 class Shrinker:
     """Makes `plan` smaller, so that a run of it still shows the anomaly `target`.  `runs` counts the runs.
 
-    Only the checker that finds `target` judges, and the plan keeps no other.  `stored` is a run of `plan`.
-    It saves runs, because it has the cause and the time of the anomaly.
+    The plan keeps only the checker that finds `target`, unless the anomaly needs the requests of another.  `stored` is
+    a run of `plan`.  It saves runs, because it has the cause and the time of the anomaly.
     """
 
     def __init__(
@@ -76,10 +77,11 @@ class Shrinker:
         budget_s: float = BUDGET_S,
         stored: Result | None = None,
     ) -> None:
-        self.plan = judged_only_for(plan, target)
+        self.plan = judged_only_for(plan, target, with_recovery=stored is not None and needs_recovery(stored, target))
         self.target = target
         self.runs = 0
         self.finished = False
+        self._whole = plan
         self._where = where
         self._run_of_plan = stored
         self._longest_s = 0.0
@@ -96,6 +98,8 @@ class Shrinker:
         """
         if self.target.startswith(AT_ANY_TIME):
             self._end_at_heal()
+        if not self._begin_with_anomaly():
+            return
         before = None
         while before != self.plan:
             before = self.plan
@@ -106,6 +110,19 @@ class Shrinker:
                     self.plan = candidate
                 yield size(self.plan)
         self.finished = True
+
+    def _begin_with_anomaly(self) -> bool:
+        """Put back what the anomaly needs of the whole plan's checks.  Return False if even that plan does not show it.
+
+        Some checks cause requests.  For example, only a request after the final reads may get a repeated id.
+        """
+        with_recovery = judged_only_for(self._whole, self.target, with_recovery=True)
+        for fuller in (with_recovery, replace(self._whole, expect=Expect())):
+            if self.target in failing_anomalies(self._run.verdict):
+                return True
+            if fuller != self.plan:
+                self.plan, self._run_of_plan = fuller, None
+        return self.target in failing_anomalies(self._run.verdict)
 
     def _round(self) -> Iterator[Plan]:
         """Yield the candidates of all passes.  The passes that remove the most for one run come first."""

@@ -2,6 +2,8 @@
 
 A failure on real nodes is searched in the simulator, if it shows there, or else on real nodes, if the caller asks for
 that.  The search ends when nothing can be left out, when its time is over, or when it is interrupted.
+
+A run is kept as the smallest only if its own verdict has the anomaly.
 """
 
 from __future__ import annotations
@@ -114,8 +116,6 @@ def find_smallest(
     smallest = shrink(plan, target, where, beside, budget_s)
     if smallest is None:
         return None
-    if target not in failing_anomalies(smallest.outcome.verdict):  # something outlives a run, such as a module's cache
-        return None
     if smallest.path is not None and not smallest.finished:
         with suppress(OSError):
             (smallest.path / UNFINISHED).touch()
@@ -142,12 +142,21 @@ def _shrink_in_simulator(
         stored = _stored_run(plan, beside)
     shrinker = Shrinker(plan, target, where=where, budget_s=budget_s, stored=stored)
     _run_with_progress(shrinker, plan)
-    directory = _emptied(beside)
     smallest_plan = shrinker.with_leaders()
-    outcome = execute(
-        smallest_plan, backend=where.backend, subject=where.subject, directory=directory, repeat=not shrinker.is_late
-    )
-    return Smallest(target, outcome, shrinker.runs, directory.path if directory else None, shrinker.finished)
+    directory = _emptied(beside)
+    path = directory.path if directory else None
+    is_shown = False
+    try:
+        repeat = not shrinker.is_late
+        outcome = execute(
+            smallest_plan, backend=where.backend, subject=where.subject, directory=directory, repeat=repeat
+        )
+        # This run can differ from the search's if something outlives a run, such as a module's cache.
+        is_shown = target in failing_anomalies(outcome.verdict)
+    finally:
+        if path is not None and not is_shown:
+            rmtree(path, ignore_errors=True)
+    return Smallest(target, outcome, shrinker.runs, path, shrinker.finished) if is_shown else None
 
 
 def _shrink_on_real_nodes(

@@ -10,12 +10,14 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from checkers.service import recovery
 from checkers.verdict import Anomaly, Verdict
 from harness.explain.leaders import without_questions
 from harness.explain.render import causes, failing_anomalies
 from harness.plan.campaign import Expect
 from harness.plan.check import check_plan
 from harness.plan.plan import Plan
+from harness.run.execution import Result
 from harness.search.clues import anomalies_named
 from harness.support.errors import BadInput
 
@@ -57,10 +59,25 @@ def checker_of(name: str) -> str:
     return name.partition("/")[0]
 
 
-def judged_only_for(plan: Plan, name: str) -> Plan:
-    """Return the plan with which a search begins: only the checker of the anomaly `name` judges it."""
-    checks = tuple(check for check in plan.checks if check.name == checker_of(name))
+def judged_only_for(plan: Plan, name: str, *, with_recovery: bool = False) -> Plan:
+    """Return the plan with which a search begins: only the checker of the anomaly `name` judges it.
+
+    The requests after the final reads go with the check `recovery`, unless `with_recovery` keeps that check, too.
+    """
+    kept = {checker_of(name), recovery.NAME} if with_recovery else {checker_of(name)}
+    checks = tuple(check for check in plan.checks if check.name in kept)
     return replace(without_questions(plan), checks=checks, expect=Expect())
+
+
+def needs_recovery(run: Result, name: str) -> bool:
+    """Return whether the run may owe the anomaly `name` to its requests after the final reads."""
+    first_line = min((op.invoked_at for op in run.evidence.recovery), default=None)
+    if first_line is None:
+        return False
+    last_lines = [max(anomaly.events, default=first_line) for anomaly in anomalies_named(run.verdict, name)]
+    if name.startswith(WITH_A_CAUSE):  # the earlier ones may have another cause
+        return any(line >= first_line for line in last_lines)
+    return all(line >= first_line for line in last_lines)
 
 
 def leading_anomaly(verdict: Verdict, name: str) -> Anomaly | None:
