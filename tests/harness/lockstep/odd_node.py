@@ -40,6 +40,8 @@ def go_wrong():
         counter = Path(sys.argv[2])
         counter.write_text(counter.read_text() + ".")
         send(peers[0], type="fact", size=counter.stat().st_size)
+    elif WAY == "logs":
+        print("x" * 2_000_000, file=sys.stderr)
     elif WAY == "large":
         send(peers[0], type="large", padding="x" * 300_000)
     elif WAY == "stored":

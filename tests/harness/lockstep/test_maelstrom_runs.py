@@ -73,6 +73,14 @@ def test_a_storm_is_invalid_and_names_its_message(tmp_path):
     assert storm.name == "storm" and storm.data["sample"] == "storm number=0"
 
 
+def test_a_large_log_is_no_storm(tmp_path):
+    small_budget = WorkBudget(reserve=1000, per_second=1000, per_operation=0)
+    plan = replace(run_odd(tmp_path, "fine").plan, work=small_budget)
+    run = execute(plan, subject=read_subject(odd_subject(tmp_path, "logs")))
+    assert run.verdict.validity == "valid"
+    assert any(line.startswith("xxx") for line in log_of(run, 0))
+
+
 def test_what_virtual_time_cannot_follow_is_unknown_and_its_processor_time_counts(tmp_path):
     of_others = processor_time() - time.process_time()
     run = run_odd(tmp_path, "escapes")

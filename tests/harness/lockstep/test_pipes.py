@@ -29,3 +29,17 @@ def test_a_program_may_print_in_bursts_but_not_without_ever_waiting(tmp_path, mo
     assert run_script(tmp_path, bursts) == (["oops"] * 1200, ["exit code 0"])
     with pytest.raises(Stuck, match="never waits; a sample: oops"):
         run_script(tmp_path, "exec >&2; while true; do echo oops; done")
+
+
+def test_a_long_burst_of_log_lines_is_not_refused_and_takes_little_virtual_time(tmp_path, monkeypatch):
+    monkeypatch.setattr(pipes, "FLOOD_TURNS", 3)
+    now = "date +%s%N"
+    log, endings = run_script(tmp_path, f"exec >&2; {now}; for line in $(seq 5000); do echo oops; done; {now}")
+    assert len(log) == 5002 and endings == ["exit code 0"]
+    assert int(log[-1]) - int(log[0]) < 50_000_000
+
+
+def test_a_log_has_a_limit(tmp_path, monkeypatch):
+    monkeypatch.setattr(pipes, "LOG_BYTES_MAX", 10)
+    with pytest.raises(Stuck, match="GiB to its standard error"):
+        run_script(tmp_path, "while true; do echo oops >&2; sleep 1; done")

@@ -4,11 +4,14 @@ import json
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 import knhk
 from harness.backends.registry import BACKENDS, obstacle_unless_named
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
+from harness.plan.work import WorkBudget
 from harness.report.stored import read_messages
+from harness.run.execution import execute
 from harness.subjects.subject import default_backend, read_subject
 from harness.support.errors import BadInput
 from tests.harness.lockstep.odd_subject import lives_of, needs_virtual_time
@@ -89,3 +92,10 @@ def test_real_nodes_stay_the_default(tmp_path):
     assert default_backend(subject, of_project=True) == "local"
     assert BACKENDS["sim"].setup_obstacle(subject) is None
     assert obstacle_unless_named("sim", subject) == "tiny runs in virtual time only with --backend sim"
+
+
+def test_a_large_log_is_no_storm(tmp_path):
+    small_budget = WorkBudget(reserve=5000, per_second=5000, per_operation=0)
+    plan = replace(run_tiny(tmp_path, "correct").plan, work=small_budget)
+    run = execute(plan, backend="sim", subject=read_subject(tiny_subject(tmp_path, "logs")))
+    assert run.verdict.validity == "valid"

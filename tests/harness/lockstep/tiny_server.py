@@ -22,6 +22,8 @@ def add(element):
     os.write(journal, f"{element}\n".encode())
     if way not in ("unsynced", "o-sync"):
         os.fdatasync(journal)
+    if way == "logs":
+        print("x" * 2_000_000, file=sys.stderr)
     elements.add(element)
 
 

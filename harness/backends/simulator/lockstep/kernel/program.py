@@ -29,6 +29,11 @@ TURN_CALLS = 256
 """After so many held calls at one time, the program must rest.  Otherwise a loop of calls would stop the clock."""
 REST_MIN_NS, REST_MAX_NS = 250 * MICROSECOND, 16 * MILLISECOND
 """The rest doubles while the program stays busy, so that an endless loop costs few calls a virtual second."""
+LOG_LINES_MIN, LOGGING_TURNS_MAX = 32, 2000
+"""A turn that logs so many lines is no idle loop, so the rest does not double, for up to so many turns without a wait.
+
+Otherwise a program that logs much would fall ever further behind its load, which it does not on Linux.
+"""
 LEAD_MAX_NS = 50 * MICROSECOND
 """If readings have moved the program's clock further than this ahead, its output waits until the loop is there too."""
 CALLERS_ERRORS = (errno.EBADF, errno.EFAULT, errno.EINVAL)
@@ -62,6 +67,7 @@ class Program:
         self._is_paused = self._is_settling = self._is_dead = False
         self._wakeups: list[int] = []  # a heap with the times of our events in the loop
         self._rest_ns = REST_MIN_NS
+        self._lines_logged = self._logging_turns = 0
         self._tree = Tree(*spawn(launch, make_filter(self._handlers)), random)
         self._scheduler = self._tree.scheduler
         try:
@@ -94,6 +100,10 @@ class Program:
         """In `on_idle`, whether the program has stopped only because its turn is over."""
         return bool(self._scheduler.ready)
 
+    def note_log(self, text: str) -> None:
+        """In `on_idle`, call this with what the program has written to its log."""
+        self._lines_logged += text.count("\n")
+
     def pause(self) -> None:
         """Its clocks go on, as those of a stopped process do."""
         self._is_paused = True
@@ -120,6 +130,7 @@ class Program:
         scheduler.wake_due()
         self._wake_others()
         turn_ends_at = self.held_calls + TURN_CALLS
+        self._lines_logged = 0
         while True:
             self._run_ready(turn_ends_at)
             if tree.ending is not None:
@@ -132,16 +143,22 @@ class Program:
             if self._is_dead or self._is_paused:
                 return
             if scheduler.ready:
-                self._wake_at(now + self._rest_ns)
-                self._rest_ns = min(2 * self._rest_ns, REST_MAX_NS)
+                self._rest(now)
                 break
             scheduler.wake_satisfied()  # `on_idle` may have emptied a full pipe, or given input
             if not scheduler.ready:
-                self._rest_ns = REST_MIN_NS
+                self._rest_ns, self._logging_turns = REST_MIN_NS, 0
                 break
         deadline = scheduler.next_deadline()
         if deadline is not None:
             self._wake_at(deadline)
+
+    def _rest(self, now: int) -> None:
+        self._wake_at(now + self._rest_ns)
+        if self._lines_logged >= LOG_LINES_MIN and self._logging_turns < LOGGING_TURNS_MAX:
+            self._logging_turns += 1
+        else:
+            self._rest_ns = min(2 * self._rest_ns, REST_MAX_NS)
 
     def _run_ready(self, turn_ends_at: int) -> None:
         tree, ready, handlers = self._tree, self._scheduler.ready, self._handlers

@@ -25,6 +25,10 @@ FLOOD_TURNS = 200
 
 It is not called invalid, since a correct program may have more work than its turns allow.
 """
+LOG_TURNS_A_TURN = 10
+"""So many turns that only write to standard error count as one.  A correct program may log a large state."""
+LOG_BYTES_MAX = 8 << 30
+"""A program that logs more in one life is refused for the same reason.  Its log is no work, and so never a storm."""
 
 
 class Listener(Protocol):
@@ -48,7 +52,8 @@ class PipedProgram:
         self._loop = loop
         self._listener = listener
         self.lines = Lines()
-        self._flooded_turns = 0
+        self._flooded_turns = 0.0
+        self._sent_bytes = self._log_bytes = 0
 
     def start(self, command: list[str], directory: Path, random: Random) -> None:
         their_input, self._input = os.pipe()
@@ -76,12 +81,17 @@ class PipedProgram:
             self.program.settle()
 
     def _on_idle(self) -> None:
+        sent_before = self._sent_bytes
         last_piece = self._take_output()
         self._fill_input()
         if self.program is None or not self.program.is_busy:
             self._flooded_turns = 0
-        elif last_piece:
+        elif self._sent_bytes > sent_before:
             self._flooded_turns += 1
+        elif last_piece:
+            self._flooded_turns += 1 / LOG_TURNS_A_TURN
+        if self._log_bytes > LOG_BYTES_MAX:
+            raise Stuck(f"the program has written more than {LOG_BYTES_MAX >> 30} GiB to its standard error")
         if self._flooded_turns > FLOOD_TURNS:
             sample = shown(last_piece.strip().partition(b"\n")[0])
             raise Stuck(f"the program prints without end and never waits; a sample: {sample}")
@@ -103,12 +113,16 @@ class PipedProgram:
         while self.program is not None and (readable := self._poller.poll(0)):
             descriptor, _ = readable[0]
             piece = os.read(descriptor, READ_BYTES)
-            self._loop.events += len(piece) >> KIB_BITS
             if not piece:
                 self._poller.unregister(descriptor)
             elif descriptor == self._errors:
-                self._listener.logged(piece.decode(errors="replace"))
+                text = piece.decode(errors="replace")
+                self._log_bytes += len(piece)
+                self.program.note_log(text)
+                self._listener.logged(text)
             else:
+                self._loop.events += len(piece) >> KIB_BITS
+                self._sent_bytes += len(piece)
                 self._split_lines(piece)
         return piece
 

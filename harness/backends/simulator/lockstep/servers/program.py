@@ -97,6 +97,7 @@ class NodeProgram:
             while data := os.read(self._output, CHUNK_BYTES):
                 text = data.decode(errors="replace")
                 self._machine.log.write(PRINT, text, self._machine.loop.now)
+                self.supervised.note_log(text)
                 self._tail = (self._tail + text)[-TAIL_CHARACTERS:]
 
     def catch_up(self) -> None:
