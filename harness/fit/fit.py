@@ -43,7 +43,13 @@ from harness.fit.commands import with_command_load
 from harness.fit.fitting import Fitting
 from harness.fit.opening import for_each_type, in_bursts, is_dense
 from harness.fit.pace import for_restarts
-from harness.fit.promises import with_protocol_checks, with_quiet_end, within_promises, without_slow_disks
+from harness.fit.promises import (
+    with_log_groups,
+    with_protocol_checks,
+    with_quiet_end,
+    within_promises,
+    without_slow_disks,
+)
 from harness.fit.roles import Unfit, in_words, onto_roles
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport
 from harness.plan.claim import wiped_by
@@ -124,6 +130,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     plan = replace(plan, faults=tuple(within_promises(planned, subject) for planned in plan.faults))
     plan = with_protocol_checks(plan, subject)
     plan = with_quiet_end(plan, subject)
+    plan = with_log_groups(plan)
     plan = without_slow_disks(plan, subject)
     if not subject.claims_durability:
         plan = with_spared_disks(plan, subject, can_lose_power=_can_do("kill-lose-unsynced", plan, where))

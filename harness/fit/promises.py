@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from checkers.values.log import WITH_COMMITS
 from faults.kinds.link import Link
 from faults.planned import PlannedFault
 from harness.backends.simulator.disk import SYNC_NS_MAX
 from harness.fit.claims import with_services, with_stale_reads
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan, Quiet
+from harness.subjects.maelstrom.logs import groups_of
 from harness.subjects.maelstrom.workloads import NAMES
 from harness.subjects.subject import Subject
 
@@ -50,3 +52,9 @@ def with_quiet_end(plan: Plan, subject: Subject) -> Plan:
         return plan
     quiet = Quiet(for_ns=max(QUIET_NS, plan.deadline.total_ns), rereads_ns=workload.rereads_s * SECOND)
     return replace(plan, quiet=quiet)
+
+
+def with_log_groups(plan: Plan) -> Plan:
+    """Let a request to a Maelstrom program name several logs."""
+    logs = [entry.name for entry in plan.objects if entry.workload == WITH_COMMITS]
+    return replace(plan, log_groups=groups_of(logs))

@@ -161,7 +161,10 @@ def wrong_field(operation: PlannedOperation, types: dict[str, str], plan: Plan) 
         if operation.value is not None:
             return "value", f'"{action}" has none'
     elif not argument.fits(operation.value):
-        return "value", argument.rule
+        # A stand-in may allow more, as a delta of 0 for a Maelstrom program.
+        entry = next(entry for entry in plan.objects if entry.name == name)
+        if not workload_of(entry).writes[action].fits(operation.value):
+            return "value", argument.rule
     return None
 
 

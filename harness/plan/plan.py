@@ -230,6 +230,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """The directories with the modules that the plan names.  It is empty if the plan names none."""
     roles: tuple[Role, ...] = ()
     """The subject's roles with their nodes.  It is empty if the campaign chooses the number of nodes."""
+    log_groups: tuple[tuple[str, ...], ...] = ()
+    """The logs that one request to a Maelstrom program names together."""
     commands: Commands | None = None
     """The first and the final test command, if the load consists of test commands."""
 

@@ -143,7 +143,8 @@ class MaelstromControl(NodeControl):
         except OSError as error:
             self._machines.shortage.blame(error)
             raise HostError(f"{command[0]} cannot be started: {error.strerror}") from None
-        shell = Shell(self._subject.maelstrom_workload, node, self._nodes, life=self._starts[node])
+        workload = self._subject.maelstrom_workload
+        shell = Shell(workload, node, self._nodes, life=self._starts[node], log_groups=self._plan.log_groups)
         self._starts[node] += 1
         life = self._lives[node] = _Life(program, shell)
         asyncio.get_running_loop().call_later(HOLD_SECONDS, life.stop_holding)

@@ -25,14 +25,14 @@ SKEWING, PAIRS = 0.3, ((3, 4), (5, 6))
 """This share of transactions reads a pair of slots, and writes one of them.  Random steps seldom show write skew."""
 KEYS_PER_FINAL_READ = 32
 UNWRITTEN = 0
-"""No load writes this key.  A read of it shows that a node serves."""
+"""Only the load of a Maelstrom program writes this key.  A read of it shows that a node serves."""
 
 
 def transactions(write: str, *, reads_first: float = 0.0) -> Workload:
     """Return the workload whose writing step is `write`.  A share `reads_first` of these steps follow a read."""
     return Workload(
         operations=partial(_operations, write, reads_first),
-        arrange=_with_keys,
+        arrange=with_keys,
         reads=(),
         only_reads=lambda _action, steps: isinstance(steps, list) and all(map(_is_read, steps)),
         final_reads=((TXN, [[READ, UNWRITTEN, None]]),),
@@ -69,7 +69,7 @@ def _operations(
         yield TXN, steps, None
 
 
-def _with_keys(operations: Sequence[tuple[str, Any]], numbers: Iterator[int]) -> Iterator[Any]:
+def with_keys(operations: Sequence[tuple[str, Any]], numbers: Iterator[int]) -> Iterator[Any]:
     keys: defaultdict[int, int] = defaultdict(numbers.__next__)
     writes: Counter[int] = Counter()
     for _, steps in operations:

@@ -15,18 +15,20 @@ from __future__ import annotations
 
 import re
 from collections import Counter, deque
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass
 from itertools import count
 from math import ceil, sqrt
 from typing import Any, NamedTuple
 
 from checkers.cost.traffic import COUNTS as COUNTS
 from checkers.cost.traffic import OF_CLIENTS, OF_SERVERS, TO_PEERS
+from harness.subjects.maelstrom.conversations import Conversation, Memory, Operation, Request
 from harness.subjects.maelstrom.messages import Body, Message, as_text, body_of, line_of, parse
 from harness.subjects.maelstrom.messages import ProtocolBroken as ProtocolBroken
 from harness.subjects.maelstrom.replies import ErrorReply, MalformedReply, checked
 from harness.subjects.maelstrom.services import ADDRESSES
-from harness.subjects.maelstrom.workloads import NAMES, Conversation, Memory, Operation, Request
+from harness.subjects.maelstrom.workloads import NAMES
 
 OPEN_MAX = 10_000
 """So many requests may wait for the start, and so many for a reply.  The clients of older ones have long given up."""
@@ -79,8 +81,8 @@ Effect = ToProgram | ToPeer | ToService | ToClient | Reply
 class _Client:
     address: str
     is_of_load: bool
+    memory: Memory
     last_msg_id: int = 0
-    memory: Memory = field(default_factory=dict)
 
 
 class _Open(NamedTuple):
@@ -111,13 +113,16 @@ def grid(nodes: int) -> dict[str, list[str]]:
 
 
 class Shell:
-    """`workload` is Maelstrom's name.  `life` is the number of the node's earlier starts."""
+    """`workload` is Maelstrom's name.  `life` counts the node's earlier starts.  `log_groups` is the plan's."""
 
-    def __init__(self, workload: str, node: int, nodes: int, life: int = 0) -> None:
+    def __init__(
+        self, workload: str, node: int, nodes: int, life: int = 0, log_groups: Sequence[Sequence[str]] = ()
+    ) -> None:
         self.ready = False
         self.awaits = "init"
         """The request of the start that has no reply yet; "" when the program is ready."""
         self._name = workload
+        self._log_groups = log_groups
         self._workload = NAMES[workload]
         self._node = node
         self._address = address_of(node)
@@ -190,7 +195,7 @@ class Shell:
         return {name: counts[name] for name in (OF_SERVERS, OF_CLIENTS, TO_PEERS)}
 
     def _new_client(self, *, is_of_load: bool) -> _Client:
-        client = _Client(f"c{self._next_client}", is_of_load)
+        client = _Client(f"c{self._next_client}", is_of_load, Memory(self._log_groups))
         self._next_client += len(self._peers)
         return client
 

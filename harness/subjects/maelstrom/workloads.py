@@ -1,55 +1,23 @@
 """Maelstrom's ten workloads: which of our types each one is, and which requests carry out an operation.
 
-An operation is a conversation: a generator that yields each request, gets its reply, and returns the result.  An error
-or a malformed reply is raised inside it.  `harness.plan.workloads.maelstrom` plans the operations and their values.
+`harness.plan.workloads.maelstrom` plans the operations and their values.  `logs` has the requests of `kafka`.
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Mapping
 from functools import partial
-from typing import Any, NamedTuple, Protocol
-from zlib import crc32
+from typing import Any, NamedTuple
 
 from checkers.transactions.models import DEFAULT
 from checkers.values.log_entries import COMMIT, COMMITTED, POLL, READ, SEND
 from harness.plan.campaign import Takes
 from harness.plan.workloads.maelstrom import stand_in_for
 from harness.plan.workloads.workload import Integer
-from harness.subjects.maelstrom.messages import Body, as_text
+from harness.subjects.maelstrom import logs
+from harness.subjects.maelstrom.conversations import Action, Conversation, Memory, Operation, Request, key_of
+from harness.subjects.maelstrom.messages import as_text
 from harness.subjects.maelstrom.replies import NO_SUCH_KEY, ErrorReply, MalformedReply
-
-ENTRIES_MAX = 1_000_000
-KEYS_PER_WORKLOAD = 1000
-_PLANNED_NAME = re.compile(r"(?:register|log)(\d{1,3})(?:-(\d{1,3}))?")
-
-
-class Operation(Protocol):
-    """The fields of `harness.backends.backend.Op` that matter here."""
-
-    @property
-    def object(self) -> str: ...
-    @property
-    def action(self) -> str: ...
-    @property
-    def value(self) -> Any: ...
-    @property
-    def client(self) -> str: ...
-
-
-class Request(NamedTuple):
-    """`reply` has the type of each field of the reply."""
-
-    type: str
-    fields: Mapping[str, Any] = {}
-    reply: Mapping[str, Any] = {}
-
-
-Conversation = Generator[Request, Body, Any]
-Memory = dict[str, Any]
-"""What one client keeps from one operation to the next."""
-Action = Callable[[Operation, Memory], Conversation]
 
 
 class MaelstromWorkload(NamedTuple):
@@ -70,16 +38,6 @@ def stand_ins(name: str, consistency: str) -> dict[str, str]:
     type = NAMES[name].type
     stand_in = stand_in_for(type, consistency or DEFAULT)
     return {type: stand_in} if stand_in else {}
-
-
-def key_of(name: str) -> int:
-    """Return the key of an object.  All nodes must agree on it, so it depends on the name alone.
-
-    The objects that a plan has named get small keys: "register0" is 0, "register0-2" is 2, "register1" is 1000.
-    """
-    if planned := _PLANNED_NAME.fullmatch(name):
-        return int(planned[1]) * KEYS_PER_WORKLOAD + int(planned[2] or 0)
-    return KEYS_PER_WORKLOAD**2 + crc32(name.encode()) // 4
 
 
 def _echo(op: Operation, _memory: Memory) -> Conversation:
@@ -139,56 +97,6 @@ def _transaction(read_shape: Any, op: Operation, _memory: Memory) -> Conversatio
     return steps
 
 
-def _log_key(op: Operation) -> str:
-    """Maelstrom's keys are numbers in strings, and programs rely on that to choose a key's owner."""
-    return str(key_of(op.object))
-
-
-def _send(op: Operation, _memory: Memory) -> Conversation:
-    reply = yield Request("send", {"key": _log_key(op), "msg": op.value}, {"offset": Integer})
-    return reply["offset"]
-
-
-def _entries_from(key: str, offset: int) -> Conversation:
-    shape = dict[str, list[tuple[Integer, Any]] | None] | None
-    reply = yield Request("poll", {"offsets": {key: offset}}, {"msgs": shape})
-    return (reply["msgs"] or {}).get(key) or []
-
-
-def _poll(op: Operation, _memory: Memory) -> Conversation:
-    return _entries_from(_log_key(op), op.value or 0)
-
-
-def _read_log(op: Operation, memory: Memory) -> Conversation:
-    """Poll until nothing more comes.
-
-    A poll may return a single entry, so one pass over a long log can take longer than a client waits.  The client's
-    next read therefore goes on where this one has got to, as a consumer does.
-    """
-    key = _log_key(op)
-    entries = memory.setdefault(key, [])
-    while len(entries) < ENTRIES_MAX:
-        known = len(entries)
-        cursor = entries[-1][0] + 1 if entries else 0
-        page = yield from _entries_from(key, cursor)
-        if len(entries) != known:  # an earlier read of the client is still under way, and was quicker
-            continue
-        if not page or page[-1][0] < cursor:  # the checker reports entries before the cursor
-            return [*entries, *page]
-        entries += page
-    raise MalformedReply(f"poll_ok has returned more than {ENTRIES_MAX:,} entries of one log")
-
-
-def _commit(op: Operation, _memory: Memory) -> Conversation:
-    yield Request("commit_offsets", {"offsets": {_log_key(op): op.value}})
-
-
-def _committed(op: Operation, _memory: Memory) -> Conversation:
-    key = _log_key(op)
-    reply = yield Request("list_committed_offsets", {"keys": [key]}, {"offsets": dict[str, Integer] | None})
-    return (reply["offsets"] or {}).get(key)
-
-
 _WITH_KEYS: tuple[Takes, ...] = ("objects", "integers")
 _GROWING_COUNTER: dict[str, Action] = {"increment": partial(_add_delta, 1), "read": _read_counter}
 
@@ -213,7 +121,7 @@ NAMES: dict[str, MaelstromWorkload] = {
     "lin-kv": MaelstromWorkload("register", {"read": _read_register, "write": _write, "cas": _cas}, _WITH_KEYS),
     "kafka": MaelstromWorkload(
         "log",
-        {SEND: _send, POLL: _poll, READ: _read_log, COMMIT: _commit, COMMITTED: _committed},
+        {SEND: logs.send, POLL: logs.poll, READ: logs.read, COMMIT: logs.commit, COMMITTED: logs.committed},
         _WITH_KEYS,
         has_final_reads=True,
         rereads_s=10,

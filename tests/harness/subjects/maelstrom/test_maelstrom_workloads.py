@@ -10,6 +10,7 @@ from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.plan.compiler import compile_campaign
 from harness.plan.custom import object_of, workload_named, workload_of
 from harness.run.recovery import FIRST_VALUE
+from harness.subjects.maelstrom.conversations import Memory
 from harness.subjects.maelstrom.workloads import NAMES, stand_ins
 
 
@@ -49,7 +50,7 @@ def test_all_requests_have_small_values(name, consistency):
     actions, numbers, deltas = set(), [], set()
     for object, action, value in all_operations(planned(name, consistency)):
         actions.add(action)
-        fields = dict(next(NAMES[name].actions[action](Op(object, "", action, value), {})).fields)
+        fields = dict(next(NAMES[name].actions[action](Op(object, "", action, value), Memory())).fields)
         deltas.add(fields.pop("delta", 0))
         assert None not in fields.values()
         json.loads(json.dumps(fields), parse_int=lambda text: numbers.append(int(text)))

@@ -6,9 +6,9 @@ import pytest
 
 from harness.backends.backend import Op
 from harness.subjects.maelstrom import shell as shells
+from harness.subjects.maelstrom.conversations import key_of
 from harness.subjects.maelstrom.services import Services
 from harness.subjects.maelstrom.shell import ProtocolBroken, Reply, Shell, ToClient, ToPeer, ToProgram, ToService, grid
-from harness.subjects.maelstrom.workloads import key_of
 
 
 def message(effects):

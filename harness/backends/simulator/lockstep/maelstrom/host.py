@@ -45,7 +45,8 @@ class Life:
     """
 
     def __init__(self, host: MaelstromHost, mesh: MaelstromMesh, random: Random, earlier_lives: int) -> None:
-        self.shell = Shell(mesh.subject.maelstrom_workload, host.number, len(mesh.agents), earlier_lives)
+        workload = mesh.subject.maelstrom_workload
+        self.shell = Shell(workload, host.number, len(mesh.agents), earlier_lives, mesh.plan.log_groups)
         self.pipes = PipedProgram(mesh.backend.loop, self)
         self._host = host
         self._mesh = mesh
