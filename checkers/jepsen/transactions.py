@@ -32,8 +32,8 @@ Source = Callable[[Reading], Iterable[Row]]
 """Reads the history from its beginning."""
 ACTIONS = ("txn", "read", "write", "r", "w", "append")
 """Any other action is a transaction only if its value looks like one."""
-VALID_AGAIN_MAX = 20_000
-"""A valid history of more transactions is not judged again by time, which would triple the time of a usual check."""
+JUDGED_AGAIN_MAX = 20_000
+"""A history of more transactions is not judged again for a hint, which would triple the time of its check."""
 _OUT_OF_ORDER = "`time` contradicts the order of the lines"
 
 
@@ -64,7 +64,7 @@ class Transactions:
 
     def hints(self, found: CheckResult, reading: Reading) -> list[str]:
         """Judge the other readings, and return a note for each that changes the verdict."""
-        if found.validity == "valid" and found.figures["transactions"] > VALID_AGAIN_MAX:
+        if found.figures["transactions"] > JUDGED_AGAIN_MAX:
             return self.doubts(found, reading)
         notes = []
         doubts_time = self._doubts_time(found, reading)

@@ -17,7 +17,7 @@ A register's answer says that a writer commits before the version's.  A writer i
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from operator import itemgetter
 from typing import Any, NamedTuple
 
@@ -42,8 +42,15 @@ class Question(NamedTuple):
 def known_writers(causes: Causes, questions: Iterable[Question]) -> Iterator[Miss]:
     width = max(STRIP_MIN, len(causes.order) // STRIPS + 1)
     strips: dict[int, list[Question]] = {}
+    written_in: dict[Any, set[int]] = {}
     for question in questions:
-        for start in range(question.low - question.low % width, question.high, width):
+        starts: Collection[int] = range(question.low - question.low % width, question.high, width)
+        if len(starts) > 2:  # a very stale read; its key may have been written only for a short time
+            key = question.key
+            if key.name not in written_in:
+                written_in[key.name] = {causes.rank[writer] // width * width for writer in key.written}
+            starts = written_in[key.name].intersection(starts)
+        for start in starts:
             strips.setdefault(start, []).append(question)
     for start, asked in sorted(strips.items()):
         asked.sort(key=itemgetter(0))

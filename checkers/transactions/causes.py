@@ -7,9 +7,10 @@ is one process.  A transaction without an answer is the cause of no later one in
 from __future__ import annotations
 
 from array import array
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
+from copy import copy
 from itertools import pairwise
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from checkers.transactions.graph import NOBODY, PROCESS, WR, WW, components
 from checkers.transactions.observations import Observations, ObservedKey, Version
@@ -28,13 +29,11 @@ class Miss(NamedTuple):
 
 
 class Link(NamedTuple):
-    """Why `source` commits before `target`.  `kind` is that of an edge.  A ww link of a register rests on a miss."""
+    """`source` commits before `target`.  `kind` is that of an edge.  A ww link of a register rests on a miss."""
 
     source: int
     target: int
     kind: int
-    key: ObservedKey | None = None
-    version: Version | None = None
     miss: Miss | None = None
 
 
@@ -53,11 +52,30 @@ class Causes:
         self._sources, self._targets = array("i", self.earlier), array("i", txns)
         for key in self.keys:
             self._add_edges(key)
+        self._put_in_order()
 
+    def _put_in_order(self) -> None:
         labels = self.components([])
-        self.is_acyclic = -min(labels) == len(txns)
+        self.is_acyclic = -min(labels) == len(labels)
         self.rank = [-1 - label for label in labels]
-        self.order = sorted(txns, key=self.rank.__getitem__)
+        """The transactions of one SCC share a rank."""
+        self.order = sorted(range(len(labels)), key=self.rank.__getitem__)
+
+    def only_keys(self, names: Collection[Any]) -> Causes:
+        """The same causes, for questions about the reads of a few keys."""
+        fewer = copy(self)
+        fewer.keys = [key for key in self.keys if key.name in names]
+        return fewer
+
+    def without_sessions(self) -> Causes:
+        """The causes that the reads alone give.  An order of all causes is also an order of these."""
+        fewer = copy(self)
+        count = len(self.earlier)
+        fewer.earlier = [NOBODY] * count
+        fewer._sources, fewer._targets = self._sources[count:], self._targets[count:]
+        if not self.is_acyclic:
+            fewer._put_in_order()
+        return fewer
 
     def _add_edges(self, key: ObservedKey) -> None:
         """The order of a list leads from each of its writers to the last, so only the last one needs a wr edge."""
@@ -79,14 +97,16 @@ class Causes:
         targets = self._targets + array("i", [target for _, target in more])
         return components(len(self.earlier), sources, targets)
 
-    def links(self) -> Iterator[Link]:
-        """Yield the edges of the order with their reasons."""
+    def edges_on_cycles(self) -> Iterator[tuple[int, int, int]]:
+        """Yield the source, target and kind of each edge within an SCC, in the order in which they were added."""
+        rank = self.rank
         for txn, earlier in enumerate(self.earlier):
-            if earlier != NOBODY:
-                yield Link(earlier, txn, PROCESS)
+            if rank[earlier] == rank[txn] and earlier != NOBODY:
+                yield earlier, txn, PROCESS
         for key in self.keys:
-            for version in key.versions:
-                for writer in version.shown[-1:]:
-                    yield from (Link(writer, txn, WR, key, version) for txn in version.readers if txn != writer)
+            for _, shown, readers in key.versions:
+                for reader in readers if shown else ():
+                    if rank[reader] == rank[shown[-1]] and reader != shown[-1]:
+                        yield shown[-1], reader, WR
             for version in key.orders:
-                yield from (Link(a, b, WW, key, version) for a, b in pairwise(version.shown) if a != b)
+                yield from ((a, b, WW) for a, b in pairwise(version.shown) if rank[a] == rank[b] and a != b)

@@ -15,15 +15,15 @@ that is the earlier of the two.  The shortest chain is the one that passes the f
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Iterable
 from functools import cached_property
-from heapq import heappop, heappush
-from itertools import islice
+from itertools import islice, pairwise
 from typing import NamedTuple
 
 from checkers.places import all_named
 from checkers.transactions.causes import Causes, Link, Miss
+from checkers.transactions.chains import COSTS, Paths, Sources
 from checkers.transactions.cycle_words import EDGES_AT_EACH_END, EDGES_MAX, GAP
 from checkers.transactions.cycles import EXAMPLES
 from checkers.transactions.graph import KINDS, PROCESS, REALTIME, WR, WW
@@ -42,10 +42,8 @@ HEADLINES = {
 MISSED = "missed"
 """The kind of a story's last edge."""
 OF_READ_ATOMIC = ("fractured-read", "read-your-writes")
-STEPS = 200_000
-"""The budget of the search for shorter stories.  It ends no search before the first story."""
-COSTS = {PROCESS: 1, WR: 1 << 32, WW: 3 << 32}
-"""Steps in one session join into one sentence.  A ww link needs a proof of its own."""
+STEPS_AT_LEAST, STEPS = 20_000, 200_000
+"""The budget of the search for shorter stories grows with the history.  It ends no search before the first story."""
 
 
 class Story(NamedTuple):
@@ -63,20 +61,22 @@ class Violations:
     """
 
     def __init__(self, causes: Causes, misses: list[Miss], labels: list[int] | None) -> None:
-        self._causes, self._misses, self._labels = causes, misses, labels
+        self._causes, self.misses, self._labels = causes, misses, labels
         self._line, self._name = causes.scan.line, causes.scan.name
         self._steps = 0
+        self._budget = min(STEPS, STEPS_AT_LEAST + causes.scan.count)
+        self._chains: dict[tuple[int, int], list[Link]] = {}
 
     def anomalies(self, *, breaks_read_atomic: bool) -> list[Anomaly]:
-        if not self._misses:
+        if not self.misses:
             return self._cycles()
-        stories = self._stories(self._misses)
+        stories = self._stories(self.misses)
         # A cycle may have a miss with a short chain beside one with a long chain.  The long one names the broken model.
         causal = [story for story in stories if story.name not in OF_READ_ATOMIC]
         return self._shortest(causal if causal and not breaks_read_atomic else stories)
 
     def lost_writes(self) -> list[Anomaly]:
-        return self._shortest(self._stories([miss for miss in self._misses if miss.is_final]))
+        return self._shortest(self._stories([miss for miss in self.misses if miss.is_final]))
 
     def _stories(self, misses: list[Miss]) -> list[Story]:
         """Tell as many misses as the budget allows, those with the nearest writers first."""
@@ -85,9 +85,9 @@ class Violations:
             chain = self._chain(miss)
             overwriting = []
             if self._labels is not None:
-                overwriting = self._path(miss.version.shown[0], miss.writer, self._cyclic_links.__getitem__)
+                overwriting = self._overwriting(miss)
             stories.append(Story(_name(chain), miss, [*overwriting, *chain]))
-            if self._steps > STEPS:
+            if self._steps > self._budget:
                 break
         return stories
 
@@ -111,10 +111,15 @@ class Violations:
     def _cycles(self) -> list[Anomaly]:
         """Tell the shortest cycles of the causes and of the orders of lists, under Adya's names."""
         cycles: dict[frozenset[int], list[Link]] = {}
-        for link in (link for links in self._cyclic_links.values() for link in links if link.kind != PROCESS):
-            cycle = [link, *self._path(link.target, link.source, self._cyclic_links.__getitem__)]
+        sources: dict[int, dict[int, list[int]]] = {kind: defaultdict(list) for kind in COSTS}
+        for source, target, kind in self._causes.edges_on_cycles():
+            sources[kind][target].append(source)
+        search = Paths({kind: of_kind.get for kind, of_kind in sources.items()})
+        edges = ((kind, target, of_target) for kind in (WR, WW) for target, of_target in sources[kind].items())
+        for link in (Link(source, target, kind) for kind, target, of_target in edges for source in of_target):
+            cycle = [link, *search.shortest(link.target, link.source)]
             cycles.setdefault(frozenset(step.source for step in cycle), cycle)
-            if self._steps > STEPS:
+            if search.steps > self._budget:
                 break
         anomalies = []
         for cycle in islice(sorted(cycles.values(), key=len), EXAMPLES):
@@ -125,25 +130,49 @@ class Violations:
         return anomalies
 
     @cached_property
-    def _cyclic_links(self) -> dict[int, list[Link]]:
-        """The links within the SCCs, by their targets."""
-        labels = self._labels or []
-        demands = (Link(miss.writer, miss.version.shown[0], WW, miss.key, miss.version, miss) for miss in self._misses)
-        into: dict[int, list[Link]] = {}
-        for links in (self._causes.links(), demands):
-            for link in links:
-                if labels[link.source] == labels[link.target]:
-                    into.setdefault(link.target, []).append(link)
-        return into
+    def _demands(self) -> dict[int, dict[int, Miss]]:
+        """For the writer of a version, the writers that must commit before it, each with the miss that demands so."""
+        demands: dict[int, dict[int, Miss]] = defaultdict(dict)
+        for miss in self.misses:
+            demands[miss.version.shown[0]].setdefault(miss.writer, miss)
+        return demands
 
-    @cached_property
-    def _reads(self) -> dict[int, list[tuple[ObservedKey, Version]]]:
-        reads: dict[int, list[tuple[ObservedKey, Version]]] = {}
+    def _overwriting(self, miss: Miss) -> list[Link]:
+        """Return why the write that a register showed commits before the one that was missed."""
+        labels, demands = self._labels or [], self._demands
+        label = labels[miss.writer]
+        search = Paths({**self._direct_causes(), WW: demands.get}, lambda txn: labels[txn] == label)
+        path = search.shortest(miss.version.shown[0], miss.writer)
+        self._steps += search.steps
+        return [link._replace(miss=demands[link.target][link.source]) if link.kind == WW else link for link in path]
+
+    def _direct_causes(self) -> dict[int, Sources]:
+        earlier = self._causes.earlier
+        return {PROCESS: lambda txn: (earlier[txn],), WR: self._causes.shown.__getitem__}
+
+    def _find_reads(self, links: Iterable[Link]) -> dict[Link, tuple[ObservedKey, Version]]:
+        """Return the key and the version that show each wr link, and each ww link of a list."""
+        of_reader: dict[int, list[Link]] = defaultdict(list)
+        appends = set()
+        for link in links:
+            if link.kind == WR:
+                of_reader[link.target].append(link)
+            elif link.kind == WW and link.miss is None:
+                appends.add(link)
+        writers = {link.source for links in (appends, *of_reader.values()) for link in links}
+        found: dict[Link, tuple[ObservedKey, Version]] = {}
         for key in self._causes.keys:
+            if key.written.keys().isdisjoint(writers):
+                continue
             for version in key.versions:
-                for reader in version.readers:
-                    reads.setdefault(reader, []).append((key, version))
-        return reads
+                for reader in filter(of_reader.__contains__, version.readers):
+                    for link in of_reader[reader]:
+                        if link.source in version.shown:
+                            found.setdefault(link, (key, version))
+            for version in key.orders if appends else ():
+                for link in appends.intersection(Link(a, b, WW) for a, b in pairwise(version.shown)):
+                    found.setdefault(link, (key, version))
+        return found
 
     def _chain(self, miss: Miss) -> list[Link]:
         """Return the shortest chain of causes from the missed write to its reader."""
@@ -155,43 +184,13 @@ class Violations:
         if same_process and causes.scan.ok(miss.writer) and miss.writer <= causes.earlier[miss.reader]:
             self._steps += 1
             return [Link(miss.writer, miss.reader, PROCESS)]
-        lowest = causes.rank[miss.writer]
-
-        def direct_causes(txn: int) -> Iterator[Link]:
-            if causes.rank[causes.earlier[txn]] >= lowest:
-                yield Link(causes.earlier[txn], txn, PROCESS)
-            for key, version in self._reads.get(txn, ()):
-                self._steps += len(version.shown)
-                yield from (Link(a, txn, WR, key, version) for a in version.shown if causes.rank[a] >= lowest)
-
-        return self._path(miss.writer, miss.reader, direct_causes)
-
-    def _path(self, start: int, goal: int, links_into: Callable[[int], Iterable[Link]]) -> list[Link]:
-        """Dijkstra's search, backwards from the goal.  The path exists."""
-        costs = {goal: 0}
-        onward: dict[int, Link] = {}
-        queue = [(0, goal)]
-        while queue[0][1] != start:
-            cost, txn = heappop(queue)
-            if cost > costs[txn]:
-                continue
-            for link in links_into(txn):
-                self._steps += 1
-                through = cost + COSTS[link.kind]
-                if link.source not in costs or through < costs[link.source]:
-                    costs[link.source], onward[link.source] = through, link
-                    heappush(queue, (through, link.source))
-
-        path: list[Link] = []
-        txn = start
-        while txn != goal:
-            link = onward[txn]
-            if path and link.kind == path[-1].kind == PROCESS:
-                path[-1] = path[-1]._replace(target=link.target)
-            else:
-                path.append(link)
-            txn = link.target
-        return path
+        ends = miss.writer, miss.reader
+        if ends not in self._chains:
+            rank, lowest = causes.rank, causes.rank[miss.writer]
+            search = Paths(self._direct_causes(), lambda txn: rank[txn] >= lowest)
+            self._chains[ends] = search.shortest(*ends)
+            self._steps += search.steps
+        return self._chains[ends]
 
     def _anomaly(self, name: str, headline: str, links: list[Link], miss: Miss | None) -> Anomaly:
         """The data have the form of a cycle.  The last edge of a story is the miss: it leads back to the beginning."""
@@ -199,11 +198,13 @@ class Violations:
         if len(links) > EDGES_MAX:
             left_out = range(EDGES_AT_EACH_END, len(links) - EDGES_AT_EACH_END)
         cited = [link.source for link in links]
+        reads = self._find_reads(link for place, link in enumerate(links) if place not in left_out)
         txns, edges = [], []
         for place, link in enumerate(links):
             if place not in left_out:
                 txns.append(link.source)
-                edges.append(_edge(KINDS[link.kind], link.key, self._sentence(link, cited)))
+                key, version = (link.miss.key, link.miss.version) if link.miss else reads.get(link, (None, None))
+                edges.append(_edge(KINDS[link.kind], key, self._sentence(link, key, version, cited)))
             elif place == left_out.start:
                 ends = f"from {self._name(link.source)} to {self._name(links[left_out.stop].source)}"
                 txns.append(link.source)
@@ -217,19 +218,19 @@ class Violations:
         lines = list(dict.fromkeys(map(self._line, cited)))
         return Anomaly(name, f"{headline}: {sentences}", lines, {"cycle": cycle})
 
-    def _sentence(self, link: Link, witnesses: list[int]) -> str:
+    def _sentence(self, link: Link, key: ObservedKey | None, version: Version | None, witnesses: list[int]) -> str:
         """Also adds the other transactions that prove the link to `witnesses`."""
         source, target = self._name(link.source), self._name(link.target)
         if link.kind == REALTIME:
             return f"{source} was acknowledged before {target}, which is a final read"
-        if link.key is None or link.version is None:
+        if key is None or version is None:
             return f"{source} ended before {target} began, in the same process"
-        write = f"{source} {self._write(link.key, link.source)}"
+        write = f"{source} {self._write(key, link.source)}"
         if link.kind == WR:
             return f"{write}, and {target} read that"
-        later = show(link.key.written[link.target])
+        later = show(key.written[link.target])
         if link.miss is None:
-            witnesses.append(link.version.readers[0])
+            witnesses.append(version.readers[0])
             return f"{write} before {target} appended {later}, as {self._name(witnesses[-1])} read both"
         chain = self._chain(link.miss)
         witnesses += [step.target for step in chain]

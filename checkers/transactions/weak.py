@@ -14,6 +14,8 @@ the one that was read.  The history is allowed if these demands and the causes m
 Most misses are of writes that are long overwritten, and listing them all is slow.  `Causes` has ranked the commits, and
 a cycle needs an edge that leads back in rank.  So the causal rule first finds only the misses that lead back.  Each
 cycle stays within a span of ranks that such edges cover without a gap.  Only there are the other misses needed.
+A very stale read makes a wide span, with very many of them.  But it seldom needs them for its cycle.  So in a wide span
+the search tries first without them, then with those that lead NEAR, and only then with all.
 
 Cannot see: the reads of a transaction without an answer.  Real time counts only for final reads.  Of overlapping
 transactions of one process, the causal rule takes only the last as a cause of the next.
@@ -37,6 +39,8 @@ from checkers.verdict import Anomaly
 MISSES_MAX = 1000
 """Of the misses that are violations at once, so many compete for the shortest explanation."""
 MANY_SOURCES = 100
+NEAR = 2000
+"""A distance in ranks."""
 
 
 def apply_rules(
@@ -57,8 +61,8 @@ def apply_rules(
         violations = _violations(causes, rule, final_reads=final_reads)
         if violations is None:
             continue
-        if final_reads and scan.final:
-            without_final_reads = _violations(causes, rule, final_reads=False)
+        if any(miss.is_final for miss in violations.misses):
+            without_final_reads = _violations(causes, rule)
             if without_final_reads is None:
                 _report(scan, violations.lost_writes())
                 scan.lost_for_good = True
@@ -66,15 +70,19 @@ def apply_rules(
             violations = without_final_reads
 
         broken.add(rule)
-        if rule == CAUSAL_RULE and _violations(causes, READ_ATOMIC_RULE, final_reads=False):
-            broken.add(READ_ATOMIC_RULE)
+        if rule == CAUSAL_RULE:
+            broken |= _weaker_rules(causes, violations)
         if explain:
             _report(scan, violations.anomalies(breaks_read_atomic=READ_ATOMIC_RULE in broken))
-        if rule == CAUSAL_RULE:
-            without_sessions = Causes(scan, observations, sessions=False)
-            if _violations(without_sessions, SESSIONLESS_RULE, final_reads=False):
-                broken.add(SESSIONLESS_RULE)
     return broken
+
+
+def _weaker_rules(causes: Causes, violations: Violations) -> set[str]:
+    """Return the other rules that a history breaks, which has these violations of the causal rule."""
+    if causes.of_lists and 0 < len(violations.misses) < MISSES_MAX:  # these are all, so no other read needs a look
+        causes = causes.only_keys({miss.key.name for miss in violations.misses})
+    weaker = {READ_ATOMIC_RULE: causes, SESSIONLESS_RULE: causes.without_sessions()}
+    return {rule for rule, of_rule in weaker.items() if _violations(of_rule, rule, thorough=False)}
 
 
 def _report(scan: Scan, anomalies: list[Anomaly]) -> None:
@@ -85,9 +93,10 @@ def _report(scan: Scan, anomalies: list[Anomaly]) -> None:
             scan.examples.setdefault(anomaly.name, []).append(anomaly)
 
 
-def _violations(causes: Causes, rule: str, *, final_reads: bool) -> Violations | None:
+def _violations(causes: Causes, rule: str, *, final_reads: bool = False, thorough: bool = True) -> Violations | None:
+    """Unless it is `thorough`, this may overlook a cycle within a span that is wider than NEAR."""
     if not causes.is_acyclic:
-        return Violations(causes, [], causes.components([]))
+        return Violations(causes, [], causes.rank)
 
     is_transitive = rule != READ_ATOMIC_RULE
     found = known_writers(causes, _about_later_writers(causes)) if is_transitive else _direct_misses(causes)
@@ -105,8 +114,21 @@ def _violations(causes: Causes, rule: str, *, final_reads: bool) -> Violations |
     spans = _spans_that_lead_back(causes, misses)
     if not spans:
         return None
-    if is_transitive:
-        misses += known_writers(causes, _about_earlier_writers(causes, spans))
+    if not is_transitive:
+        return _on_cycles(causes, misses)
+    widest = max(last - first for first, last in spans)
+    if widest <= NEAR:
+        reaches = [widest]
+    else:
+        reaches = [0, NEAR, widest] if thorough else [0]
+    for reach in reaches:
+        forward = known_writers(causes, _about_earlier_writers(causes, spans, reach)) if reach else ()
+        if violations := _on_cycles(causes, [*misses, *forward]):
+            return violations
+    return None
+
+
+def _on_cycles(causes: Causes, misses: list[Miss]) -> Violations | None:
     labels = causes.components([(miss.writer, miss.version.shown[0]) for miss in misses])
     cyclic = [miss for miss in misses if labels[miss.writer] == labels[miss.version.shown[0]]]
     return Violations(causes, cyclic, labels) if cyclic else None
@@ -197,8 +219,8 @@ def _spans_that_lead_back(causes: Causes, misses: list[Miss]) -> list[tuple[int,
     return spans
 
 
-def _about_earlier_writers(causes: Causes, spans: list[tuple[int, int]]) -> Iterator[Question]:
-    """Ask for the misses that lead forward within one span."""
+def _about_earlier_writers(causes: Causes, spans: list[tuple[int, int]], reach: int) -> Iterator[Question]:
+    """Ask for the misses that lead forward within one span, by at most `reach` ranks."""
     firsts = [first for first, _ in spans]
     for key in causes.keys:
         ranks = _writer_ranks(causes, key)
@@ -209,6 +231,6 @@ def _about_earlier_writers(causes: Causes, spans: list[tuple[int, int]]) -> Iter
             first, last = spans[bisect_right(firsts, high) - 1]
             if not first < high <= last:
                 continue
-            low = ranks[bisect_left(ranks, first)]
+            low = ranks[bisect_left(ranks, max(first, high - reach))]
             if low < high:
                 yield from (Question(causes.rank[reader], key, version, low, high) for reader in version.readers)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import insort
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import count
 from operator import ge
 from random import Random
@@ -86,3 +86,29 @@ def replicate(
             processes[client] = next(fresh)
         else:
             yield processes[client], "ok", done
+
+
+def with_stale_read(events: Iterable[Event]) -> Iterator[Event]:
+    """Yield the events, and then a read of the first value that any read has shown, by the process that answered last.
+
+    The replicas have overwritten that value long ago, so the story of the violation spans the whole history.
+    """
+    first_read, last_process = None, 0
+    for process, kind, steps in events:
+        yield process, kind, steps
+        if kind == "ok":
+            last_process = process
+            first_read = first_read or next((step for step in steps if step[0] == "r" and step[2]), None)
+    assert first_read is not None
+    yield last_process, "invoke", [["r", first_read[1], None]]
+    yield last_process, "ok", [first_read]
+
+
+def with_fractured_read(events: Iterable[Event], *, workload: str) -> Iterator[Event]:
+    """Yield the events, and then a transaction that sees one of the two writes of another."""
+    yield from events
+    write, shown = ("w", 1) if workload == "rw-register" else ("append", [1])
+    writes = [[write, "x", 1], [write, "y", 1]]
+    yield from [(-1, "invoke", writes), (-1, "ok", writes)]
+    yield -2, "invoke", [["r", "x", None], ["r", "y", None]]
+    yield -2, "ok", [["r", "x", shown], ["r", "y", None]]

@@ -9,13 +9,14 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from harness.dev.bench.causal_histories import replicate
-from harness.dev.bench.transaction_histories import edn_lines, json_lines, simulate
+from harness.dev.bench.causal_histories import replicate, with_fractured_read, with_stale_read
+from harness.dev.bench.transaction_histories import Event, edn_lines, json_lines, simulate
 
 SIZE = 10**5
 REPEATS = 3
@@ -64,20 +65,37 @@ def bench() -> Iterator[str]:
 
 
 def weak_models(path: Path) -> Iterator[str]:
-    """Ten replicas write the histories, so reads are stale and writes concurrent.  Each time-out begins a session."""
-    for workload, size, time_outs, models in (
-        ("list-append", SIZE, 0, ["causal"]),
-        ("list-append", SIZE, TIME_OUTS, ["causal", "read-atomic"]),
-        ("rw-register", SIZE, 0, ["causal"]),
-        ("rw-register", SIZE, TIME_OUTS, ["causal", "read-atomic"]),
-        ("rw-register", 10 * SIZE, TIME_OUTS, ["causal"]),
+    """Ten replicas write the histories, so reads are stale and writes concurrent.  Each time-out begins a session.
+
+    With time-outs, each history is checked again with one read that its model forbids.
+    """
+    for workload, size, time_outs, model in (
+        ("list-append", SIZE, 0, "causal"),
+        ("list-append", SIZE, TIME_OUTS, "causal"),
+        ("list-append", SIZE, TIME_OUTS, "read-atomic"),
+        ("rw-register", SIZE, 0, "causal"),
+        ("rw-register", SIZE, TIME_OUTS, "causal"),
+        ("rw-register", SIZE, TIME_OUTS, "read-atomic"),
+        ("rw-register", 10 * SIZE, TIME_OUTS, "causal"),
     ):
-        with path.open("w") as stream:
-            stream.writelines(json_lines(replicate(size, workload=workload, crashes=time_outs)))
-        for model in models:
-            command = [*CHECK, "--model", workload, "--consistency-models", model, str(path)]
-            ours = _median(command, 1 if size > SIZE else REPEATS)
-            yield f"{size:,} transactions of {workload} with {time_outs:.0%} time-outs, {model}: {ours}"
+        command = [*CHECK, "--model", workload, "--consistency-models", model, str(path)]
+        repeats = 1 if size > SIZE else REPEATS
+        history = partial(replicate, size, workload=workload, crashes=time_outs)
+        _write(path, history())
+        valid = _median(command, repeats)
+        yield f"{size:,} transactions of {workload} with {time_outs:.0%} time-outs, {model}: {valid}"
+        if not time_outs:
+            continue
+        is_causal = model == "causal"
+        _write(path, with_stale_read(history()) if is_causal else with_fractured_read(history(), workload=workload))
+        invalid = _median(command, repeats)
+        ratio = invalid.seconds / valid.seconds
+        yield f"  with one {'stale' if is_causal else 'fractured'} read: {invalid}, {ratio:.1f} times as long"
+
+
+def _write(path: Path, events: Iterable[Event]) -> None:
+    with path.open("w") as stream:
+        stream.writelines(json_lines(events))
 
 
 def _build_peer(directory: Path) -> str | None:

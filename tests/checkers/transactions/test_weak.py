@@ -5,12 +5,12 @@ from random import Random
 
 import pytest
 
-from checkers.transactions import causal_past
+from checkers.transactions import causal_past, weak
 from checkers.transactions.causes import Miss
 from checkers.transactions.isolation import isolated
 from checkers.transactions.models import WEAK_ANOMALIES, WEAK_MODELS, WORKLOADS
 from harness.cli.parser import main
-from harness.dev.bench.causal_histories import replicate
+from harness.dev.bench.causal_histories import replicate, with_stale_read
 from harness.support.places import ROOT
 from tests.checkers.transactions.test_isolation import step
 from tests.checkers.transactions.weak_orders import compare
@@ -166,6 +166,37 @@ def test_replicas_with_time_outs_are_causal_only_if_updates_wait_for_their_cause
 
     assert [verdict("causal"), verdict("snapshot-isolation")] == ["valid", "invalid"]
     assert [verdict("read-atomic", waits=False), verdict("causal", waits=False)] == ["valid", "invalid"]
+
+
+@pytest.mark.parametrize("near", [0, 1])
+def test_a_cycle_in_a_wide_span_is_found_also_if_it_needs_misses_that_lead_forward(near, monkeypatch):
+    histories = [history(text) for _, text, _ in PLANTED if "+" not in text]
+    histories.append(history("A x=1; E u=1; E u=2; B x=2; C x?1; C x?2; D x?2; D x?1"))
+    histories.append(history("A x=1; E u=1; E u=2; B x=2; C x?1; C x?2; D x?1"))
+    histories.append(history("A x=1; E u=1; E u=2; B x=2; D x?2; D x?1"))
+    expected = [isolated(events, "rw-register", "causal").validity for events in histories]
+    assert expected[-3:] == ["invalid", "valid", "valid"]
+    monkeypatch.setattr(weak, "NEAR", near)
+    assert [isolated(events, "rw-register", "causal").validity for events in histories] == expected
+
+
+@pytest.mark.parametrize("workload", WORKLOADS)
+def test_one_very_stale_read_adds_few_passes_over_the_history(workload, monkeypatch):
+    monkeypatch.setattr(causal_past, "STRIP_MIN", 2)
+    monkeypatch.setattr(weak, "NEAR", 100)
+    pasts, visited = causal_past._Strip._pasts, []
+    monkeypatch.setattr(
+        causal_past._Strip, "_pasts", lambda strip, last: visited.append(last - strip._start) or pasts(strip, last)
+    )
+
+    def work(events):
+        visited.clear()
+        found = isolated(((line, *event) for line, event in enumerate(events, 1)), workload, "causal")
+        return found.validity, sum(visited)
+
+    events = list(replicate(1500, workload=workload))
+    (valid, usual), (invalid, more) = work(events), work(with_stale_read(events))
+    assert (valid, invalid) == ("valid", "invalid") and more < 2 * usual + 4 * 1500
 
 
 def test_the_manual_shows_what_the_command_prints_and_the_page_draws_it(tmp_path, capsys):
