@@ -16,6 +16,7 @@ from typing import Any
 
 from checkers.jepsen.keys import is_pair
 from checkers.linear.model import Call
+from checkers.linear.models import MODELS
 
 FINAL_ACTIONS = {"broadcast": "read", "g-set": "read", "total-queue": "dequeue"}
 """The models that judge unmarked final calls, and the action of these calls."""
@@ -26,7 +27,7 @@ def mark_finals(calls: list[Call], model: str, *, healed: float, is_log: bool) -
     if model in FINAL_ACTIONS:
         if not any(call.final for call in calls):
             _mark_at_rest(calls, FINAL_ACTIONS[model], healed)
-    elif is_log:
+    elif is_log and model not in MODELS:  # to linearizability, a final read is like any other
         _mark_last_reads(calls)
 
 

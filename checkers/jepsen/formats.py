@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import json
 import re
+import sys
 from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
-from itertools import chain, islice, starmap
-from operator import itemgetter
+from itertools import chain, compress, count, islice, starmap
+from operator import add, itemgetter
 from typing import Any
 
 from checkers.history import HistoryError
@@ -26,6 +27,8 @@ Row = tuple[int, Any, Any, Any, Any, Any, Any, Marks | None]
 
 No two events have the same "line": see `checkers.places`.
 """
+_LogEvent = tuple[Any, ...]
+"""A row without its line."""
 MISSING: Any = object()
 """The value of an event without this field."""
 
@@ -48,6 +51,8 @@ _LIKE_AN_OPERATION = re.compile(
     rf"|{_LOGGER}\s++(?:\S++\s++(?::|(?:{_TYPES})\s)|:(?:{_TYPES})\s|\S*\{{.*{_EVENT.pattern})"
     rf"|\t:?(?:{_TYPES})\t|\S\t:\w++\t:"
 )
+_USUAL_LOG = re.compile(rf"[^:\t]*?jepsen\.util - ([0-9]{{1,18}}+)(?=\s++:(?:{_TYPES})\s++:)")
+_LOG_LINES_AT_ONCE = 10_000
 _INVOCATION_IN_LOG = re.compile(r"(?:^|[ \t])\d++[ \t]++:?invoke[ \t]++:?\w", re.MULTILINE)
 _ANOTHER_OPERATION = re.compile(rf"(?:{_LOGGER}\s++\S++\s++|\t):(?:{_TYPES})\s++:")
 
@@ -147,11 +152,11 @@ def row(line: int, event: Any) -> Row:
 
 def _numbered(events: Iterator[tuple[int, Any]], events_before: int) -> Iterator[Row]:
     """Number the events by their lines, and from the first line with several events on by their count."""
-    count = events_before
+    taken = events_before
     current = next(events, None)
     while current is not None:
         line, event = current
-        count += 1
+        taken += 1
         try:
             following = next(events, None)
         except HistoryError:
@@ -159,7 +164,7 @@ def _numbered(events: Iterator[tuple[int, Any]], events_before: int) -> Iterator
             raise
         if following is not None and following[0] == line:
             rest = map(itemgetter(1), chain([current, following], events))
-            yield from starmap(row, enumerate(rest, COUNTED + count))
+            yield from starmap(row, enumerate(rest, COUNTED + taken))
             return
         yield row(line, event)
         current = following
@@ -202,30 +207,73 @@ def json_items(text: str, offset: int, closer: str) -> Iterator[tuple[int, Any]]
 
 def _log(text: str, reading: Reading) -> Iterator[Row]:
     """A log also has other lines, which are skipped."""
-    found, reading.is_log = False, True
-    lines = text.rstrip().split("\n")
-    for line, words in enumerate(lines, 1):
+    reading.is_log = True
+    return chain.from_iterable(_log_blocks(text, reading))
+
+
+def _log_blocks(text: str, reading: Reading) -> Iterator[Iterable[Row]]:
+    *lines, last = text.rstrip().split("\n")
+    found = False
+    for start in range(0, len(lines), _LOG_LINES_AT_ONCE):
+        events: list[Any] = []
         try:
-            event = _log_event(words)
-            if line == len(lines) and event is not None and not text.endswith("\n"):
-                if re.search(rf"\s(:({_TYPES})\s++\S++|ni?)\Z", words):
-                    raise edn.EdnError("the operation has no whole value", 0, at_end=True)
-                if text[-1].isalnum() and event[3] is not None:
-                    reading.notes.append(f"line {line}: the last line has no end, so its value may be cut off")
+            events.extend(map(_log_event, lines[start : start + _LOG_LINES_AT_ONCE]))
         except edn.EdnError as error:
-            if not found or line < len(lines) or not error.at_end:
-                raise HistoryError(f"line {line}: {error}") from None
-            reading.notes.append(_cut_off(line))
-            return
-        if event is not None:
-            found = True
-            yield (line, *event, None, None, None)
-    if not found:
+            yield _log_rows(events, start + 1)  # a fault among these comes first
+            raise HistoryError(f"line {start + len(events) + 1}: {error}") from None
+        found = found or any(events)
+        yield _log_rows(events, start + 1)
+
+    line = len(lines) + 1
+    try:
+        event = _last_log_event(last, line, reading) if not text.endswith("\n") else _log_event(last)
+    except edn.EdnError as error:
+        if not found or not error.at_end:
+            raise HistoryError(f"line {line}: {error}") from None
+        reading.notes.append(_cut_off(line))
+        return
+    if not found and event is None:
         raise HistoryError("line 1: is neither EDN nor JSON, and no line is an operation of Jepsen's log")
+    yield _log_rows([event], line)
+
+
+def _log_rows(events: list[_LogEvent | None], first_line: int) -> Iterator[Row]:
+    """Put its line before each event.  A loop in Python would take a tenth of the time of a short check."""
+    lines = compress(zip(count(first_line)), events)
+    return map(add, lines, filter(None, events))
+
+
+def _last_log_event(words: str, line: int, reading: Reading) -> _LogEvent | None:
+    """For a line without an end.  Raises EdnError."""
+    event = _log_event(words)
+    if event is None:
+        return None
+    if re.search(rf"\s(:({_TYPES})\s++\S++|ni?)\Z", words):
+        raise edn.EdnError("the operation has no whole value", 0, at_end=True)
+    if words[-1].isalnum() and event[3] is not None:
+        reading.notes.append(f"line {line}: the last line has no end, so its value may be cut off")
+    return event
 
 
 @lru_cache(maxsize=4096)
-def _log_event(words: str) -> tuple[Any, Any, Any, Any] | None:
+def _log_event(words: str) -> _LogEvent | None:
+    if usual := _USUAL_LOG.match(words):
+        return int(usual[1]), *_after_process(words[usual.end() :])
+    fields = _log_fields(words)
+    return None if fields is None else (*fields, None, None, None)
+
+
+@lru_cache(maxsize=4096)
+def _after_process(words: str) -> tuple[Any, ...]:
+    """Many processes log the same operations, and this reads each only once.  Raises EdnError."""
+    fields = _log_fields(f"0{words}")
+    assert fields is not None  # `_USUAL_LOG` has seen the type and the f
+    _, kind, action, value = fields
+    return sys.intern(kind), sys.intern(action), value, None, None, None  # interned strings compare faster
+
+
+def _log_fields(words: str) -> tuple[Any, Any, Any, Any] | None:
+    """Return the process, type, f and value.  Raises EdnError."""
     # Most lines are as Jepsen prints them, and the expression need not try each place of their long prefix.
     before = words.rfind(" ", 0, max(0, words.find("\t:")))
     found = _LOG.match(words, max(0, before)) or _LOG.search(words)

@@ -12,6 +12,8 @@ from checkers.linear.model import Call
 from checkers.places import named
 from checkers.words import clip
 
+_WITHOUT_ARGUMENT = ("get", "dequeue", "acquire", "release")
+
 
 def is_pair(value: Any) -> bool:
     return type(value) is tuple and len(value) == 2
@@ -26,15 +28,17 @@ def has_keys(calls: list[Call]) -> bool:
 
 def fits_only_keys(calls: list[Call]) -> bool:
     """The same for the other actions of the bundled models.  Nor does a cas turn a plain value into a pair."""
-    if fenced := [call.value for call in calls if call.action == "fenced-write"]:
+    actions = {call.action for call in calls}
+    if "fenced-write" in actions:
+        fenced = (call.value for call in calls if call.action == "fenced-write")
         return all(is_pair(call.value) for call in calls) and all(is_pair(value[1]) for value in fenced)
-    bare = [call.value for call in calls if call.action in ("get", "dequeue", "acquire", "release")]
-    if bare:
+    if not actions.isdisjoint(_WITHOUT_ARGUMENT):
+        bare = [call.value for call in calls if call.action in _WITHOUT_ARGUMENT]
         return 2 * sum(is_pair(value) and value[1] is None for value in bare) > len(bare)
-    swaps = [call.value for call in calls if call.action == "cas"]
+    swaps = (call.value for call in calls if call.action == "cas")
     writes = (call.value for call in calls if call.action == "write")
     keyed = (is_pair(value) and is_pair(value[1]) and not isinstance(value[0], tuple | None) for value in swaps)
-    return bool(swaps) and all(keyed) and all(map(is_pair, writes))
+    return "cas" in actions and all(keyed) and all(map(is_pair, writes))
 
 
 def may_have_keys(calls: list[Call]) -> bool:

@@ -31,7 +31,8 @@ def cas_register(*, initial: Any = None, nil_read: str = "nil") -> Model:
             return state if call.result == state or (call.result is None and not literal) else ILLEGAL
         if action == "write":
             return call.value
-        return call.value[1] if call.value[0] == state else ILLEGAL
+        old, new = call.value
+        return new if old == state else ILLEGAL
 
     actions = {"read": None, "write": None, "cas": lambda call: type(call.value) is tuple and len(call.value) == 2}
     return Model(frozen(initial), step, ("read",), actions, needs=_writers, is_register=True)

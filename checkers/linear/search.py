@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterator, Sequence
 from math import inf
-from operator import attrgetter, itemgetter
+from operator import attrgetter
 from typing import Any, Literal
 
 from checkers.linear.model import ILLEGAL, Call, Model
@@ -131,15 +131,17 @@ class Search:
     def _make_places(self) -> Generator[_Place, None, None]:
         unstarted, is_read = self._unstarted, self._model.reads
         reads: dict[int, _Pending] = {}
-        writes: dict[int, tuple[float, _Pending]] = {}
+        writes: list[_Pending] = []  # the one that ends first is last
         equal: dict[Any, _Pending] = {}
         groups: tuple[_Pending, ...] = ()
         taken, unknown_bit = 0, 1
         for ending in self._ends:
             new: tuple[_Pending, ...] = ()
-            while unstarted and unstarted[-1].start <= ending.end:
+            now = ending.end
+            while unstarted and unstarted[-1].start <= now:
                 call = unstarted.pop()
-                if call.end == inf:  # a user's model may also look at the process
+                end = call.end
+                if end == inf:  # a user's model may also look at the process
                     name = call.action, call.value, None if self._model.actions else call.process
                     equal[name] = equal.get(name, (0,))[0] | unknown_bit, call
                     groups, unknown_bit = tuple(equal.values()), unknown_bit << 1
@@ -147,15 +149,23 @@ class Search:
                 bit = ~taken & (taken + 1)
                 taken |= bit
                 if call.action in is_read:
-                    reads[id(call)] = bit, call
-                    new += ((bit, call),)
-                else:
-                    writes[id(call)] = call.end, (bit, call)
-            urgent_last = tuple(map(itemgetter(1), sorted(writes.values(), key=itemgetter(0), reverse=True)))
-            pending = tuple(reads.values())
-            bit = (reads.pop(id(ending), None) or writes.pop(id(ending))[1])[0]
+                    reads[id(call)] = pending = bit, call
+                    new += (pending,)
+                    continue
+                at = len(writes)
+                while at and writes[at - 1][1].end < end:
+                    at -= 1
+                writes.insert(at, (bit, call))
+            pending_reads, urgent_last = tuple(reads.values()), tuple(writes)
+            if ending.action in is_read:
+                bit = reads.pop(id(ending))[0]
+            else:
+                at = -1
+                while writes[at][1] is not ending:  # several may end at one time
+                    at -= 1
+                bit = writes.pop(at)[0]
             taken ^= bit
-            yield bit, pending, new, urgent_last, groups
+            yield bit, pending_reads, new, urgent_last, groups
 
     def _visit(self, order: Literal["deep", "relaxed", "frugal"]) -> Generator[None, None, bool]:
         """Search depth first, and yield after each TURN configurations.  Return whether there is a linearization.

@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from inspect import signature
+from io import BufferedReader, FileIO
 from itertools import starmap
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -48,6 +49,7 @@ if TYPE_CHECKING:
     from checkers.jepsen.transactions import Transactions
 
 TEXT_BYTES_MAX = 512 << 20
+CHUNK_BYTES = 1 << 16
 SECONDS, MEMORY_MB = 60.0, 2000
 OTHER_READINGS_S = 2.0
 """The checks with other options get this time together, and a few times that of the first check."""
@@ -140,10 +142,7 @@ def _check_calls(
     *,
     explain: bool,
 ) -> _Checked:
-    """Read and judge the calls, then try other readings of them.
-
-    All steps share one `enforce`, because its thread costs a third of the check of a short history.
-    """
+    """Read and judge the calls, then try other readings of them."""
     checked: _Checked | None = None
 
     def all_steps() -> _Checked:
@@ -229,25 +228,25 @@ def model_named(model: str | Model, options: Mapping[str, Any]) -> Model | str:
 def _events(history: History, reading: Reading, progress: Progress | None) -> Iterator[Row]:
     if not isinstance(history, str | os.PathLike):
         return starmap(row, enumerate(history, 1))
-    return stream(_chunks(Path(history), reading.notes, progress), reading)
+    return stream(_chunks(os.fspath(history), reading.notes, progress), reading)
 
 
 def read_text(path: Path, notes: list[str] | None = None) -> str:
     """Return the text of a file, which may be gzipped.  With `notes`, the gzip may be cut off.  Raises BadInput."""
-    return decode(b"".join(_chunks(path, notes, None)))
+    return decode(b"".join(_chunks(str(path), notes, None)))
 
 
-def _chunks(path: Path, notes: list[str] | None, progress: Progress | None) -> Iterator[bytes]:
+def _chunks(path: str, notes: list[str] | None, progress: Progress | None) -> Iterator[bytes]:
     """Each chunk but the last ends with a line."""
     data, total, lines = bytearray(), 0, 0
     try:
-        with path.open("rb") as file:
-            size = os.fstat(file.fileno()).st_size
+        with BufferedReader(FileIO(path), CHUNK_BYTES) as file:
+            size = 0 if progress is None else os.fstat(file.fileno()).st_size
             source = gzip.GzipFile(fileobj=file) if file.peek(2)[:2] == b"\x1f\x8b" else file
-            while chunk := source.read1(1 << 16):
+            while chunk := source.read1(CHUNK_BYTES):
                 data += chunk
                 total += len(chunk)
-                require(total <= TEXT_BYTES_MAX, str(path), "", f"has more than {TEXT_BYTES_MAX >> 20} MiB of text")
+                require(total <= TEXT_BYTES_MAX, path, "", f"has more than {TEXT_BYTES_MAX >> 20} MiB of text")
                 if b"\n" in chunk:
                     if progress is not None:
                         progress(min(1, file.tell() / size) if size else 0, f"reading line {lines + 1:,}")
@@ -257,7 +256,7 @@ def _chunks(path: Path, notes: list[str] | None, progress: Progress | None) -> I
         yield bytes(data)
     except (OSError, EOFError, zlib.error) as error:
         if notes is None or not isinstance(error, EOFError) or not lines:
-            raise BadInput(str(path), "", f"cannot be read: {getattr(error, 'strerror', None) or error}") from None
+            raise BadInput(path, "", f"cannot be read: {getattr(error, 'strerror', None) or error}") from None
         notes.append("the gzip file is cut off; the verdict is about the whole lines before the cut")
 
 

@@ -1,8 +1,8 @@
 """Holds a check to its limits of processor time and memory, whatever the check is doing.
 
-Theory of operation.  While the work runs, a second thread looks at the process's time and memory.  Past a limit, it
-raises LimitReached in the working thread, once, as Ctrl-C raises KeyboardInterrupt.  So no reader, checker or user's
-model needs to look at a clock.  A signal would do the same, but only in the main thread, and not on Windows.
+Theory of operation.  While the work runs, the thread of `watcher` looks at the process's time and memory.  Past a
+limit, it raises LimitReached in the working thread, once, as Ctrl-C raises KeyboardInterrupt.  So no reader, checker or
+user's model needs to look at a clock.  A signal would do the same, but only in the main thread, and not on Windows.
 
 A checker may catch LimitReached to return the anomalies that it has found.  A search that asks `reached` gets a moment
 to stop by itself, because it can then say how far it came.
@@ -18,14 +18,15 @@ import os
 import threading
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import TypeVar
 
 from checkers.verdict import LimitReached
+from harness.api.watcher import WATCHER, Watch
 
 T = TypeVar("T")
 Progress = Callable[[float, str], None]
 
-LOOK_EVERY_S = 0.02
 PROGRESS_EVERY_S = 0.1
 GRACE_S = 0.25
 """The processor time that a search gets to stop by itself."""
@@ -42,6 +43,7 @@ class Limits:
         self._first_resident = _resident_bytes()
         self._out_of_memory = False
         self._is_searching = False
+        self._reached_at: float | None = None
 
     def spent(self) -> float:
         return time.process_time() - self._begun
@@ -65,17 +67,16 @@ class Limits:
     def enforce(self, work: Callable[[], T]) -> T:
         """Return the result of `work`.  Raises LimitReached, unless `work` catches it."""
         self.require_some_left()
-        running = threading.Lock()  # unlike an Event, a bare lock cannot be interrupted halfway
-        running.acquire()
-        watcher = threading.Thread(target=self._watch, args=(threading.get_ident(), running), daemon=True)
+        self._reached_at = None
+        watch = Watch(partial(self._look, threading.get_ident()))
         results: list[T] = []
         try:
             try:
-                watcher.start()
+                WATCHER.add(watch)
                 results.append(work())
             finally:
-                running.release()
-                watcher.join()  # after this, no exception can come
+                watch.is_wanted = False  # unlike a call, this cannot be interrupted by Ctrl-C
+                WATCHER.remove(watch)  # after this, no exception can come
         except LimitReached:
             if not results:
                 raise
@@ -90,17 +91,17 @@ class Limits:
             return f"{self._memory_mb:g} MB"
         return f"{self._seconds:g} s" if self.spent() > self._seconds else None
 
-    def _watch(self, worker: int, running: threading.Lock) -> None:
-        reached_at = None
-        while not running.acquire(timeout=LOOK_EVERY_S):
-            if _resident_bytes() - self._first_resident > self._memory_mb * 1e6:
-                self._out_of_memory = True
-            if self._limit() is None:
-                continue
-            reached_at = reached_at or self.spent()
-            if not self._is_searching or self.spent() - reached_at > GRACE_S:
-                _interrupt(worker)
-                return
+    def _look(self, worker: int) -> bool:
+        """Runs in the watcher's thread.  Returns False once it has interrupted the worker."""
+        if _resident_bytes() - self._first_resident > self._memory_mb * 1e6:
+            self._out_of_memory = True
+        if self._limit() is None:
+            return True
+        self._reached_at = self._reached_at or self.spent()
+        if self._is_searching and self.spent() - self._reached_at <= GRACE_S:
+            return True
+        _interrupt(worker)
+        return False
 
 
 def _resident_bytes() -> int:

@@ -1,14 +1,18 @@
 """`seconds` and `memory_mb` end any check, wherever it is.  The histories here have no end."""
 
+import _thread
+import os
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
-from itertools import chain, count
+from itertools import chain, count, islice
 
 import pytest
 
 import knhk
 from checkers.jepsen.invariants import INVARIANTS
 from checkers.verdict import STOPPED_EARLY, Anomaly
+from harness.api import watcher
 
 
 def call(f, value, **more):
@@ -52,6 +56,41 @@ def test_an_own_model_that_never_returns_is_stopped_also_in_another_thread():
     with ThreadPoolExecutor() as pool:
         found = pool.submit(knhk.check, call("write", 1), knhk.Model(0, for_ever), seconds=0.05).result()
     assert found.validity == "unknown"
+
+
+def test_checks_share_one_thread_which_ends_after_them(monkeypatch):
+    shared, starts, start = watcher._Watcher(), [], _thread.start_new_thread
+    monkeypatch.setattr("harness.api.limits.WATCHER", shared)
+    monkeypatch.setattr(_thread, "start_new_thread", lambda *work: starts.append(start(*work)))
+
+    def step(state, _):
+        knhk.check(call("write", 1), "register")
+        return state
+
+    assert knhk.check(call("write", 1) * 5, knhk.Model(0, step)).validity == "valid" and len(starts) == 1
+    while shared._has_thread:
+        time.sleep(0.005)
+    assert knhk.check(call("write", 1), knhk.Model(0, for_ever), seconds=0.01).validity == "unknown"
+
+
+def test_only_the_check_that_has_passed_its_limit_is_stopped():
+    with ThreadPoolExecutor() as pool:
+        hasty = pool.submit(knhk.check, call("write", 1), knhk.Model(0, for_ever), seconds=0.02)
+        patient = knhk.Model(0, lambda state, _: hasty.result() and state)
+        assert knhk.check(call("write", 1), patient).validity == "valid"
+    assert hasty.result().validity == "unknown"
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_a_forked_child_gets_its_own_watcher():
+    knhk.check(call("write", 1), "register")
+    if not (child := os.fork()):
+        try:
+            events = islice(endless("write", int), 10**6)
+            os._exit(knhk.check(events, "register", seconds=0.01).validity != "unknown" or next(events, None) is None)
+        finally:
+            os._exit(2)
+    assert os.waitpid(child, 0)[1] == 0
 
 
 def test_an_anomaly_among_transactions_outlasts_the_limit():
