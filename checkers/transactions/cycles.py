@@ -22,10 +22,12 @@ limits only two things: the search for a shorter example, and telling G-single f
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
+from itertools import chain
 from typing import NamedTuple
 
-from checkers.transactions.graph import FROM_HUB, PROCESS, REALTIME, RW, WR, WW, Edge, components
+from checkers.transactions.excerpts import Excerpts, large_components
+from checkers.transactions.graph import FROM_HUB, PROCESS, REALTIME, RW, WR, WW, Edge, Graph, components
 from checkers.transactions.models import SUFFIXES
 
 Cycle = list[Edge]
@@ -68,6 +70,29 @@ class Finding(NamedTuple):
 
     def covers(self, other: Finding) -> bool:
         return self.cycle_class.name in other.cycle_class.covered_by and self.order <= other.order
+
+
+def search_graph(
+    graph: Graph,
+    labels: list[int],
+    transactions: int,
+    order: int,
+    *,
+    is_enough: Callable[[Collection[str]], bool],
+    found: dict[str, list[Cycle]],
+) -> bool:
+    """Put the examples of each anomaly into `found`, and return whether all edges were searched.
+
+    Of a large component, only excerpts are searched, if the names of all cycles so far are then enough for the verdict.
+    """
+    if large := large_components(labels):
+        excerpts = Excerpts(graph, labels, transactions).of(large)
+        find_cycles(chain(graph.cyclic_components(labels, large), excerpts), order, so_far=found)
+        if is_enough(found):
+            return False
+        found.clear()
+    find_cycles(graph.cyclic_components(labels), order, so_far=found)
+    return True
 
 
 def find_cycles(

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_right
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import compress, count
 from operator import eq
 from typing import Any, NamedTuple
@@ -27,7 +27,7 @@ KINDS = ("ww", "wr", "rw", "process", "realtime")
 NOBODY = 0
 DIRECT_MISSES_MAX = 64
 """More pairs of a reader and a writer than this get a hub."""
-_NO_EDGE = -1
+NO_EDGE = -1
 
 
 class Edge(NamedTuple):
@@ -84,12 +84,20 @@ class Graph:
         pairs = zip(self.sources, self.targets, strict=True)
         return any(source != target and NOBODY not in (source, target) for source, target in pairs)
 
+    def batches(self) -> Iterator[tuple[int, int, tuple[int, int, Any]]]:
+        """Yield the range of each batch's edges, and their kind, order and `about`."""
+        ends = [*self._batch_starts[1:], len(self.sources)]
+        return zip(self._batch_starts, ends, self._batch_labels, strict=False)
+
+    def edge(self, index: int) -> Edge:
+        batch = bisect_right(self._batch_starts, index) - 1
+        return Edge(self.sources[index], self.targets[index], *self._batch_labels[batch])
+
     def up_to(self, order: int) -> Graph:
         """Return a copy with the edges that hold in models of this order."""
         copy = Graph()
         copy.instants, copy._hubs = self.instants, self._hubs
-        ends = [*self._batch_starts[1:], len(self.sources)]
-        for start, end, label in zip(self._batch_starts, ends, self._batch_labels, strict=True):
+        for start, end, label in self.batches():
             _, needed_order, _ = label
             if needed_order <= order:
                 copy._batch_starts.append(len(copy.sources))
@@ -98,28 +106,39 @@ class Graph:
                 copy.targets += self.targets[start:end]
         return copy
 
-    def cyclic_components(self, transactions: int, *, implied: int = 0) -> list[list[Edge]]:
-        """Return the edges of each strongly connected component that has a cycle, the smallest component first.
+    def labels(self, transactions: int, *, implied: int = 0) -> list[int]:
+        """Return the label of each vertex's strongly connected component.
 
         Other edges imply the last `implied` edges.  So these change no component, but they may give a better cycle.
         """
-        sources, targets = self.sources, self.targets
         vertices = 1 + transactions
         if self._hubs or any(kind == REALTIME for kind, _, _ in reversed(self._batch_labels)):
             vertices += self.instants + self._hubs  # their negative numbers count from the end of a list
-        labels = components(vertices, sources, memoryview(targets)[: len(targets) - implied])
+        return components(vertices, self.sources, memoryview(self.targets)[: len(self.targets) - implied])
+
+    def cyclic_components(self, labels: list[int], left_out: Collection[int] = ()) -> list[list[Edge]]:
+        """Return the edges of each component that has a cycle, the smallest component first."""
         number_of_components = -min(labels)
-        if number_of_components == vertices:
+        if number_of_components == len(labels) - sum(labels.count(label) - 1 for label in left_out):
             return []
-        label_of = labels.__getitem__
+        sources, targets, label_of = self.sources, self.targets, labels.__getitem__
         stays_in_component = map(eq, map(label_of, sources), map(label_of, targets))
         found: dict[int, list[Edge]] = {}
         for index in compress(count(), stays_in_component):
-            source, target = sources[index], targets[index]
-            if source != target:
-                batch = bisect_right(self._batch_starts, index) - 1
-                found.setdefault(labels[source], []).append(Edge(source, target, *self._batch_labels[batch]))
+            source = sources[index]
+            if labels[source] not in left_out and source != targets[index]:
+                found.setdefault(labels[source], []).append(self.edge(index))
         return sorted(found.values(), key=len)
+
+
+def edges_into(vertices: int, targets: Sequence[int]) -> tuple[array[int], array[int]]:
+    """The edges into a vertex are a linked list.  Return the first of each vertex, and the next after each edge."""
+    first_edge_into = array("i", [NO_EDGE]) * vertices
+    next_edge = array("i", [NO_EDGE]) * len(targets)
+    for edge, target in enumerate(targets):
+        next_edge[edge] = first_edge_into[target]
+        first_edge_into[target] = edge
+    return first_edge_into, next_edge
 
 
 def components(vertices: int, sources: Sequence[int], targets: Sequence[int]) -> list[int]:
@@ -134,11 +153,7 @@ def components(vertices: int, sources: Sequence[int], targets: Sequence[int]) ->
     The search walks the edges backwards.  Most edges come from earlier transactions, which have their labels by then,
     so the path stays short.
     """
-    first_edge_into = array("i", [_NO_EDGE]) * vertices  # the edges into a vertex are a linked list
-    next_edge = array("i", [_NO_EDGE]) * len(targets)
-    for edge, target in enumerate(targets):
-        next_edge[edge] = first_edge_into[target]
-        first_edge_into[target] = edge
+    first_edge_into, next_edge = edges_into(vertices, targets)
     state = [0] * vertices  # 0: not visited; above 0: the place on the path; below 0: the label
     state[NOBODY] = label = -1
     path: list[int] = []

@@ -8,7 +8,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from checkers.transactions.cycle_words import cycle_anomaly
-from checkers.transactions.cycles import Cycle, find_cycles
+from checkers.transactions.cycles import Cycle, search_graph
 from checkers.transactions.list_append import ListAppend
 from checkers.transactions.models import (
     ANOMALIES,
@@ -29,6 +29,7 @@ from checkers.transactions.weak import apply_rules
 from checkers.verdict import STOPPED_EARLY, CheckResult, LimitReached, result
 
 NAME = "transactions"
+ONLY_EXCERPTS = "very many transactions lie on cycles, and only some were searched, so there may be other anomalies"
 Scans = dict[str, type[ListAppend | RwRegister]]
 SCANS: Scans = dict(zip(WORKLOADS, (ListAppend, ObservedRegisters), strict=True))
 """For lists, a strong model needs no weak rule: each violation of one is also among its cycles."""
@@ -61,14 +62,14 @@ def isolated(
     unknown = []
     refutations = []
     broken_rules: set[str] = set()
-    stopped_early = False
+    stopped_early, searched_all = False, True
     try:
         scan.read(events, initial)
         is_tested = False
         if not only_weak:
             scan.infer(order)
             is_tested = scan.graph.has_edges()
-            _report_cycles(scan, order)
+            searched_all = _report_cycles(scan, order, forbidden)
         if isinstance(scan, RwRegister) and assumptions:
             refutations = refute(scan, assumptions, list(scan.examples))
         if isinstance(scan, ObservedLists | ObservedRegisters) and (rules := forbidden.intersection(RULES)):
@@ -108,16 +109,24 @@ def isolated(
         notes.append(INCOMPLETE)
     if stopped_early:
         notes.append(STOPPED_EARLY)
+    if not searched_all:
+        notes.append(ONLY_EXCERPTS)
     notes += scan.notes()
     judged = result(NAME, anomalies, unknown=[] if anomalies else unknown, notes=notes, figures=figures)
     counts = {name: count for name, count in found.items() if name in forbidden}
     return replace(judged, figures={**figures, "anomalies": counts}) if counts else judged
 
 
-def _report_cycles(scan: Scan, order: int) -> None:
+def _report_cycles(scan: Scan, order: int, forbidden: frozenset[str]) -> bool:
+    """Return whether all cycles were sought."""
     found: dict[str, list[Cycle]] = {}
+
+    def is_enough(names: Collection[str]) -> bool:
+        return not forbidden.isdisjoint([*names, *scan.examples])
+
     try:
-        find_cycles(scan.cyclic_components(order), order, so_far=found)
+        labels = scan.component_labels(order)
+        return search_graph(scan.graph, labels, scan.count, order, is_enough=is_enough, found=found)
     finally:  # also after a limit
         for name, cycles in found.items():
             scan.counts[name] = len(cycles)

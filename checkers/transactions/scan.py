@@ -244,8 +244,8 @@ class Scan(ABC):
             return ValueError(f"{named(line)}: completes no invocation; it may be a second answer, since {problem}")
         return ValueError(f"{named(line)}: {problem}; each write to a key needs its own value")
 
-    def cyclic_components(self, order: int) -> list[list[Edge]]:
-        """Add the edges of process order and real time, and return the components that have cycles."""
+    def component_labels(self, order: int) -> list[int]:
+        """Add the edges of process order and real time, and return the label of each vertex's component."""
         txns = range(self.count + 1)
         implied = 0
         if order == 2:
@@ -257,7 +257,7 @@ class Scan(ABC):
                 implied = len(txns)
         if order >= 1:
             self.graph.add(PROCESS, self._table[_EARLIER::_FIELDS], txns, order=1)
-        return self.graph.cyclic_components(self.count, implied=implied)
+        return self.graph.labels(self.count, implied=implied)
 
     def line(self, txn: int) -> int:
         return self._table[txn * _FIELDS + _LINE]

@@ -15,7 +15,7 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from checkers.transactions.cycle_words import cycle_anomaly
-from checkers.transactions.cycles import Cycle, find_cycles
+from checkers.transactions.cycles import Cycle, search_graph
 from checkers.transactions.graph import WW, Edge, Graph
 from checkers.transactions.models import ANOMALIES, DEFAULT, MODELS, SUFFIXES, Consistency
 from checkers.transactions.rw_register import RwRegister
@@ -120,9 +120,17 @@ class _Attempt:
                 break
         if not self._overwrites:
             return {}
-        components = self._graph().cyclic_components(self._scan.count)
+        graph, count, order = self._graph(), self._scan.count, self.assumption.order
         forbidden = MODELS[self.assumption.model].forbids
-        cycles = find_cycles(components, self.assumption.order)
+        cycles: dict[str, list[Cycle]] = {}
+        search_graph(
+            graph,
+            graph.labels(count),
+            count,
+            order,
+            is_enough=lambda names: not forbidden.isdisjoint(names),
+            found=cycles,
+        )
         return {name: examples for name, examples in cycles.items() if name in forbidden}
 
     def _graph(self) -> Graph:

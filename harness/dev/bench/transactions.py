@@ -61,7 +61,17 @@ def bench() -> Iterator[str]:
                 theirs = _median([peer, "check", "--model", "list-append", str(path)], REPEATS)
                 line += f"; adya {theirs}: {theirs.seconds / ours.seconds:.1f} times our time"
             yield line
+        yield _one_stale_read(directory / "history.jsonl")
         yield from weak_models(directory / "history.jsonl")
+
+
+def _one_stale_read(path: Path) -> str:
+    """That read puts nearly all transactions on cycles."""
+    _write(path, simulate("strict", SIZE))
+    valid = _median([*OURS, str(path)], REPEATS)
+    _write(path, with_stale_read(simulate("strict", SIZE)))
+    invalid = _median([*OURS, str(path)], REPEATS)
+    return f"{SIZE:,} transactions with one stale read: {invalid}, {invalid.seconds / valid.seconds:.1f} times as long"
 
 
 def weak_models(path: Path) -> Iterator[str]:

@@ -7,6 +7,6 @@ def test_the_bench_has_the_verdicts_that_it_names_and_says_that_adya_is_missing(
     monkeypatch.setenv("PATH", str(tmp_path))
     missing, *lines = transactions.bench()
     assert missing.startswith("adya is left out")
-    list_append, pair = ["valid", "valid", "invalid", "valid"], ["valid", "invalid"]
+    list_append, pair = ["valid", "valid", "invalid", "valid", "invalid"], ["valid", "invalid"]
     weak_models = ["valid", *pair, *pair, "valid", *pair, *pair, *pair]
     assert [line.split("MB, ")[1].split(",")[0] for line in lines] == [*list_append, *weak_models]
