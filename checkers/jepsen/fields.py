@@ -78,6 +78,9 @@ def _as_list(field: Any) -> list[Any]:
 
 
 def process_of(field: Any) -> Any:
+    """A table's export may write 3 as 3.0."""
+    if isinstance(field, float) and field.is_integer():
+        return int(field)
     return int(field) if type(field) is str and _INTEGER.fullmatch(field) else field
 
 

@@ -197,7 +197,7 @@ def _any_edn(text: str, first: int) -> list[Row]:
         marks = zip(*(columns.get(key, repeat(None)) for key in _EDN_KEYS[-2:]), strict=False)
         columns["final?"] = list(starmap(final_mark, marks))
     for name, convert in (("process", process_of), ("time", time_of)):
-        if name in columns and str in map(type, columns[name]):
+        if name in columns and set(map(type, columns[name])) != {int}:
             columns[name] = map(convert, columns[name])
     found: list[Any] = list(zip(count(first), *(columns.get(key, repeat(None)) for key in _EDN_KEYS[:-1])))
     if not any(unusual):

@@ -52,7 +52,7 @@ def as_date(time, random):
 def respelled(events, random):
     """The same events, with other forms of their fields."""
     spell_time = random.choice([int, str, lambda time: f"{time / 4}", lambda time: as_date(time, random)])
-    spell_number = random.choice([int, str, lambda number: random.choice([number, str(number)])])
+    spell_number = random.choice([int, float, str, lambda number: random.choice([number, str(number)])])
     final = random.choice(["final?", "final"])
     yes, no = random.choice([(True, False), ("true", "false"), (1, 0)])
     marked_types = random.choice([("invoke", "ok"), ("invoke",), ("ok",)])
