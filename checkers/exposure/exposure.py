@@ -118,8 +118,9 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
         if any(lost):
             notes.append(f"the switch itself lost {sum(lost)} packets, beside the faults")
     suspects = list(filter(_may_be_bypassed, faults))
-    if any(fault.load and fault.entry.effects.network == "blocked" for fault in suspects):
-        figures["bypassed"] = True  # no anomaly may rest on a cut without a proof
+    loads_at_cuts = [fault.load for fault in suspects if fault.load and fault.entry.effects.network == "blocked"]
+    if loads_at_cuts:
+        figures["unproven_cut"] = loads_at_cuts[0]._asdict()
     if crossed or any(fault.load is None for fault in suspects):
         figures["bypassed"] = True
         if unknown:

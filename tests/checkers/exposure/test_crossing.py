@@ -225,6 +225,25 @@ def test_no_node_is_held_to_a_cut_that_did_not_hold():
         assert ("but the partition did not hold" in str(partition.notes)) == bypassed
 
 
+def test_a_cut_whose_proof_fails_beside_outside_load_leaves_its_anomalies_to_another_try():
+    quorum = QuorumEntry(epoch=1, network="n", size=2, detection_ns=100 * MS, recovery_ns=1000 * MS)
+    book = book_with()
+    for node in range(3):
+        healthy = {"from": "recovering", "to": "healthy", "reachable": 3, "quorum": 2}
+        book.events.append(NodeEvent(node=node, name="state", monotonic=0, wall=0, t=book.at, data=healthy))
+    begin(book)
+    book.pass_ms(2000)
+    busy = {"for_ns": 500 * MS, "own": False}
+    book.events.append(NodeEvent(node=0, name="starved", monotonic=0, wall=0, t=book.at, data=busy))
+    lift(book)
+    book.fault("f0", "observed", bit=1, of=2)
+    checks = [CheckEntry("partition"), CheckEntry("exposure")]
+    book.header = msgspec.structs.replace(book.header, checks=checks, quorum=quorum)
+    partition = check(book.history).results[0]
+    assert (partition.validity, partition.load) == ("unknown", "outside")
+    assert "the partition has no proof" in partition.notes[0]
+
+
 @pytest.mark.parametrize(
     ("shown", "found"),
     [(8, True), (3, False), (-3, True), (-2, False), (99, False)],
