@@ -17,6 +17,7 @@ import msgspec
 from checkers.byzantine import accountability, resources, selection
 from checkers.checker import Checker, ObjectOptions, Options
 from checkers.cost import footprint, leaks, ticks, traffic, work
+from checkers.deadline import deadline_notes
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.load import OWN_LOAD, lasted
 from checkers.evidence.spans import Span
@@ -135,7 +136,7 @@ def check(history: History, *, names: Sequence[str] | None = None, custom: Mappi
             problems.append(own_load)
     if problems:
         results.append(result("run", [], unknown=problems))
-    notes = error_notes(evidence, results) + notes
+    notes = deadline_notes(evidence, results) + error_notes(evidence, results) + notes
     notes += _never_sent(evidence) + _without_checker(evidence) + _told_breaches(evidence)
     validity = worst(found.validity for found in results)
     load = None
@@ -173,7 +174,9 @@ def _results(
             for found, (name, options) in zip(results, asked.items(), strict=True)
         ]
     if any(found.figures.get("bypassed") for found in results):
-        results = [_without_cuts(found) for found in results]
+        return [_without_cuts(found) for found in results]
+    if loads := [Doubt(**found.figures["unproven_cut"]) for found in results if "unproven_cut" in found.figures]:
+        return [_without_cuts(found, loads[0]) for found in results]
     return results
 
 
@@ -250,17 +253,22 @@ def _before_restarts(found: CheckResult, checker: Checker, kept: History, option
     return result(found.checker, [], notes=[excuse], figures=figures)
 
 
-def _without_cuts(found: CheckResult) -> CheckResult:
-    """The result for a run in which a cut did not hold.  Anomalies that depend on cuts become reasons for unknown."""
+def _without_cuts(found: CheckResult, busy: Doubt | None = None) -> CheckResult:
+    """The result for a run in which a cut did not hold, or has no proof because the machine was `busy`.
+
+    Anomalies that depend on cuts become reasons for unknown.
+    """
     rest_on_cuts = _named(found.checker, {}).rest_on_cuts
     resting = [one.message for one in found.anomalies if one.name in rest_on_cuts]
     if not resting:
         return found
     left = [one for one in found.anomalies if one.name not in rest_on_cuts]
-    unknown = [f"{said}; but the partition did not hold" for said in resting]
+    why = f"the partition has no proof, and {busy.message}" if busy else "the partition did not hold"
+    unknown = [f"{said}; but {why}" for said in resting]
     counts = {name: count for name, count in found.figures["anomalies"].items() if name not in rest_on_cuts}
     figures = {**found.figures, "anomalies": counts}
-    return CheckResult(found.checker, "invalid" if left else "unknown", left, [*unknown, *found.notes], figures)
+    load = busy.load if busy and not left else None
+    return CheckResult(found.checker, "invalid" if left else "unknown", left, [*unknown, *found.notes], figures, load)
 
 
 def _problems(evidence: Evidence, results: list[CheckResult]) -> list[str]:

@@ -100,6 +100,22 @@ def test_a_write_that_misses_the_deadline_is_lost(run, options):
     assert DEADLINE_S <= waited_s(outcome) < DEADLINE_S + 0.5
 
 
+def deadline_notes(outcome):
+    return [note for note in outcome.verdict.notes if "deadline_s" in note]
+
+
+@pytest.mark.parametrize(("type", "anomaly"), [("gset", "lost-write"), ("gcounter", "out-of-bounds")])
+def test_a_wait_that_reached_the_deadline_is_told_with_its_length(run, type, anomaly):
+    outcome = run(type=type, options="batch_s = 6")
+    (note,) = deadline_notes(outcome)
+    assert f"after {waited_s(outcome):.1f} s with {anomaly}" in note
+
+
+def test_the_deadline_is_not_named_if_the_wait_ended_early(run):
+    outcome = run(KILL, type="register")
+    assert outcome.verdict.validity == "invalid" and not deadline_notes(outcome)
+
+
 SLOW_WORKER = "batch_s = 0.6\nper_batch = 1"
 
 
