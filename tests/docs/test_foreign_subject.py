@@ -412,7 +412,11 @@ def test_the_harness_judges_it_by_its_command_line_alone(campaign: str, validity
     found = set(failing_anomalies(outcome.verdict))
     lost = set() if outcome.evidence.too_busy else {"durability/lost-write", "set_full/lost"}
     assert found == ({"convergence/diverged", *lost} if validity == "invalid" else set())
-    assert outcome.verdict.notes == [
+    notes = outcome.verdict.notes
+    if validity == "invalid":
+        on_deadline, *notes = notes
+        assert "`deadline_s`" in on_deadline
+    assert notes == [
         f"{checker} was not checked: naive-gset does not offer {needed}"
         for checker, needed in (("sessions", "visibility"), ("visibility", "visibility"), ("work", "work"))
     ]

@@ -236,7 +236,7 @@ def test_a_cut_whose_proof_fails_beside_outside_load_leaves_its_anomalies_to_ano
     busy = {"for_ns": 500 * MS, "own": False}
     book.events.append(NodeEvent(node=0, name="starved", monotonic=0, wall=0, t=book.at, data=busy))
     lift(book)
-    book.fault("f0", "observed", bit=1, of=2)
+    book.fault("cut", "observed", bit=1, of=2)
     checks = [CheckEntry("partition"), CheckEntry("exposure")]
     book.header = msgspec.structs.replace(book.header, checks=checks, quorum=quorum)
     partition = check(book.history).results[0]

@@ -5,7 +5,7 @@ import os
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from itertools import chain, count, islice
+from itertools import chain, count
 
 import pytest
 
@@ -86,8 +86,10 @@ def test_a_forked_child_gets_its_own_watcher():
     knhk.check(call("write", 1), "register")
     if not (child := os.fork()):
         try:
-            events = islice(endless("write", int), 10**6)
-            os._exit(knhk.check(events, "register", seconds=0.01).validity != "unknown" or next(events, None) is None)
+            numbers = iter(range(10**6))  # unlike a generator, this survives an interruption
+            events = chain.from_iterable(call("write", number) for number in numbers)
+            verdict = knhk.check(events, "register", seconds=0.01)
+            os._exit(verdict.validity != "unknown" or next(numbers, None) is None)
         finally:
             os._exit(2)
     assert os.waitpid(child, 0)[1] == 0
