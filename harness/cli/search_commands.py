@@ -125,9 +125,10 @@ def timed_sweep(
     begun = time.monotonic()
     chosen, others = campaigns_to_sweep(paths, where, dask)
     seconds = max(seconds - (time.monotonic() - begun), seconds / 2)  # fitting all campaigns takes seconds
+    is_plain = with_large  # no campaign was named
     totals = sweep_for(
         seconds,
-        SweepOptions(chosen, jobs, dask=dask, with_large=with_large),
+        SweepOptions(chosen, jobs, dask=dask, with_large=with_large, needs_fault=is_plain),
         store=store,
         first_seed=first_seed,
         keep_all=keep_all,
@@ -146,7 +147,7 @@ def timed_sweep(
     ]:
         say("", *stored_lines(Path(kept), where))
     names = ("seeds", "passed", "virtual_s", "unshrunk", "unreached", "lost", "abandoned", "errors", "interrupted")
-    figures = {name: getattr(totals, name) for name in (*names, "opening_left")}
+    figures = {name: getattr(totals, name) for name in (*names, "opening_left", "not_started")}
     record({**figures, "failures": totals.kept, "coverage": totals.coverage})
     if totals.unstored is not None:
         say(f"not stored: {totals.unstored}", file=sys.stderr)

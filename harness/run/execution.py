@@ -152,6 +152,7 @@ def execute(
     sampled: bool = True,
     spin_s: float | None = None,
     begun: Callable[[History], None] | None = None,
+    healed: Callable[[], None] | None = None,
 ) -> Result:
     """Run `plan` and judge it.  With a `directory`, store the plan, the history, the verdict and the nodes' files
     there.  With `record_messages`, an invalid simulated run also keeps the messages between its nodes.  With
@@ -161,10 +162,11 @@ def execute(
     The caller must check `plan_obstacles` first.  Faults that the backend cannot do are skipped, as the history says.
     `progress` is called each second with the share of the load that is over.  A file that cannot be stored does not
     change the verdict.  Raises BadInput if the nodes cannot be started, or if the run has too many events.
-    `begun` gets the history before its first event, so the caller has it even if the run is interrupted.
+    `begun` gets the history before its first event, so the caller has it even if the run is interrupted.  `healed` is
+    called when the faults are lifted.
     """
     once = partial(
-        _execute, plan, backend, subject, directory, progress, record_messages, repeat, sampled, spin_s, begun
+        _execute, plan, backend, subject, directory, progress, record_messages, repeat, sampled, spin_s, begun, healed
     )
     try:
         return once()
@@ -183,6 +185,7 @@ def _execute(
     sampled: bool,
     spin_s: float | None,
     begun: Callable[[History], None] | None,
+    healed: Callable[[], None] | None,
 ) -> Result:
     started = time.perf_counter()
     kind = BACKENDS[backend]
@@ -202,7 +205,7 @@ def _execute(
         directory.write_plan(plan)
         stream = directory.open_history()
     try:
-        recorder = Recorder(header, stream)
+        recorder = Recorder(header, stream, healed)
         if begun is not None:
             begun(recorder.history)
         for planned, reason in skips:

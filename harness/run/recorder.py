@@ -45,10 +45,12 @@ def fault_entry(planned: PlannedFault) -> FaultEntry:
 class Recorder:
     """Records a run: appends its events to `history` and, if there is one, to `stream`.
 
-    If the stream fails, `unwritten` is the reason, and the run continues without the stream.
+    If the stream fails, `unwritten` is the reason, and the run continues without the stream.  `healed` is called when
+    the faults are lifted.
     """
 
-    def __init__(self, header: Header, stream: TextIO | None = None) -> None:
+    def __init__(self, header: Header, stream: TextIO | None = None, healed: Callable[[], None] | None = None) -> None:
+        self._healed = healed
         self.history = History(header=header, events=[], torn=None)
         self._events: list[Event] = self.history.events
         self.unwritten: str | None = None
@@ -118,6 +120,8 @@ class Recorder:
         self._events.append(event)
         if type(event) is NodeEvent:
             self.excused.take(event)
+        elif type(event) is Phase and event.phase == "heal" and self._healed is not None:
+            self._healed()
         if self._writer is not None:
             self._write(lambda writer: writer.append(event))
 

@@ -180,16 +180,17 @@ class ClusterLoop(Loop):
             return job
         return None
 
-    def _take_last_results(self) -> None:
-        """An anomaly whose try alone did not end in time is neither confirmed nor refuted."""
+    def _take_last_results(self, past_heal: set[Future[Any]]) -> None:
+        """A try that did not pass is neither confirmed nor refuted if the next try did not end in time."""
         for future in list(filter(has_result, self.running)):
             self._returned(future, *self.running.pop(future))
-        super()._take_last_results()
+        super()._take_last_results(past_heal)
         for job in self._batches:
             self._totals.coverage.retries += [earlier.reason for earlier in job.earlier]
             run = self._undecided.get(job.name)
-            if run is not None and run.anomalies and not run.as_expected:
-                problem = f"{', '.join(run.anomalies)} beside other runs, and no time was left to try it alone"
+            if run is not None and not run.as_expected and not run.lacking and not self._is_caught:
+                found = ", ".join(run.anomalies) or run.validity
+                problem = f"{found} beside other load, and no time was left to try it alone"
                 self._totals.lost.append(f"{job.name}: {problem}: {run.kept}")
 
 

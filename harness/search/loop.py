@@ -12,6 +12,9 @@ same campaign, because it would still have had the least time.  The true time re
 
 The seeds of a batch count when the batch has come back, which it does at once after a failure.  When the time is over,
 no new batch begins.  Work that still runs after a grace is abandoned, and its seeds have no verdict.
+
+That must not drop just the runs that fail, and a run whose nodes do not recover is the longest of all.  So the loop
+goes on while a run is past its heal.  If such a run has not ended after FINISH_S, the search is unknown.
 """
 
 from __future__ import annotations
@@ -29,10 +32,10 @@ from math import inf
 from typing import Any, NamedTuple
 
 from harness.search.results import NOT_STARTED, count_situations
-from harness.search.seed import SeedResult, run_batch
+from harness.search.seed import SeedResult, not_started, run_batch
 from harness.search.work import CampaignProgress, Job, Until, Work
-from harness.search.workers import GRACE_S, REAL_GRACE_S, Inline, Processes, Workers, dask_cluster, has_result
-from harness.support.errors import BadInput
+from harness.search.workers import FINISH_S, GRACE_S, REAL_GRACE_S, Inline, Processes, Workers, dask_cluster, has_result
+from harness.support.errors import BadInput, NotStarted
 from harness.support.output import say
 from harness.support.progress import state_of
 
@@ -45,6 +48,9 @@ LATE_S = 600.0
 """An abandoned batch counts as lost if it has run for so long, because it probably hangs."""
 SLOWER = 20
 """So does a batch that has run for three graces, and SLOWER times as long as any earlier run of its campaign."""
+FAILED_STARTS = 2
+"""A campaign that draws its plans may begin with so many seeds whose nodes do not start."""
+UNDECIDED = "it did not end long after its heal, so its nodes may not have recovered; `knhk run` has no such limit"
 
 
 class RunningJob(NamedTuple):
@@ -67,6 +73,8 @@ class Loop:
         self.running: dict[Future[Any], RunningJob] = {}
         self.stack = ExitStack()
         """Ends the workers."""
+        self._is_caught = False
+        """Whether a failure has ended the search."""
         self._reported_problems: set[str] = set()
         """Why campaigns could not run, without the numbers of nodes."""
 
@@ -77,7 +85,7 @@ class Loop:
         unfinished = list(self._work.campaigns)
         all_seeds = sum(progress.seeds_left for progress in unfinished)
         with state_of("sweep") as show_progress:
-            while left_s > -self._grace_s:
+            while self._goes_on(batch_workers, left_s):
                 must_wait_for_workers = not self._begin_jobs(shrink_workers, batch_workers, left_s)
                 if not self.running:
                     if not must_wait_for_workers or left_s <= 0:
@@ -87,21 +95,41 @@ class Loop:
                     self._returned(future, *self.running.pop(future))
                 for progress in self._finished_among(unfinished):
                     unfinished.remove(progress)
-                    yield progress
+                    yield self._closed(progress)
                 spent_s = time.monotonic() - self._totals.begun
                 left_s = self._until.seconds - spent_s
                 share_done = max(spent_s / self._until.seconds, self._totals.seeds / (all_seeds or 1))
                 show_progress(min(1.0, share_done), self._totals.progress())
+        past_heal = self._past_heal(batch_workers)
         for workers in {shrink_workers, batch_workers}:
             workers.abandon(real=self._real)
         if not batch_workers.size:
             self._totals.lost.append(f"the dask cluster at {self._work.dask} has no worker")
-        self._take_last_results()
-        yield from unfinished
+        self._take_last_results(past_heal)
+        yield from map(self._closed, unfinished)
 
-    @property
-    def _grace_s(self) -> float:
-        return REAL_GRACE_S if self._real else GRACE_S
+    def _goes_on(self, batch_workers: Workers, left_s: float) -> bool:
+        overdue_s = -left_s - (REAL_GRACE_S if self._real else GRACE_S)
+        if self._real and self._is_caught:  # a further real run may take minutes, and cannot change the exit code
+            is_shrinking = any(running.queue is self._work.shrinks for running in self.running.values())
+            return overdue_s < 0 and (is_shrinking or bool(self._work.shrinks))
+        if overdue_s < 0:
+            return True
+        return overdue_s < FINISH_S and bool(self._past_heal(batch_workers))
+
+    def _past_heal(self, workers: Workers) -> set[Future[Any]]:
+        """Return the batches that must get their verdict.  A real run on dask may be past its heal unseen."""
+        if self._is_caught:
+            return set()
+        any_may_be = self._real and self._work.dask is not None and workers.size > 0
+        batches = {future: job for future, (queue, job) in self.running.items() if queue is self._batches}
+        return {future for future, job in batches.items() if any_may_be or job.earlier or workers.is_past_heal(future)}
+
+    def _closed(self, progress: CampaignProgress) -> CampaignProgress:
+        """Call this after the campaign's last run.  If only failed starts came of it, it could not run."""
+        if progress.failed_starts and not progress.result.seeds and progress.error is None:
+            self._end_campaign(progress, progress.failed_starts[-1])
+        return progress
 
     def _start_workers(self) -> tuple[Workers, Workers]:
         """Return the workers for shrinks and those for batches.  They differ only with dask.
@@ -213,6 +241,10 @@ class Loop:
             self._totals.repeated += 1
             queue.append(job._replace(tries=job.tries + 1))
             return
+        if isinstance(error, NotStarted) and is_batch and _others_may_start(job.progress):
+            job.progress.failed_starts.append(error)
+            job.then([not_started(job.seeds[0], error)])  # a batch raises only for its first seed
+            return
         if isinstance(error, BadInput) and is_batch:
             self._end_campaign(job.progress, error)  # the next seeds would fail in the same way
             problem = re.sub(r"\bnode \d+", "node", error.problem)
@@ -241,6 +273,7 @@ class Loop:
         last = runs[-1]
         is_failure = not last.as_expected and last.validity != "unknown"
         if is_failure and self._until.failure_ends == "search":
+            self._is_caught = True
             for other in self._work.campaigns:
                 other.seeds_left = 0
         elif is_failure and self._until.failure_ends == "campaign":
@@ -253,6 +286,9 @@ class Loop:
         totals.coverage.retries += [earlier.reason for earlier in run.retried]
         if run.idle:
             totals.idle += 1
+            return
+        if run.not_started:
+            totals.not_started.append(f"{progress.campaign.name} seed {run.seed}: {run.lacking[0]}")
             return
         totals.skipped += 1
         if not result.seeds:  # the whole campaign counts as skipped until one of its seeds has run
@@ -295,7 +331,7 @@ class Loop:
         self._totals.lost.append(line)
         say(f"harness: {line}", *getattr(error, "__notes__", ()))
 
-    def _take_last_results(self) -> None:
+    def _take_last_results(self, past_heal: set[Future[Any]]) -> None:
         """Take what the abandoned jobs have found, and name the seeds that have no verdict."""
         for future, (queue, job) in self.running.items():
             is_batch = queue is self._batches
@@ -305,9 +341,20 @@ class Loop:
                 without_verdict = job.seeds[len(future.result()) :]
             else:
                 queue.append(job)
-            if is_batch and without_verdict and time.monotonic() > job.hangs_at:
+            if not is_batch or not without_verdict:
+                continue
+            if future in past_heal:
+                self._totals.lost.append(f"{job._replace(seeds=without_verdict[:1]).name}: {UNDECIDED}")
+            elif time.monotonic() > job.hangs_at:
                 self._totals.lost.append(f"{job._replace(seeds=without_verdict).name}: a run seems to hang")
         for job in self._batches:
             job.progress.seeds_begun -= len(job.seeds)
             job.progress.abandoned = True
-            self._totals.abandoned.append(job.name)
+            if not self._is_caught:
+                self._totals.abandoned.append(job.name)
+
+
+def _others_may_start(progress: CampaignProgress) -> bool:
+    """Whether a seed whose nodes did not start is only left out.  Failed starts never outnumber the runs for long."""
+    allowed = max(progress.result.seeds, FAILED_STARTS if progress.draws_plans else 0)
+    return len(progress.failed_starts) < allowed

@@ -1,6 +1,7 @@
 """Pools of worker processes that can be ended at any time, without a traceback.
 
 A signal interrupts the work of a worker, which cleans up and takes no more work.  A worker that does not end is killed.
+A worker tells its pool when its run is past the heal, so that a search can let that run finish.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ProcessPoolExecutor
 from contextlib import contextmanager
+from ctypes import c_bool
+from multiprocessing.sharedctypes import RawValue
 from types import FrameType
 from typing import Any, TypeVar
 
@@ -25,13 +28,21 @@ _working = threading.Lock()
 """Held while this worker process works."""
 _signals: list[int] = []
 """The signals that this worker process has got."""
+_past_heal = c_bool()
+"""A worker process shares this flag with its pool."""
 
 
 class Pool(ProcessPoolExecutor):
     """A pool of `jobs` processes.  If it `gives_way`, they have the lowest priority."""
 
     def __init__(self, jobs: int, *, gives_way: bool = False) -> None:
-        super().__init__(max_workers=jobs, initializer=_begin, initargs=(gives_way,))
+        self._past_heal = RawValue(c_bool)
+        super().__init__(max_workers=jobs, initializer=_begin, initargs=(gives_way, self._past_heal))
+
+    @property
+    def is_past_heal(self) -> bool:
+        """What the pool's only worker has last given to `tell_past_heal`, during its present work."""
+        return bool(self._past_heal.value)
 
     def submit(self, call: Callable[..., T], /, *arguments: Any, **options: Any) -> Future[T]:
         # A new process inherits the mask, so no signal reaches it before it has its handlers.
@@ -40,6 +51,11 @@ class Pool(ProcessPoolExecutor):
             return super().submit(_work, call, arguments, options)
         finally:
             signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
+def tell_past_heal(is_past: bool) -> None:
+    """Outside of a worker process, this has no effect."""
+    _past_heal.value = is_past
 
 
 def end_pools(pools: Iterable[Pool], limit_s: float = ENDING_S) -> None:
@@ -77,7 +93,9 @@ def worker_pool(jobs: int, *, gives_way: bool = False) -> Iterator[ProcessPoolEx
     pool.shutdown()
 
 
-def _begin(gives_way: bool) -> None:
+def _begin(gives_way: bool, past_heal: c_bool) -> None:
+    global _past_heal
+    _past_heal = past_heal
     if _working.locked():  # this process was forked from a worker that works
         _working.release()
     _signals.clear()
@@ -102,4 +120,5 @@ def _work(call: Callable[..., T], arguments: tuple[Any, ...], options: dict[str,
     with _working:
         if _signals:
             raise KeyboardInterrupt
+        tell_past_heal(False)
         return call(*arguments, **options)

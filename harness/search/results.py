@@ -138,8 +138,14 @@ class SweepTotals:
     errors: dict[str, list[str]] = field(default_factory=dict)
     opening_left: dict[str, float] = field(default_factory=dict)
     """The campaigns of a timed sweep's opening that had no run, each with the seconds that it would take."""
+    opening_spent_s: float = 0.0
+    """The time that the other campaigns of the opening took."""
     only_unknown: set[str] = field(default_factory=set)
     """The fingerprints in `failures` that are those of unknown runs.  The summary does not call them failures."""
+    not_started: list[str] = field(default_factory=list)
+    """The seeds that were left out because their nodes did not start, each with the reason."""
+    needs_fault: bool = False
+    """Whether the runs show nothing without a fault, even if they had none.  That is so unless the user chose them."""
 
     @property
     def passed(self) -> int:
@@ -163,7 +169,8 @@ class SweepTotals:
     def untested(self) -> list[str]:
         """Why runs that passed show nothing."""
         reasons = []
-        if self.faults and not self.coverage.kinds and not self.failed:
+        expects_fault = self.faults or (self.needs_fault and self.seeds)
+        if expects_fault and not self.coverage.kinds and not self.failed:
             reasons.append("no fault took effect in any run")
         if self.idle > self.seeds:
             reasons.append("most runs got too little done; `knhk check-subject` measures the subject's round_s")
@@ -213,6 +220,7 @@ class SweepTotals:
             lines.append(f"seeds skipped, because their plan cannot run here: {self.skipped}")
         if self.idle:
             lines.append(f"seeds skipped, because {IDLE}: {self.idle}")
+        lines += [f"left out, because its nodes did not start: {seed}" for seed in self.not_started[:SEEDS_SHOWN]]
         if self.repeated:
             lines.append(f"batches repeated, because their worker died: {self.repeated}")
         if self.situations:
@@ -221,7 +229,8 @@ class SweepTotals:
         if self.opening_left:
             line = f"the opening did not end. Not tested: {', '.join(self.opening_left)}"
             if self.seeds:  # else no run has shown the pace
-                line += f". That needs about {ceil(sum(self.opening_left.values()))} s more"
+                more_s = ceil(sum(self.opening_left.values()))
+                line += f". That needs about {more_s} s more: --for {ceil(self.opening_spent_s) + more_s}s"
             lines.append(line)
         return lines
 

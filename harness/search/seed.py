@@ -11,6 +11,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -43,9 +44,10 @@ from harness.run.store import (
     remove_run,
 )
 from harness.search.neighbours import needs_try_alone
+from harness.search.pool import tell_past_heal
 from harness.search.restarts import restart_time
 from harness.search.unfinished import keep_interrupted
-from harness.support.errors import BadInput
+from harness.support.errors import LOG_FOLLOWS, BadInput
 
 IDLE = "too few operations succeeded under its faults"
 CLIENTS_WAITED = "most of its load never began, because clients waited for answers under its faults"
@@ -107,6 +109,8 @@ class SeedResult(msgspec.Struct, frozen=True):
     """What each checker found that the campaign does not expect: an anomaly, or "unknown"."""
     peer_messages: int | None = None
     """How many messages the nodes sent to each other, if the backend has counted them."""
+    not_started: bool = False
+    """Whether the nodes did not start.  Such a seed is skipped, too."""
 
 
 def run_seed(
@@ -128,6 +132,7 @@ def run_seed(
     A `shared` run may have neighbours on its machine.  It gets one try, and the caller decides about another one,
     which it tells of the `earlier` try.
     """
+    tell_past_heal(False)
     plan = plan_for(campaign, seed, where, source=campaign.name)
     if obstacles := plan_obstacles(plan, where.backend, where.subject):
         return _skipped(seed, obstacles)
@@ -153,6 +158,10 @@ def run_seed(
     if count and store is not None and outcome.as_expected and tries.kept is None:
         unstored = unstored or count_result(store, campaign.name, where, result)
     return replace(result, unstored=unstored, in_doubt=shared and needs_try_alone(outcome), retry=retry)
+
+
+def not_started(seed: int, error: BadInput) -> SeedResult:
+    return replace(_skipped(seed, [error.problem.removesuffix(LOG_FOLLOWS)]), not_started=True)
 
 
 def _skipped(seed: int, reasons: list[str], *, wall_s: float = 0.0, kept: str | None = None) -> SeedResult:
@@ -237,6 +246,7 @@ def _execute_or_clear_up(
             record_messages=False,
             sampled=sampled,
             begun=histories.append,
+            healed=partial(tell_past_heal, True),
         )
     except BadInput:  # the nodes did not start
         if path is not None:

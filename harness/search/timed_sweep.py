@@ -41,7 +41,7 @@ from harness.search.search import search
 from harness.search.seed import SeedResult, count_result
 from harness.search.shrink import BUDGET_S
 from harness.search.smallest import AT_ONCE_S, find_smallest, knhk, needed_faults, shown_plans
-from harness.search.turns import next_campaign, unfinished_opening
+from harness.search.turns import in_opening, next_campaign, unfinished_opening
 from harness.search.work import CampaignProgress, Job, Until, Work
 from harness.support.errors import EXIT_INVALID
 from harness.support.output import say
@@ -58,7 +58,8 @@ SHRINK_SHARE = 0.25
 class SweepOptions:
     """The campaigns of a timed sweep, and its workers: `jobs` processes, or those of the scheduler at `dask`.
 
-    With `jobs` None, the machine decides.  `with_large` adds the large campaigns in the simulator.
+    With `jobs` None, the machine decides.  `with_large` adds the large campaigns in the simulator.  With
+    `needs_fault`, the sweep is unknown unless some fault took effect.
     """
 
     campaigns: Sequence[tuple[Campaign, Where]]
@@ -66,6 +67,7 @@ class SweepOptions:
     gives_way: bool = False
     dask: str | None = None
     with_large: bool = False
+    needs_fault: bool = False
 
 
 def sweep_for(
@@ -84,7 +86,7 @@ def sweep_for(
         seeds = (seed for seed in count(first_seed) if seed not in stored_seeds)
         return CampaignProgress(campaign, where, seeds, margin_s=margin_s, stored_runs=len(stored_seeds))
 
-    totals = SweepTotals()
+    totals = SweepTotals(needs_fault=options.needs_fault)
     campaigns: list[CampaignProgress] = []
     try:
         campaigns = [with_new_seeds(campaign, where) for campaign, where in options.campaigns]
@@ -109,6 +111,7 @@ def sweep_for(
     ended_by_failure = until_caught and totals.exit_code == EXIT_INVALID
     if not ended_by_failure:
         totals.opening_left = unfinished_opening(campaigns)
+        totals.opening_spent_s = sum(progress.first_run_s for progress in campaigns if in_opening(progress))
     return totals
 
 

@@ -32,7 +32,6 @@ from faults.kinds.kill import KillSpec
 from faults.kinds.pause import PauseSpec
 from harness.backends.registry import has_virtual_time
 from harness.fit.pace import factor_for
-from harness.plan.campaign import Campaign, OpenCampaign
 from harness.search.work import CampaignProgress
 
 SWARM_SHARE = 2 / 3
@@ -92,18 +91,13 @@ def _untried_pauses(campaigns: Sequence[CampaignProgress]) -> list[CampaignProgr
 
 
 def _has_pauses(progress: CampaignProgress) -> bool:
-    campaign = progress.campaign
-    return not _draws_faults(campaign) and any(isinstance(fault, PauseSpec) for fault in campaign.faults)
-
-
-def _draws_faults(campaign: Campaign) -> bool:
-    return bool(campaign.swarm) or isinstance(campaign, OpenCampaign)
+    return not progress.draws_plans and any(isinstance(fault, PauseSpec) for fault in progress.campaign.faults)
 
 
 def _cannot_hit(progress: CampaignProgress) -> bool:
     """Whether no fault of a bundled campaign has hit in its last run, and the next seed would have the same faults."""
     campaign = progress.campaign
-    if progress.last_run is None or _draws_faults(campaign) or not campaign.fit.enabled:
+    if progress.last_run is None or progress.draws_plans or not campaign.fit.enabled:
         return False
     faults_that_hit, all_faults = progress.last_run.faults
     return all_faults > 0 and faults_that_hit == 0

@@ -14,7 +14,7 @@ from shutil import rmtree
 
 import msgspec
 
-from checkers.history import History, Phase
+from checkers.history import History, HistoryWriter, Phase
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.run.log import load_begins, log_lines
@@ -78,7 +78,7 @@ def keep_interrupted(
     phase = next((event.phase for event in reversed(events) if isinstance(event, Phase)), "start")
     run_ns = events[-1].t - load_begins(history) if history is not None and events else 0
     reached = Reached(plan.campaign, plan.seed, phase, wall_s, run_ns / SECOND, plan.load_ns / SECOND, virtual)
-    _keep(store, reached, run, log_lines(history) if history is not None else [])
+    _keep(store, reached, run, history)
 
 
 def keep_abandoned(store: Path, campaign: str, seeds: Iterable[int]) -> None:
@@ -89,12 +89,12 @@ def keep_abandoned(store: Path, campaign: str, seeds: Iterable[int]) -> None:
                 if not (run / SMALLEST / VERDICT).is_file():
                     rmtree(run / SMALLEST, ignore_errors=True)
             elif (run / PLAN).is_file():
-                _keep(store, Reached(campaign, seed), run, [])
+                _keep(store, Reached(campaign, seed), run, None)
             else:
                 remove_run(run)
 
 
-def _keep(store: Path, reached: Reached, run: Path | None, log: list[str]) -> None:
+def _keep(store: Path, reached: Reached, run: Path | None, history: History | None) -> None:
     kept = store / safe_name(reached.campaign) / FOLDER / f"{stamp()}-{reached.seed}"
     with suppress(OSError):  # a full store must not hide the interrupt
         kept.mkdir(parents=True)
@@ -102,10 +102,21 @@ def _keep(store: Path, reached: Reached, run: Path | None, log: list[str]) -> No
         for path in list(run.iterdir()) if run is not None else ():
             if path.name not in (PLAN, VERDICT):  # the history's header has the plan, too
                 path.rename(kept / (HISTORY_SO_FAR if path.name == HISTORY else path.name))
-        if log:
+        if history is not None and (log := log_lines(history)):
             (kept / LOG).write_bytes("\n".join([*log, ""]).encode(errors="replace"))
+        if history is not None and run is None and reached.phase not in ("start", "load"):
+            _write_history(history, kept / HISTORY_SO_FAR)
     if run is not None:
         remove_run(run)
+
+
+def _write_history(history: History, path: Path) -> None:
+    """A simulated run has no directory of its own.  After its heal, its events may show nodes that do not recover."""
+    with path.open("w", encoding="utf-8") as stream:
+        writer = HistoryWriter(stream)
+        writer.header(history.header)
+        for event in history.events:
+            writer.append(event)
 
 
 def close_unfinished(store: Path, *, since: str) -> list[str]:

@@ -20,7 +20,8 @@ from harness.support.errors import BadInput
 class Until(NamedTuple):
     """When a search ends before its seeds do.  No batch begins after `seconds`.
 
-    The first unexpected verdict that is not unknown ends what `failure_ends` names.  Running batches still come back.
+    The first unexpected verdict that is not unknown ends what `failure_ends` names.  Running batches still come back,
+    but a search that has ended so does not wait for further runs of real nodes.
     """
 
     seconds: float = inf
@@ -53,6 +54,8 @@ class CampaignProgress:
     """The run that ended last.  A skipped seed is no run."""
     error: BadInput | None = None
     """Why a seed could not run, which has ended the campaign."""
+    failed_starts: list[BadInput] = field(default_factory=list)
+    """Why seeds were left out whose nodes did not start."""
     abandoned: bool = False
     """Whether the search ended while one of its batches still ran."""
     no_worker_can_run: bool = False
@@ -67,6 +70,11 @@ class CampaignProgress:
     def key(self) -> tuple[str, str]:
         """The campaign's name and the backend."""
         return self.campaign.name, self.where.backend
+
+    @property
+    def draws_plans(self) -> bool:
+        """Whether each seed has other faults and other machines."""
+        return bool(self.campaign.swarm) or isinstance(self.campaign, OpenCampaign)
 
     @classmethod
     def of(cls, path: Path, where: Where, seeds: Sequence[int]) -> Self:

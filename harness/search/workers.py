@@ -18,6 +18,8 @@ GRACE_S = 10.0
 """Simulated runs and searches may go on for so long after the time of `--for`.  Then they are abandoned."""
 REAL_GRACE_S = 60.0
 """The same for runs on real nodes."""
+FINISH_S = 300.0
+"""A run that is past its heal has so long after the grace.  It takes longest when its nodes do not recover."""
 CLEAN_UP_S = 5.0
 """Abandoned work in the simulator has so long to clean up.  Real nodes have ENDING_S."""
 
@@ -29,6 +31,9 @@ class Workers(Protocol):
     def size(self) -> int: ...
 
     def submit(self, call: Callable[..., Any], /, *arguments: Any) -> Future[Any]: ...
+
+    def is_past_heal(self, future: Future[Any]) -> bool:
+        """Return whether this work is known to be in a run that has lifted its faults, or in a further try of it."""
 
     def abandon(self, *, real: bool) -> None:
         """End the work that still runs.  `real` work has nodes to stop."""
@@ -50,6 +55,9 @@ class Inline:
         except BadInput as error:
             future.set_exception(error)
         return future
+
+    def is_past_heal(self, future: Future[Any]) -> bool:
+        return False
 
     def abandon(self, *, real: bool) -> None:
         pass
@@ -81,6 +89,9 @@ class Processes:
         pool = Pool(1, gives_way=self._gives_way)
         self._last[pool] = pool.submit(call, *arguments)
         return self._last[pool]
+
+    def is_past_heal(self, future: Future[Any]) -> bool:
+        return any(pool.is_past_heal for pool, last in self._last.items() if last is future)
 
     def abandon(self, *, real: bool) -> None:
         """End all processes.  Interrupted work may still return a result."""
@@ -123,6 +134,10 @@ class Cluster:
         preference = {"workers": self._usable(), "allow_other_workers": True} if self.refused else {}
         future: Future[Any] = self.client.get_executor(pure=False, **preference).submit(call, *arguments)
         return future
+
+    def is_past_heal(self, future: Future[Any]) -> bool:
+        """A dask worker does not tell how far its run has come."""
+        return False
 
     def abandon(self, *, real: bool) -> None:
         """Do nothing: the scheduler drops the work when the client closes."""

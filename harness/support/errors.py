@@ -14,13 +14,14 @@ EXIT_UNKNOWN = 2
 EXIT_BAD_INPUT = 64
 EXIT_CRASH = 70
 EXIT_INTERRUPTED = 130
+LOG_FOLLOWS = "; its log ends with"
 
 
 class HostError(Exception):
     """A node or a relay could not be started or controlled.  The message is one line."""
 
     def as_bad_input(self, campaign: str, backend: str) -> BadInput:
-        error = BadInput(campaign, f"backend {backend}", str(self))
+        error = NotStarted(campaign, f"backend {backend}", str(self))
         error.__notes__ = getattr(self, "__notes__", [])
         return error
 
@@ -29,7 +30,7 @@ class NotReady(HostError):
     """A node was started, but it ended or does not answer.  The message is one line.  The notes are its log's end."""
 
     def __init__(self, message: str, log: Sequence[str] = ()) -> None:
-        super().__init__(f"{message}; its log ends with" if log else message)
+        super().__init__(message + LOG_FOLLOWS if log else message)
         self.__notes__ = [f"  | {line}" for line in log]
 
 
@@ -68,7 +69,11 @@ class BadInput(Exception):
 
     def __reduce__(self) -> tuple[type[BadInput], tuple[str, str, str], dict[str, object]]:
         """Make pickling possible, because a worker process sends this error to its parent process."""
-        return BadInput, (self.source, self.place, self.problem), vars(self)
+        return type(self), (self.source, self.place, self.problem), vars(self)
+
+
+class NotStarted(BadInput):
+    """The nodes of a run did not start.  Those of another seed may."""
 
 
 def require(holds: bool, source: str, place: str, problem: str) -> None:

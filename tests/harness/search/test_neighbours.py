@@ -125,5 +125,6 @@ def test_what_stands(swept, shows, seeds, code, retries):
 
 def test_an_anomaly_whose_try_alone_does_not_end_is_not_green(swept, monkeypatch):
     monkeypatch.setattr(loop, "REAL_GRACE_S", 1.5)
+    monkeypatch.setattr(loop, "FINISH_S", 0)
     result = swept("slow", 2, Until(0.1))
-    assert result.exit_code == EXIT_UNKNOWN and "no time was left to try it alone" in result.lost[0]
+    assert result.exit_code == EXIT_UNKNOWN and "no time was left to try it alone" in result.lost[-1]
