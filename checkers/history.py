@@ -107,8 +107,9 @@ accepted.
         traffic     {bytes}: the bytes sent on all links, as the relay or the simulator counted them
         memory      {rss_bytes}: the memory of the node's processes, as its machine reports it
         heap        {parts}: the bytes that each attribute of the node holds, as the simulator measured them
-        starved     {for_ns, own}: the node's machine had no idle processor for that long, until this event. own: the
-                    run would have filled the machine alone; false if it is missing
+        starved     {for_ns, own, held_up}: the node's machine had no idle processor for that long, until this event.
+                    own: the run would have filled the machine alone. held_up: one of its processes waited much for a
+                    processor. Each is false if it is missing
         files-lost  {paths, files, disk_idle}: a restart has lost so many files that the node wrote outside its disk.
                     `paths` are the newest. disk_idle: the node went on writing them, and left its disk alone
         exited      {error, starting}: a service has ended, and its restart policy starts it again. starting: the

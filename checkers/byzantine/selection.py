@@ -134,7 +134,7 @@ class _Judge:
         self._k = 0
         # A node that waits for a processor does not answer.  Its peers may consider it dead for one exchange longer.
         exchange_ns = header.deadline.exchange_ns
-        self._starved = [Span(begin, end + exchange_ns) for _, (begin, end), _ in evidence.starved]
+        self._starved = [Span(time.span.begin, time.span.end + exchange_ns) for time in evidence.starved]
         self._anomalies: list[Anomaly] = []
 
     def follow(self) -> None:

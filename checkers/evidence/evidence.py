@@ -35,6 +35,7 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.reach import Reach
 from checkers.evidence.serving import Serving, serving
 from checkers.evidence.spans import FOREVER, Condition, Span
+from checkers.evidence.stuck import are_stuck
 from checkers.evidence.wipes import Wipes
 from checkers.history import (
     BACKLOG,
@@ -128,11 +129,31 @@ class Evidence:
         """
         if outcome not in (None, "ok", "fail", "info"):
             raise ValueError(f'outcome is "ok", "fail" or "info", and not {outcome!r}')
-        sets = set(self.objects("elements")) if action in (None, "read") else set()
+        operations = chain(self.operations, self.unfinished) if object is None else chain(*self.on(object))
+        wanted = (
+            op for op in operations if op.object and action in (None, op.action) and outcome in (None, op.outcome)
+        )
+        yield from self._with_whole_sets(wanted)
+
+    @cached_property
+    def ending(self) -> list[Operation]:
+        """The final operations, and then those of `recovery`.  The result of a read of a set is a whole list.
+
+        Reads of a set are left out if the node has answered no final read of it.
+        """
+        finals = [op for op in self.operations if op.final and op.object]
+        sets, answered = set(self.objects("elements")), {(op.node, op.object) for op in finals if op.ok}
+        followed = (
+            op
+            for op in self.recovery
+            if op.action != "read" or op.object not in sets or (op.node, op.object) in answered
+        )
+        return list(self._with_whole_sets(chain(finals, followed)))
+
+    def _with_whole_sets(self, operations: Iterable[Operation]) -> Iterator[Operation]:
+        sets = set(self.objects("elements"))
         last: dict[tuple[int, str], dict[Any, None]] = {}
-        for op in chain(self.operations, self.unfinished) if object is None else chain(*self.on(object)):
-            if not op.object or action not in (None, op.action) or outcome not in (None, op.outcome):
-                continue
+        for op in operations:
             if op.ok and op.action == "read" and op.object in sets:
                 change = as_set_read(op.result)
                 elements = last[op.node, op.object] = {} if change.base is None else last[op.node, op.object]
@@ -227,11 +248,18 @@ class Evidence:
 
     @cached_property
     def too_busy(self) -> Doubt | None:
-        """A doubt about all that more time after the heal could have repaired."""
-        if self.healed is None or not self.starved:
+        """A doubt about all that more time after the heal could have repaired.  There is none about stuck nodes."""
+        healed = self.healed
+        if healed is None or not self.starved:
             return None
         read = max((op.end_ns for op in self.operations if op.final), default=self.end)
-        return self.starvation(Span(self.healed, read)) or self.starvation(Span(self.healed, self.end))
+        busy = self.starvation(Span(healed, read)) or self.starvation(Span(healed, self.end))
+        polls = (op for op in self.ops() if not op.invoke.by_client and healed <= op.start_ns and op.end_ns <= read)
+        return None if busy is None or self.are_stuck(polls, self.header.core) else busy
+
+    def are_stuck(self, requests: Iterable[Operation], nodes: Collection[int]) -> bool:
+        """Whether the answers to these requests show that no load explains what the nodes still lack or refuse."""
+        return are_stuck(requests, nodes, self.header.deadline.total_ns, self.starved)
 
     @cached_property
     def crashes(self) -> list[Told]:
@@ -327,7 +355,12 @@ class Evidence:
     def starved(self) -> list[Starved]:
         """The times when the machine of a node had no idle processor."""
         return [
-            Starved(event.node, Span(event.t - event.data["for_ns"], event.t), bool(event.data.get("own")))
+            Starved(
+                event.node,
+                Span(event.t - event.data["for_ns"], event.t),
+                own=bool(event.data.get("own")),
+                held_up=bool(event.data.get("held_up")),
+            )
             for event in self.told("starved")
         ]
 

@@ -18,17 +18,21 @@ OWN_LOAD = "the run itself filled the machine"
 
 
 class Starved(NamedTuple):
-    """A time when the machine of `node` had no idle processor.  `own`: the run would have filled it alone."""
+    """A time when the machine of `node` had no idle processor.
+
+    `own`: the run would have filled it alone.  `held_up`: some process of the run waited much for a processor.
+    """
 
     node: int
     span: Span
     own: bool
+    held_up: bool = False
 
 
 def lasted(starved: Iterable[Starved], when: Span) -> int:
     """How much of `when` these times cover (ns), on the machine where they cover most."""
     covered: Counter[int] = Counter()
-    for node, span, _ in starved:
+    for node, span, *_ in starved:
         covered[node] += max(0, min(span.end, when.end) - max(span.begin, when.begin))
     return max(covered.values(), default=0)
 

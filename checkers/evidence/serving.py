@@ -101,5 +101,9 @@ def exception_of(op: Operation) -> str | None:
 
 def is_refusal(op: Operation) -> bool:
     """Whether the subject itself said no.  A read that timed out or raised an exception has failed, too."""
-    error = op.complete.error or "no answer"
-    return op.outcome == "fail" and not error.startswith(_UNANSWERED) and not exception_of(op)
+    return op.outcome == "fail" and not is_unanswered(op) and not exception_of(op)
+
+
+def is_unanswered(failed: Operation) -> bool:
+    """Whether the harness has ended the operation, and neither the node nor the adapter."""
+    return (failed.complete.error or "no answer").startswith(_UNANSWERED)

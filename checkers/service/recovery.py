@@ -1,21 +1,25 @@
-"""Recovery: after the heal, the nodes that served before take each kind of write and answer a read again.
+"""Recovery: after the heal, the nodes that served before take writes, answer reads, and show the new writes.
 
     `not-recovered`   by the deadline, a core node that had acknowledged writes takes none, or one that had answered
                       reads answers none.  If only the leader served (`evidence.serving`), one node is enough.
+                      Or a core node that answers reads lacks a new write after a deadline (`new_writes`).
 
 The writes come after the final reads, because a new write could repair or hide what the faults have broken.  An
 adapter's `recover` starts the deadline again, and a note says that it was needed.  A node that crashed is left to
 `crashes`.
 
-Unknown: the machine had no idle processor for half of the time since the heal, or `recover` failed.  Complexity: O(1)
-an operation.  Cannot see: whether the new write reaches other nodes; a workload without `example`; a node that never
-served.
+Unknown: `recover` failed, or the machine had no idle processor for half of the time waited.  Load does not
+excuse nodes that are `evidence.stuck`.  If no node answers a final read, only outside load can excuse that.
+
+Complexity: O(1) an operation.  Cannot see: writes of a workload without `example`; a node that never served; whether
+new writes spread, if the plan is older than `recovery.reads_new_writes`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from itertools import chain
+from typing import NamedTuple
 
 from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence
@@ -23,6 +27,7 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.serving import Serving
 from checkers.evidence.spans import Span
 from checkers.service.errors import frequent_errors
+from checkers.service.new_writes import is_read, lags
 from checkers.verdict import Anomaly, CheckResult, Doubt, result
 from checkers.words import nodes
 
@@ -30,37 +35,97 @@ NAME = "recovery"
 NOT_RECOVERED = "not-recovered"
 
 
+class _Finding(NamedTuple):
+    """An anomaly with the `requests` that show it, in the time `waited`.  `is_total`: no node answered a final read."""
+
+    anomaly: Anomaly
+    requests: list[Operation]
+    waited: Span
+    is_total: bool = False
+
+
 def check(evidence: Evidence, options: Options) -> CheckResult:
-    """Invalid if a node does not serve again."""
+    """Invalid if a node does not serve again, or does not get new writes."""
     if evidence.healed is None:
         return result(NAME, [], unknown=["the run never came to its heal"])
-    anomalies = list(not_recovered(evidence))
+    findings = [*_unserved(evidence), *_behind(evidence)]
     unknown: list[str | Doubt] = []
     notes = []
     for call in evidence.told("recover"):
         if error := call.data.get("error"):
-            unknown, anomalies = [f"the adapter's recover failed: {error}", *(one.message for one in anomalies)], []
+            unknown = [f"the adapter's recover failed: {error}", *(finding.anomaly.message for finding in findings)]
+            findings = []
         else:
             notes.append("the cluster did not recover by itself: the adapter's recover was needed")
-    if busy := evidence.starvation(Span(evidence.healed, evidence.end)):
-        unknown, anomalies = [*unknown, *(busy.about(anomaly.message) for anomaly in anomalies)], []
+    anomalies = []
+    for finding in findings:
+        busy = evidence.starvation(finding.waited)
+        if busy and _explains(busy, finding, evidence):
+            unknown.append(busy.about(finding.anomaly.message))
+        else:
+            anomalies.append(finding.anomaly)
     return result(NAME, anomalies, unknown=unknown, notes=notes)
+
+
+def _explains(busy: Doubt, finding: _Finding, evidence: Evidence) -> bool:
+    if finding.is_total and busy.load == "own":
+        return False
+    return not evidence.are_stuck(finding.requests, {op.node for op in finding.requests})
 
 
 def not_recovered(evidence: Evidence) -> Iterator[Anomaly]:
     """Yield an anomaly for each type whose writes do not succeed, and for each object that cannot be read."""
-    types = {entry.name: entry.type for entry in evidence.header.objects if entry.has_code}
-    tries: dict[tuple[str, str, str], list[Operation]] = {}
-    reads = (op for op in evidence.operations if op.action == "read" and op.invoke.process.startswith("observer"))
-    for op in chain(reads, evidence.recovery):
-        if type := types.get(op.object) or types.get(op.object.rpartition("-")[0]):
-            tries.setdefault((type, op.action, op.object if op.action == "read" else ""), []).append(op)
+    return (finding.anomaly for finding in _unserved(evidence))
+
+
+def _unserved(evidence: Evidence) -> Iterator[_Finding]:
     crashed = {crash.node for crash in evidence.crashes}
-    for (type, action, _), operations in tries.items():
+    core, since_the_heal = evidence.header.core, Span(evidence.healed or 0, evidence.end)
+    for (type, action, _), tries in _tries(evidence).items():
         serving = evidence.serving(type, action)
-        stuck = _unserving(serving, operations, evidence.header.core)
-        if stuck - crashed and (serving.side_by_side or not crashed):
-            yield _anomaly(evidence, action, [op for op in operations if op.node in stuck - crashed], serving)
+        if any(op.final for op in tries):  # a read may have succeeded only while we waited for equal nodes
+            serving = serving._replace(nodes=serving.nodes | {op.node for op in tries if op.ok})
+        unread = _unserving(serving, _late_final_reads(evidence, tries), core)
+        stuck = (_unserving(serving, tries, core) | unread) - crashed
+        if stuck and (serving.side_by_side or not crashed):
+            failed = [op for op in tries if op.node in stuck and not op.ok]
+            anomaly = _anomaly(evidence, action, failed, serving, tries)
+            yield _Finding(anomaly, failed, since_the_heal, is_total=unread.issuperset(core))
+
+
+def _tries(evidence: Evidence) -> dict[tuple[str, str, str], list[Operation]]:
+    """Return the harness's reads by (type, action, object), and its new writes by (type, action, "")."""
+    entries = {entry.name: entry for entry in evidence.header.objects}
+    tries: dict[tuple[str, str, str], list[Operation]] = {}
+    polls = (op for op in evidence.operations if op.object in entries and op.process.startswith("observer"))
+    for op in chain((op for op in polls if is_read(entries[op.object], op)), evidence.recovery):
+        if entry := entries.get(op.object) or entries.get(op.object.rpartition("-")[0]):
+            tries.setdefault((entry.type, op.action, op.object if is_read(entry, op) else ""), []).append(op)
+    return tries
+
+
+def _late_final_reads(evidence: Evidence, tries: list[Operation]) -> list[Operation]:
+    """Return the final reads if the last one came after the deadline, and after any help by an operator."""
+    finals = [op for op in tries if op.final]
+    due = (evidence.healed or 0) + evidence.header.deadline.total_ns
+    if not finals or finals[-1].end_ns < due:
+        return []
+    was_helped_later = any(call.number > finals[-1].number for call in evidence.told("recover"))
+    return [] if was_helped_later else finals
+
+
+def _behind(evidence: Evidence) -> Iterator[_Finding]:
+    if not (evidence.header.plan.get("recovery") or {}).get("reads_new_writes"):
+        return
+    for lag in lags(evidence):
+        if lag.waited_ns < evidence.header.deadline.total_ns:
+            continue
+        message = f"{lag.object}: {lag.what}, {lag.waited_ns / 1e9:.1f} s after the new writes"
+        data = {"object": lag.object, "action": lag.reads[0].action, "nodes": [read.node for read in lag.reads]}
+        events = [lag.write.number, *(read.number for read in lag.reads)]
+        asked = (lag.object, lag.reads[0].action, lag.reads[0].value)
+        reads = [op for op in evidence.ending if not op.final and (op.object, op.action, op.value) == asked]
+        yield _Finding(Anomaly(NOT_RECOVERED, message, events, data), reads, Span(lag.write.end_ns, reads[-1].end_ns))
 
 
 def _unserving(serving: Serving, tries: list[Operation], core: Iterable[int]) -> set[int]:
@@ -72,13 +137,21 @@ def _unserving(serving: Serving, tries: list[Operation], core: Iterable[int]) ->
     return failing if serving.nodes and not any(tried.values()) else set()
 
 
-def _anomaly(evidence: Evidence, action: str, failed: list[Operation], serving: Serving) -> Anomaly:
+def _anomaly(
+    evidence: Evidence, action: str, failed: list[Operation], serving: Serving, tries: list[Operation]
+) -> Anomaly:
     last = {op.node: op for op in failed}
     stuck, waited = sorted(last), (max(op.end_ns for op in failed) - (evidence.healed or 0)) / 1e9
     where = nodes(stuck) if serving.side_by_side else "any node"
+    if any(op.ok and op.node in last for op in tries):
+        what = f"no final {action} succeeded on {where}, {waited:.1f} s after the heal"
+        when = "before"
+    else:
+        what = f"no {action} succeeded on {where} in the {waited:.1f} s after the heal"
+        when = "during the load"
     message = (
-        f"{failed[0].object}: no {action} succeeded on {where} in the {waited:.1f} s after the heal, although it had "
-        f"on {nodes(serving.nodes)} during the load; clients got {frequent_errors(failed)}"
+        f"{failed[0].object}: {what}, although it had on {nodes(serving.nodes)} {when}; "
+        f"clients got {frequent_errors(failed)}"
     )
     data = {"object": failed[0].object, "action": action, "nodes": stuck}
     return Anomaly(NOT_RECOVERED, message, [last[node].number for node in stuck], data)

@@ -10,6 +10,7 @@ Core nodes are the correct nodes that must become equal after the heal.  Without
 
 If the machine had no idle processor for at least half of the time since the heal, the last two are unknown.
 But outside load does not explain nodes that answer promptly and stay apart, unchanged, for STUCK_DEADLINES deadlines.
+For reads, `checkers.evidence.stuck` has that rule.
 
 The time of convergence is that of the first answer after which all core nodes always had one root.  The nodes became
 equal at most one poll earlier.  The specification's bound, log2 n + 3 rounds, is only reported.
@@ -29,6 +30,7 @@ from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
+from checkers.evidence.stuck import STUCK_DEADLINES
 from checkers.history import BACKLOG, QUIET, Deadline
 from checkers.types import TYPES
 from checkers.values.equal_reads import EqualReads
@@ -36,7 +38,6 @@ from checkers.verdict import Anomaly, CheckResult, Doubt, result
 from checkers.words import counted, nodes
 
 NAME = "convergence"
-STUCK_DEADLINES = 1.5
 _EMPTY_STATUS = re.compile(r"; node \d+: (?=;|$)")
 """Histories of 5ee419d have this for a node without a status."""
 

@@ -27,10 +27,10 @@ from operator import itemgetter
 from typing import Any, NamedTuple
 
 from checkers.checker import Checker, ObjectOptions, ReadOptions
+from checkers.evidence.differences import differences, grouped
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.wipes import Wipe
-from checkers.values.equal_reads import differences, grouped
 from checkers.verdict import Anomaly, CheckResult, Doubt, result
 
 NAME = "counter"

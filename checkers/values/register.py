@@ -21,9 +21,9 @@ from bisect import bisect_left
 from typing import Any, NamedTuple
 
 from checkers.checker import Checker, ObjectOptions
+from checkers.evidence.differences import canonical, differences, grouped
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
-from checkers.values.equal_reads import canonical, differences, grouped
 from checkers.verdict import Anomaly, CheckResult, Doubt, result
 from checkers.words import short
 

@@ -27,7 +27,7 @@ from faults.planned import PlannedFault
 from faults.roles import Role, loaded, read_finally, size_of
 from faults.schedule import compile_faults
 from harness.plan import limits
-from harness.plan.campaign import TAKES, Campaign, OpenCampaign, Takes, Transport
+from harness.plan.campaign import TAKES, Campaign, Cluster, OpenCampaign, Takes, Transport
 from harness.plan.check import check_cluster, check_name, check_nodes, check_object, check_plan
 from harness.plan.claim import check_required, wiped_by
 from harness.plan.custom import checkers_named, fault_of, object_of, workload_named, workload_of
@@ -142,7 +142,8 @@ def compile_campaign(
         takes=("long-strings",) if long_strings else (),
         adapter=adapter,
         machines=SWARM_MACHINES if campaign.swarm else MACHINES,
-        recovery=Recovery(new_objects="objects" in takes, each_write=True, awaits_writes=True),
+        recovery=Recovery(new_objects="objects" in takes, each_write=True, awaits_writes=True, reads_new_writes=True),
+        quick_set_up=cluster.disk_sync_ns_max > Cluster().disk_sync_ms_max * MILLISECOND,
         work=work_budget(cluster.nodes, swarm=campaign.swarm is not None),
         python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
         roles=roles,

@@ -162,6 +162,8 @@ class Recovery(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
     It goes on while equal reads lack one.  It ends early when all have come out of queues that may repeat messages.
     """
+    reads_new_writes: bool = False
+    """Whether all nodes are read until they show the new writes."""
 
 
 class Quiet(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -216,6 +218,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """A script has none."""
     quiet: Quiet | None = None
     damage: Damage | None = None
+    quick_set_up: bool = False
+    """Whether slow disks become slow only when all nodes are ready.  Only a simulated program has such a set-up."""
     spares_disks: bool = False
     """Whether a power loss leaves the disk as a kill does.  Connections and clocks still lose their power."""
     kill_loses: Literal["nothing", "node", "cluster"] = "nothing"

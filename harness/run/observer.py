@@ -3,6 +3,10 @@
 Until the deadline, equal nodes are not enough: they must also show each acknowledged write (`harness.run.awaited`).
 If such writes are still arriving at the deadline, the subject is working off a backlog of our load.  That shows no
 loss, so the deadline begins again, at most BACKLOGS_MAX times.
+
+Nodes that answer get a second deadline, so that the verdict can tell late convergence from none.  A node that has not
+answered for a whole deadline has had its time.  On a busy machine the wait is made longer once, because only a long
+row of prompt answers shows that nodes are stuck and not late (`checkers.evidence.stuck`).
 """
 
 from __future__ import annotations
@@ -11,11 +15,12 @@ from collections.abc import Awaitable, Callable, Hashable, Sequence
 
 from msgspec.structs import replace
 
+from checkers.evidence.differences import canonical
 from checkers.evidence.evidence import Evidence
+from checkers.evidence.stuck import STUCK_NS_MAX
 from checkers.history import BACKLOG, QUIET, Complete, Invoke, ObjectEntry
 from checkers.queue.runs import may_repeat
 from checkers.service.membership import WITHIN_S
-from checkers.values.equal_reads import canonical
 from faults.kinds.leave import Leave
 from harness.backends.backend import Answer, Backend, Op
 from harness.plan.bounds import deadline_on
@@ -58,6 +63,7 @@ class Observer:
         self._agreed: Hashable = None
         self._given_up: set[int] = set()
         self._is_unanswered = False
+        self._is_prolonged = False
         self._load: Evidence | None = None
         self._polled_from = 0  # the index of the first event of the newest comparison
         self._lacks_writes: dict[Hashable, bool] = {}  # by common state
@@ -72,6 +78,16 @@ class Observer:
     def core(self) -> tuple[int, ...]:
         """The plan's core nodes that no fault excuses now."""
         return tuple(self.recorder.excused.core(self.plan.core))
+
+    @property
+    def given_up(self) -> frozenset[int]:
+        """The nodes that have failed some read for a whole deadline."""
+        return frozenset(self._given_up)
+
+    @property
+    def busy_extra_ns(self) -> int:
+        """How much longer a wait lasts if a busy machine could excuse its failure."""
+        return min(self.deadline_ns, STUCK_NS_MAX)
 
     @property
     def awaits_writes(self) -> bool:
@@ -104,7 +120,8 @@ class Observer:
     ) -> bool:
         """Wait until the core nodes are equal.  Return False if the time is over first.
 
-        `operator` is called if a node does not answer at the deadline.  If it returns True, the time begins again.
+        `operator` is called if a node does not answer at the deadline.  It returns True after `forget_silence`, and
+        the time then begins again.
         """
         backend = self._backend
         self._until = backend.now() + (DEADLINE_GRACE * self.deadline_ns if within_ns is None else within_ns)
@@ -117,14 +134,30 @@ class Observer:
         while True:
             self._agreed = await self._common_state(final=False)
             if self._is_unanswered and backend.now() >= self._due and operator and await operator():
-                self._given_up.clear()
-                self._is_unanswered = False
                 return await self.converge(within_ns)
             if backend.now() >= self._due and within_ns is None and self._works_off_backlog():
                 self._begin_deadline_again()
+            if self._agreed is None and within_ns is None:
+                self._move_end_of_wait()
             if self._is_settled(self._agreed) or backend.now() >= self._until:
                 return self._agreed is not None
             await sleep(backend, self._pause_ns())
+
+    def forget_silence(self) -> None:
+        """Give each node a new deadline to answer, because an operator has helped."""
+        self._given_up.clear()
+        self._is_unanswered = self._is_prolonged = False
+
+    def _move_end_of_wait(self) -> None:
+        """Call this while the nodes are not equal."""
+        now = self._backend.now()
+        if self._is_prolonged:
+            return
+        if self._is_unanswered and now >= self._due:
+            self._until = now
+        if now >= self._until and Evidence(self.recorder.history).too_busy:
+            self._is_prolonged = True
+            self._until = now + self.busy_extra_ns
 
     async def stay_quiet(self, quiet: Quiet) -> None:
         """In place of `converge`, send nothing.  `final_reads` then repeats reads only as `quiet` allows."""

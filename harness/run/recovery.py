@@ -1,5 +1,8 @@
 """The last steps of a run: new writes and a read on each core node, and what an operator would do if they fail.
 
+Each node must take a write and answer a read.  Then all nodes must show the new writes.  The other kinds of write come
+last, because they may undo these.
+
 `checkers.service.recovery` judges them.  The steps end as soon as that checker has nothing to report.
 """
 
@@ -9,20 +12,22 @@ from collections.abc import Iterator
 from functools import partial
 from itertools import count
 
+from msgspec.structs import replace
+
 from checkers.evidence.evidence import Evidence
-from checkers.history import RECOVERY, Complete, Invoke, ObjectEntry
+from checkers.evidence.spans import Span
+from checkers.history import RECOVERY, Complete, History, Invoke, ObjectEntry, Phase
+from checkers.service.new_writes import FIRST_VALUE, lags, must_spread
 from checkers.service.recovery import NAME, not_recovered
 from harness.backends.backend import Answer, Op
 from harness.plan.custom import workload_of
 from harness.plan.limits import SECOND
 from harness.plan.steps import planned_fault
 from harness.run.nemesis import Faults, Injection
-from harness.run.observer import Observer
+from harness.run.observer import PAUSES_IN_WAIT, Observer
 from harness.run.tasks import Future, sleep
 from harness.subjects.adapter.adapter import RECOVER, RECOVER_SECONDS
 
-FIRST_VALUE = 900_000_000
-"""No client of the load writes such a number, and it fits into 32 bits."""
 ROUNDS_MIN, SENDS_MAX = 3, 8
 WRITE, READ = "(write)", "(read)"
 
@@ -35,6 +40,7 @@ class Recovery:
         self._plan, self._backend, self._recorder = observer.plan, faults.backend, observer.recorder
         self._values = count(FIRST_VALUE)
         self._healed = self._backend.now()
+        self._written: list[Op] = []  # the new writes that nodes have acknowledged
         self._has_operator = self._plan.recovery is not None and self._plan.recovery.operator
 
     async def write_again(self) -> None:
@@ -47,24 +53,69 @@ class Recovery:
     async def _served(self) -> bool:
         objects = [entry for entry in self._plan.objects if entry.has_code and workload_of(entry).example[0]]
         firsts = {entry.workload or entry.type: entry for entry in reversed(objects)}.values()
-        served = await self._succeed([(entry, step) for entry in firsts for step in (WRITE, READ)])
-        return served and await self._succeed([(entry, step) for entry in firsts for step in self._others(entry)])
+        if not await self._succeed([(entry, step) for entry in firsts for step in (WRITE, READ)]):
+            return False
+        if self._plan.recovery and self._plan.recovery.reads_new_writes:
+            await self._await_new_writes()
+        return await self._succeed([(entry, step) for entry in firsts for step in self._others(entry)])
+
+    async def _await_new_writes(self) -> None:
+        """Read all nodes until they show the new writes.  The last reads begin when a deadline is over."""
+        observer, backend = self._observer, self._backend
+        begun = backend.now()
+        until, is_prolonged = begun + observer.deadline_ns, False
+        reads = list(self._reads_of_new_writes())
+        while reads:
+            asked_at = backend.now()
+            await self._failed([(node, read) for read in reads for node in observer.core], writes=False)
+            if not any(lags(Evidence(self._ending()))):
+                return
+            if asked_at >= until:
+                if is_prolonged or not self._is_busy(since=begun):
+                    return
+                until, is_prolonged = until + observer.busy_extra_ns, True
+            pause_ns = max(observer.poll_ns, (backend.now() - begun) // PAUSES_IN_WAIT)
+            await sleep(backend, max(0, min(pause_ns, until - backend.now())))
+
+    def _reads_of_new_writes(self) -> Iterator[Op]:
+        for entry in filter(must_spread, self._plan.objects):
+            written = [(op.action, op.value) for op in self._written if op.object == entry.name]
+            if not written:
+                continue
+            covering_reads = workload_of(entry).covering_reads
+            final_reads = [(op.action, op.value) for op in entry.finals if op.reads]
+            reads = covering_reads(written) if covering_reads else final_reads
+            yield from (Op(entry.name, entry.type, action, value) for action, value in reads)
+
+    def _ending(self) -> History:
+        """Return the history since the final reads began.  Indexing all of it for each read would be slow."""
+        events = self._recorder.history.events
+        first = next(index for index in reversed(range(len(events))) if isinstance(events[index], Phase))
+        header = replace(self._recorder.history.header, core=list(self._observer.core))
+        return History(header, events[first:])
+
+    def _is_busy(self, *, since: int) -> bool:
+        return Evidence(self._recorder.history).starvation(Span(since, self._backend.now())) is not None
 
     async def _succeed(self, steps: list[tuple[ObjectEntry, str]]) -> bool:
         observer, backend = self._observer, self._backend
         # The final reads may have used up the deadline, and a single request can fail by chance.
         until = max(self._healed + observer.deadline_ns, backend.now() + observer.deadline_ns // 2)
         waiting = [(entry, step, self._observer.core) for entry, step in steps]
+        is_prolonged = False
         for rounds in count(1):
             waiting = [(entry, step, await self._try(entry, step, nodes)) for entry, step, nodes in waiting if nodes]
             if not any(nodes for _, _, nodes in waiting):
                 return True
+            have_had_their_time = observer.given_up.issuperset(node for _, _, nodes in waiting for node in nodes)
+            is_over = rounds >= ROUNDS_MIN and (backend.now() >= until or have_had_their_time)
             # Indexing the history is slow, so the checker is not asked after each round.
-            is_over = rounds >= ROUNDS_MIN and backend.now() >= until
             if (is_over or rounds.bit_count() == 1) and not any(not_recovered(Evidence(self._recorder.history))):
                 return True
             if is_over:
-                break
+                if have_had_their_time or is_prolonged or not self._is_busy(since=self._healed):
+                    break
+                until, is_prolonged = backend.now() + observer.busy_extra_ns, True
             await sleep(backend, max(observer.poll_ns, observer.deadline_ns // 50))
         return False
 
@@ -83,6 +134,8 @@ class Recovery:
             return tuple([node for node in nodes if await self._try(entry, step, (node,))])
         first = [(node, op) for node in nodes for op in self._request(entry, step == READ, node)]
         failed = await self._failed(first, writes=step != READ)
+        if step == WRITE:
+            self._written += [op for node, op in first if node not in failed]
         then = [(node, op) for node, op in first if follows and node not in failed]
         then = [(node, Op(op.object, op.type, step, workload.after(op.value)[step])) for node, op in then]
         for _ in range(SENDS_MAX):  # on a lossy network, two requests in a row may seldom succeed
@@ -122,6 +175,7 @@ class Recovery:
                 return False
             if answer.value:
                 await self._restart(answer.value)
+            self._observer.forget_silence()
             now = self._healed = self._backend.now()
             self._recorder.node(node, "recover", now, now, 0, {"error": answer.error} if answer.error else {})
             return answer.outcome == "ok"

@@ -499,8 +499,9 @@ class RealBackend:
             own_load.follow(self._machines.containers())
             span, own = starvation.look(looked), own_load.fills(looked)
             if span is not None and self._observer is not None:
+                data = {"for_ns": span.lasted, "own": own, "held_up": own_load.held_up}
                 for node in range(self._plan.cluster.nodes):
-                    self._observer(node, "starved", span.end, time.time_ns(), {"for_ns": span.lasted, "own": own})
+                    self._observer(node, "starved", span.end, time.time_ns(), data)
 
     def _take_events(self) -> None:
         for node, name, at, data in (*self._control.take_events(), *self._machines.take_events()):

@@ -37,6 +37,8 @@ SHARE_MIN = 0.75
 """The least share of the processors' time that such a run has really used."""
 RESTLESS = 0.7
 """A thread that runs for this share of the time in which it could, would also use the time in which it waits."""
+HELD_UP = 0.25
+"""A process is held up if its threads together wait for a processor for this share of the time."""
 EVERY_NS, READINGS = 400_000_000, 6
 """A measurement spans so many readings, about two seconds.  In a shorter time, a burst of work looks like spinning."""
 UNSEEN = -1
@@ -92,6 +94,18 @@ def is_filling(before: dict[int, Usage], after: dict[int, Usage], elapsed_ns: in
     return share >= SHARE_MIN and demand(before, after, elapsed_ns) >= FULL * processors
 
 
+def is_held_up(before: dict[int, Usage], after: dict[int, Usage], elapsed_ns: int) -> bool:
+    """Return whether some process waited much between two readings.  One that works unseen may have."""
+    if UNSEEN not in after or after[UNSEEN].used_ns > before[UNSEEN].used_ns:
+        return True
+    for pid, usage in after.items():
+        former = before[pid].threads if pid in before else {}
+        waits = (times.waited_ns - former.get(id, ThreadTimes(0, 0)).waited_ns for id, times in usage.threads.items())
+        if sum(waits) >= HELD_UP * elapsed_ns:
+            return True
+    return False
+
+
 class OwnLoad:
     """Follows the processes of this harness's run.  `processors` are those on which any of them may run."""
 
@@ -106,6 +120,8 @@ class OwnLoad:
         self._examined: dict[int, int] = {}
         self._readings = deque([(now, self.read())], maxlen=READINGS)
         self._fills = False
+        self.held_up = False
+        """Whether some process waited much for a processor in the latest measurement of `fills`."""
 
     def follow(self, containers: frozenset[str]) -> None:
         """Count the processes in the containers with these ids, too."""
@@ -119,6 +135,7 @@ class OwnLoad:
             self._readings.append((now, after))
             begun, before = self._readings[0]
             self._fills = is_filling(before, after, now - begun, len(self.processors))
+            self.held_up = is_held_up(before, after, now - begun)
         return self._fills
 
     def read(self) -> dict[int, Usage]:

@@ -69,6 +69,7 @@ class SimulatorBackend:
         self._plan, self._nodes = plan, plan.cluster.nodes
         self._short_ways = {} if self.network.frame_limit else self.network.links  # unless each frame is looked at
         self.ended = False
+        self._has_quick_disks = False
         self._meter = plan.work and Meter(self.loop, plan.work)
         self.recorder: MessageRecorder | None = None
         self._mesh = mesh or ReferenceMesh(plan)
@@ -100,6 +101,12 @@ class SimulatorBackend:
         self._short_ways = {}
         return self.recorder.record
 
+    def set_quick_disks(self, are_quick: bool) -> None:
+        """Let slow disks sync as fast as ordinary ones, or end that.  It also holds for nodes that start later."""
+        self._has_quick_disks = are_quick
+        for host in self.hosts:
+            host.disk.is_quick = are_quick
+
     def start(self, observer: NodeObserver) -> None:
         for number in range(self._plan.cluster.nodes):
             host = self._mesh.make_host(
@@ -113,6 +120,7 @@ class SimulatorBackend:
             )
             if self._plan.machines.any_wake_order:
                 host.wake_order = stream(self._plan.seed, "wake", number)
+            host.disk.is_quick = self._has_quick_disks
             self.hosts.append(host)
         for (number, _), _calls in self._triggers.items():
             self.hosts[number].watch = partial(self._reach, number)

@@ -45,6 +45,8 @@ class Disk:
 
     def __init__(self, random: Random, *, sync_ns_max: int = SYNC_NS_MAX) -> None:
         self._sync_ns_range = max(0, sync_ns_max - SYNC_NS_MIN)
+        self.is_quick = False
+        """While this is set, a slow disk syncs as fast as an ordinary one."""
         self._random = random
         self._blocks: list[bytes] = []
         self._synced = 0
@@ -58,7 +60,8 @@ class Disk:
 
     def sync_ns(self) -> int:
         """Draw how long the next sync takes."""
-        span = SYNC_NS_MIN + int(self._random.random() * self._sync_ns_range)
+        range_ns = min(self._sync_ns_range, SYNC_NS_MAX - SYNC_NS_MIN) if self.is_quick else self._sync_ns_range
+        span = SYNC_NS_MIN + int(self._random.random() * range_ns)
         if self.delays_ns:
             self.delayed.update(self.delays_ns.keys())
             span += max(self.delays_ns.values())

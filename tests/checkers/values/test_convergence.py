@@ -2,8 +2,8 @@
 
 import pytest
 
+from checkers.evidence.differences import canonical, differences, grouped
 from checkers.history import FIRST_LINE, NodeEvent, Phase
-from checkers.values.equal_reads import canonical, differences, grouped
 from tests.checkers.histories import Book, header, the_anomaly
 
 

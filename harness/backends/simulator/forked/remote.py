@@ -146,7 +146,9 @@ class Remote:
     def start(self, observer: NodeObserver) -> None:
         """Start the nodes, and run until all are ready."""
         self._observer = observer
+        self._backend.set_quick_disks(self.plan.quick_set_up)  # a first election may never end on slow disks
         self._set_up()
+        self._backend.set_quick_disks(False)
         self._origin = self._loop.now
         if self._records_messages:
             self._messages = self._backend.record_messages()
