@@ -1,7 +1,7 @@
 """Finds the nodes that do not show the new writes of `recovery`.
 
 The final reads are equal if a stuck node happens to have the last write of the load.  Only a new write shows that it
-gets no more.  So after the new writes, the harness reads each node until all show them, or the deadline is over.
+gets no more.  So after the new writes, the harness reads each node until all show them, or their time is over.
 
 A node is behind if its last read lacks a new write, or if the last reads of the nodes differ.  A new write has a number
 that no other write has, so a read shows the write if the number is in its result.
@@ -46,7 +46,7 @@ class Lag(NamedTuple):
 
 def must_spread(entry: ObjectEntry) -> bool:
     """Whether the object's type promises that a write reaches each node."""
-    return bool(entry.compared) or entry.type == OWNED_KEYS
+    return bool(entry.compared) or _bundled_type(entry) == OWNED_KEYS
 
 
 def lags(evidence: Evidence) -> Iterator[Lag]:
@@ -66,14 +66,16 @@ def lags(evidence: Evidence) -> Iterator[Lag]:
 
 def is_read(entry: ObjectEntry, op: Operation) -> bool:
     """Whether a request of the harness only reads."""
-    if op.action == "txn" and _is_bundled(entry):
+    if op.action == "txn" and _bundled_type(entry):
         return all(function == "r" for function, _, _ in op.value)
     return any(final.reads and final.action == op.action for final in entry.finals)
 
 
-def _is_bundled(entry: ObjectEntry) -> bool:
-    """A user's workload may have the name of a bundled type, and another meaning."""
-    return ":" not in entry.workload
+def _bundled_type(entry: ObjectEntry) -> str | None:
+    """The bundled type whose meaning the object has.  A user's workload may have such a name, and another meaning."""
+    if ":" not in entry.workload:
+        return entry.type
+    return OWNED_KEYS if entry.checker == "owned_keys" else None
 
 
 def _last_round(entry: ObjectEntry, requests: list[Operation]) -> tuple[list[Operation], list[Operation]]:
@@ -116,18 +118,19 @@ def _lag(evidence: Evidence, entry: ObjectEntry, writes: list[Operation], reads:
 
 def _lacked(evidence: Evidence, entry: ObjectEntry, writes: list[Operation], read: Operation) -> Operation | None:
     """Return an acknowledged write that the read must show, and does not."""
-    if not _is_bundled(entry):
+    bundled_type = _bundled_type(entry)
+    if bundled_type is None:
         return None
     if len({write.action for write in writes}) > 1:  # after an operator's help, a remove may be among them
         return None
     acknowledged = [write for write in writes if write.ok]
-    shows = type_named(entry.type).shows
+    shows = type_named(bundled_type).shows
     if shows == "number":
         least = _least_count(evidence, entry, read.node, acknowledged)
         return acknowledged[-1] if least is not None and read.result < least else None
-    if shows == "elements" or entry.type in KEEP_ALL:
+    if shows == "elements" or bundled_type in KEEP_ALL:
         return next((write for write in acknowledged if not _is_shown(write, read)), None)
-    if entry.type in KEEP_ONE and not _may_be_replaced(evidence, entry, read):
+    if bundled_type in KEEP_ONE and not _may_be_replaced(evidence, entry, read):
         return None if any(_is_shown(write, read) for write in writes) else acknowledged[-1]
     return None
 

@@ -90,6 +90,18 @@ class Observer:
         return min(self.deadline_ns, STUCK_NS_MAX)
 
     @property
+    def spread_ns(self) -> int:
+        """How long one write may take to show on each node.  The writes of the load got at least this time."""
+        quiet = self.plan.quiet
+        quiet_ns = quiet.for_ns + quiet.rereads_ns if quiet else 0
+        return max(self.deadline_ns + self._batch_ns, quiet_ns)
+
+    @property
+    def _batch_ns(self) -> int:
+        latency_ms = max((links.latency_ms for links in poor_links(self.plan.cluster)), default=0)
+        return int(ROUND_TRIPS_A_BATCH * 2 * latency_ms * MILLISECOND)
+
+    @property
     def awaits_writes(self) -> bool:
         return self.plan.recovery is not None and self.plan.recovery.awaits_writes
 
@@ -180,9 +192,7 @@ class Observer:
     def _works_off_backlog(self) -> bool:
         if self._arrived_at is None or self._backlogs >= BACKLOGS_MAX:
             return False
-        latency_ms = max((links.latency_ms for links in poor_links(self.plan.cluster)), default=0)
-        batch_ns = ROUND_TRIPS_A_BATCH * 2 * latency_ms * MILLISECOND
-        return self._arrived_at >= self._due - max(self.deadline_ns // RECENT, batch_ns)
+        return self._arrived_at >= self._due - max(self.deadline_ns // RECENT, self._batch_ns)
 
     def _begin_deadline_again(self) -> None:
         """The history says so, because checkers count the deadline from here."""

@@ -60,10 +60,10 @@ class Recovery:
         return await self._succeed([(entry, step) for entry in firsts for step in self._others(entry)])
 
     async def _await_new_writes(self) -> None:
-        """Read all nodes until they show the new writes.  The last reads begin when a deadline is over."""
+        """Read all nodes until they show the new writes.  The last reads begin when their time is over."""
         observer, backend = self._observer, self._backend
         begun = backend.now()
-        until, is_prolonged = begun + observer.deadline_ns, False
+        until, is_prolonged = begun + observer.spread_ns, False
         reads = list(self._reads_of_new_writes())
         while reads:
             asked_at = backend.now()

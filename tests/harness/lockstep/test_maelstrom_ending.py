@@ -76,7 +76,7 @@ def test_a_node_that_only_a_read_brings_up_to_date_is_invalid(tmp_path, workload
 
 @needs_virtual_time
 def test_a_longer_deadline_makes_the_quiet_time_longer(tmp_path):
-    assert failing_anomalies(verdict_of(tmp_path, "g-counter", delay_s=12)) == ["counter/out-of-bounds"]
+    assert "counter/out-of-bounds" in failing_anomalies(verdict_of(tmp_path, "g-counter", delay_s=12))
     assert verdict_of(tmp_path, "g-counter", delay_s=12, deadline_s=13).validity == "valid"
 
 

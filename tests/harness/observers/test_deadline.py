@@ -91,4 +91,4 @@ def test_a_mesh_that_converges_too_late_is_late(monkeypatch):
     plan = compile_campaign(campaign, 3, source="test")
     hurried = msgspec.structs.replace(plan, deadline=msgspec.structs.replace(plan.deadline, total_ns=1))
     found = {one.name for result in execute(hurried).verdict.results for one in result.anomalies}
-    assert found == {"late"}
+    assert found == {"late", "not-recovered"}  # the new writes are late, too

@@ -115,6 +115,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
         "quiet",
         "log_groups",
         "spares_disks",
+        "quick_set_up",
         "kill_loses",
         "may_fill_machine",
         "takes",
