@@ -55,6 +55,8 @@ class Run(NamedTuple):
     discovery: bool = False
     bundled: bool = False
     """Whether some workload has a write that the harness can send by itself, as each bundled one has."""
+    any_byzantine: bool = False
+    """Like `byzantine`, but also if only twins or links make a node Byzantine, and no roster demands proofs."""
 
     def judged_by(self, checker: str) -> bool:
         """Whether the run has an object of a type that `checker` was made for, such as a set for `set_full`."""

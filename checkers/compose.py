@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from checkers.byzantine import accountability, resources, selection
+from checkers.byzantine import acceptance, accountability, resources, selection
 from checkers.checker import Checker, ObjectOptions, Options
 from checkers.cost import footprint, leaks, ticks, traffic, work
 from checkers.deadline import deadline_notes
@@ -95,6 +95,7 @@ _ALL = (
     membership.CHECKER,
     quorum.CHECKER,
     partition.CHECKER,
+    acceptance.CHECKER,
     accountability.CHECKER,
     selection.CHECKER,
     resources.CHECKER,

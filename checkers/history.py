@@ -87,6 +87,9 @@ accepted.
         state       {from, to, reachable, quorum} for each change between healthy, partitioned and recovering
         certified   {id, statement, votes}: the node verified and stored a certificate
         voted       {statement, voter, signature}: a Byzantine node reports a vote that it received
+        flawed      {id, author, flaw, forged}: a Byzantine node reports a commit that it sends, and that no correct
+                    node may accept. flaw says why, in words. forged: its author has not signed it as it is
+        answered    {agent, flaw}: a Byzantine node reports that this agent answered a frame that it had to refuse
         proven      {agent, proof}: proof is {first, first_signature, second, second_signature} in hex
         suspected, cleared   {agent, score}: the node stops talking to a peer, or talks to it again
         selected    {rounds, available, k}: for each of the last gossip rounds the selected peers (the first 16 digits

@@ -1,1 +1,1 @@
-"""Checkers for runs with Byzantine nodes: forks, false proofs, selected peers and used resources."""
+"""Checkers for runs with Byzantine nodes: forgeries, forks, false proofs, selected peers and used resources."""

@@ -373,6 +373,7 @@ def checks_of(
         types=frozenset(entry.type for entry in objects),
         roster=campaign.cluster.roster,
         byzantine=bool(liars) and accountable,
+        any_byzantine=bool(liars),
         stable=any(spec.stable for spec in campaign.workloads),
         observe=frozenset(campaign.cluster.observe),
         converges=any(entry.compared for entry in objects),
