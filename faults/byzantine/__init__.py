@@ -10,10 +10,12 @@ how the mesh defends itself:
     frames       replay, inflate, behind, withhold, selective, garbage, flood, silent, lie-latency
     votes        double-vote, bad-vote, double-propose, late-propose, hollow-propose, short-certificate
     records      sybil
-    strategies   mix: changes to another of these strategies every few rounds; vouch, sybil and bad-vote are left out
+    flaws/       bad-commits, too-wide, three-branches, lone-fork, forged-votes, bad-certificates, bad-frames,
+                 bad-records
+    strategies   mix: changes to another of these strategies every few rounds; `NOT_MIXED` are left out
 
 Strategies write only to the object `LIARS`, so they do not change the values that clients read.  They report to the
-harness every commit that a correct node may accept, because the checkers need this evidence.
+harness every commit that a correct node may accept, and those that it must refuse.  The checkers need this evidence.
 """
 
 from faults.byzantine.liar import LIARS, Liar

@@ -9,9 +9,18 @@ from collections.abc import Sequence
 
 from knhk_mesh.effects import Effect, Event, Instant, RandomSource, Send
 from knhk_mesh.errors import BadFrame
-from knhk_mesh.formats.commits import INCARNATION_BYTES, NO_COMMIT, Commit, Operation, Proof, WireCommit, make_commit
+from knhk_mesh.formats.commits import (
+    INCARNATION_BYTES,
+    NO_COMMIT,
+    Commit,
+    Operation,
+    Proof,
+    WireCommit,
+    commit_id,
+    make_commit,
+)
 from knhk_mesh.formats.frames import FREE_FRAMES, Delta, Frame, decode_frame
-from knhk_mesh.identity import AgentId, Signer
+from knhk_mesh.identity import SEED_BYTES, AgentId, Signer
 from knhk_mesh.ledger.replica import committed
 from knhk_mesh.node import Node
 
@@ -77,15 +86,26 @@ class Attacker:
         """Frames that send each commit to each peer.  Each frame has one commit, so no frame is too large."""
         return [self.frame(peer, Delta, [wire]) for peer in peers for wire in wires]
 
-    def together(self, peers: Sequence[AgentId], wires: Sequence[WireCommit]) -> list[Effect]:
-        """Frames that send the commits to each peer.  Each frame has as many commits as fit."""
+    def together(self, peers: Sequence[AgentId], wires: Sequence[WireCommit], kind: type = Delta) -> list[Effect]:
+        """Deltas or proposals that send the commits to each peer.  Each frame has as many commits as fit."""
         limit = self.node.config.frame_bytes_max - 512
         batches: list[list[WireCommit]] = [[]]
+        size = 0
         for wire in wires:
-            if sum(one.size for one in batches[-1]) + wire.size > limit:
+            if size + wire.size > limit:
                 batches.append([])
+                size = 0
             batches[-1].append(wire)
-        return [self.frame(peer, Delta, batch) for peer in peers for batch in batches]
+            size += wire.size
+        return [self.frame(peer, kind, batch) for peer in peers for batch in batches]
+
+    def noise(self, size: int) -> bytes:
+        """`size` random bytes."""
+        return self.random.getrandbits(8 * size).to_bytes(size, "big")
+
+    def stranger(self) -> Signer:
+        """A new key, which is no member's."""
+        return Signer(self.noise(SEED_BYTES))
 
     def write(self) -> Operation:
         """An operation that adds a new element to the set `LIARS`.  No other node adds this element."""
@@ -95,6 +115,14 @@ class Attacker:
     def tell(self, *commits: Commit) -> None:
         """Report signed commits to the harness, because correct nodes may accept them."""
         self.told.extend(committed(commit) for commit in commits)
+
+    def tell_flawed(self, wire: WireCommit, flaw: str, *, forged: bool = False) -> None:
+        """Report a commit that no correct node may accept.  No valid commit with the same header may ever be sent.
+
+        `flaw` completes "a commit with ...".  A commit is `forged` if its author has not signed it as it is.
+        """
+        data = {"id": commit_id(wire.header).hex(), "author": wire.header[48:80].hex(), "flaw": flaw, "forged": forged}
+        self.told.append(Event("flawed", data))
 
 
 class Chain:
@@ -145,6 +173,12 @@ class Chain:
     def advance(self, commit: Commit) -> None:
         """Make `commit` the newest commit of the chain, so that `next` continues after it."""
         self._tip = commit
+
+    def extend(self, now: Instant) -> Commit:
+        """Add a valid commit to the chain.  It depends on no other chain, so a peer needs nothing else to accept it."""
+        commit = self.next(now, deps=[])
+        self.advance(commit)
+        return commit
 
 
 class Strategy:

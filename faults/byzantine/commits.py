@@ -31,7 +31,7 @@ from knhk_mesh.formats.commits import (
     open_commit,
 )
 from knhk_mesh.formats.frames import Delta, Propose, decode_frame
-from knhk_mesh.identity import AgentId, Signer
+from knhk_mesh.identity import AgentId
 from knhk_mesh.ledger.log import CLOCK_ALLOWANCE_MS
 
 LENT_MAX = 64
@@ -84,6 +84,7 @@ class Forge(Strategy):
         victim = attacker.some(1)[0]
         header = wire.header[:48] + victim + wire.header[80:]
         forged = [_altered(wire, header=header, signature=attacker.signer.sign(header))]
+        attacker.tell_flawed(forged[0], "the signature of its sender", forged=True)
         theirs = [one for one in attacker.node.replica.log.heads.values() if one.author == victim]
         if theirs:
             real = theirs[-1].wire
@@ -100,6 +101,7 @@ class BadSignature(Strategy):
         """Send a new commit to two peers, with one wrong bit in its signature."""
         wire = Chain(self.attacker).next(now).wire
         bad = bytes([wire.signature[0] ^ 1]) + wire.signature[1:]
+        self.attacker.tell_flawed(wire, "a wrong bit in its signature", forged=True)
         self.attacker.lies += 1
         return self.attacker.deltas(self.attacker.some(2), [_altered(wire, signature=bad)])
 
@@ -120,6 +122,8 @@ class Clocks(Strategy):
         if ahead == most:
             attacker.tell(commit)
             self._chain.advance(commit)
+        else:
+            attacker.tell_flawed(commit.wire, "a clock outside the allowance after its past")
         attacker.lies += 1
         return attacker.deltas(attacker.some(2), [commit.wire])
 
@@ -150,7 +154,10 @@ class Slander(Strategy):
         pair = sorted([(real.header, real.signature), second], key=lambda one: commit_id(one[0]))
         proof = Proof(*pair[0], *pair[1])
         attacker.lies += 1
-        return attacker.deltas(attacker.some(2), [Chain(attacker).next(now, proof=proof).wire])
+        peers = attacker.some(2)
+        accusing = Chain(attacker).next(now, proof=proof).wire
+        attacker.tell_flawed(accusing, "a false proof")
+        return attacker.deltas(peers, [accusing])
 
     def _nobody(self, now: Instant) -> list[Effect]:
         """Send a valid proof that a new random key has forked.
@@ -158,7 +165,7 @@ class Slander(Strategy):
         Correct nodes refuse it, because the key is no member's.
         """
         attacker = self.attacker
-        key = Signer(attacker.random.getrandbits(256).to_bytes(32, "big"))
+        key = attacker.stranger()
         fields: dict[str, Any] = {"network": attacker.network, "incarnation": bytes(16), "seq": 0, "prev": NO_COMMIT}
         one, other = (make_commit(key, deps=[], clock=clock, **fields) for clock in (1, 2))
         accusing = Chain(attacker).next(now, proof=make_proof(one, other))

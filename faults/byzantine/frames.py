@@ -46,10 +46,6 @@ GUESSES = 8
 GARBAGE_BYTES = 200
 
 
-def _noise(attacker: Attacker, size: int) -> bytes:
-    return attacker.random.getrandbits(8 * size).to_bytes(size, "big")
-
-
 class Replay(Strategy):
     """Sends its own old frames again, and copies of other nodes' messages as its own."""
 
@@ -93,12 +89,12 @@ class Inflate(Strategy):
         attacker = self.attacker
         claims = []
         for author, incarnation in list(attacker.node.replica.log.chains)[:64]:
-            claims.append(chain_tag(author, incarnation) + b"\x7f" + b"\xff" * 7 + _noise(attacker, 32))
+            claims.append(chain_tag(author, incarnation) + b"\x7f" + b"\xff" * 7 + attacker.noise(32))
         attacker.lies += 1
         heads = b"".join(claims)
-        wants = [_noise(attacker, 32) for _ in range(16)]
+        wants = [attacker.noise(32) for _ in range(16)]
         return [
-            attacker.frame(peer, Pull, _noise(attacker, 32), heads, b"", b"", wants, False) for peer in attacker.some(2)
+            attacker.frame(peer, Pull, attacker.noise(32), heads, b"", b"", wants, False) for peer in attacker.some(2)
         ]
 
     def sends(self, now: Instant, effect: Send) -> list[Effect]:
@@ -107,7 +103,7 @@ class Inflate(Strategy):
         if not isinstance(message, Frontier):
             return [effect]
         self.attacker.lies += 1
-        return [self.attacker.frame(effect.peer, Frontier, message.nonce, [_noise(self.attacker, 32)])]
+        return [self.attacker.frame(effect.peer, Frontier, message.nonce, [self.attacker.noise(32)])]
 
 
 class Behind(Strategy):
@@ -155,12 +151,12 @@ class Garbage(Strategy):
         """Send random bytes, or a frame that is cut off, too large, or has one field of a wrong length."""
         attacker = self.attacker
         peer = attacker.some(1)[0]
-        whole = attacker.frame(peer, Push, _noise(attacker, 32)).frame
+        whole = attacker.frame(peer, Push, attacker.noise(32)).frame
         oversized = bytes(attacker.node.config.frame_bytes_max + 1)
-        probe = attacker.frame(peer, Probe, _noise(attacker, PROBE_BYTES), _noise(attacker, 5)).frame
-        heads = _noise(attacker, HEAD_BYTES + 1)
-        pull = attacker.frame(peer, Pull, _noise(attacker, 32), heads, b"", b"", [], True).frame
-        kinds = (_noise(attacker, GARBAGE_BYTES), whole[:-5], probe, pull, oversized)
+        probe = attacker.frame(peer, Probe, attacker.noise(PROBE_BYTES), attacker.noise(5)).frame
+        heads = attacker.noise(HEAD_BYTES + 1)
+        pull = attacker.frame(peer, Pull, attacker.noise(32), heads, b"", b"", [], True).frame
+        kinds = (attacker.noise(GARBAGE_BYTES), whole[:-5], probe, pull, oversized)
         attacker.lies += 1
         return [Send(peer, kinds[int(attacker.random.random() * len(kinds))])]
 
@@ -179,16 +175,16 @@ class Flood(Strategy):
         attacker = self.attacker
         match number % 5:
             case 0:
-                return attacker.frame(peer, Push, _noise(attacker, 32))
+                return attacker.frame(peer, Push, attacker.noise(32))
             case 1:
-                claim = _noise(attacker, HEAD_BYTES)
-                return attacker.frame(peer, Pull, _noise(attacker, 32), claim, b"", b"", [], True)
+                claim = attacker.noise(HEAD_BYTES)
+                return attacker.frame(peer, Pull, attacker.noise(32), claim, b"", b"", [], True)
             case 2:
                 return attacker.frame(peer, Propose, self._own())
             case 3:
                 return attacker.frame(peer, Votes, self._votes())
             case _:
-                return attacker.frame(peer, Probe, _noise(attacker, PROBE_BYTES), bytes(16))
+                return attacker.frame(peer, Probe, attacker.noise(PROBE_BYTES), bytes(16))
 
     def _own(self) -> list[WireCommit]:
         """This node's newest commits.  The peers may have voted for them already."""
@@ -201,7 +197,7 @@ class Flood(Strategy):
         if roster is None:
             return []
         held = list(islice(reversed(self.attacker.node.replica.log.held.values()), FLOOD_COMMITS))
-        signature = _noise(self.attacker, 64)
+        signature = self.attacker.noise(64)
         return [Vote(statement_of(roster.network, roster.epoch, commit), signature) for commit in held]
 
 
@@ -234,7 +230,7 @@ class LieLatency(Strategy):
         attacker = self.attacker
         late, self._late = self._late, []
         guesses = [
-            attacker.frame(peer, Echo, _noise(attacker, PROBE_BYTES), b"")
+            attacker.frame(peer, Echo, attacker.noise(PROBE_BYTES), b"")
             for peer in attacker.peers
             for _ in range(GUESSES)
         ]

@@ -68,6 +68,8 @@ class Orphan(Strategy):
         self._chain.advance(parent)
         too_far = (CLOCK_ALLOWANCE_MS << 16) + 1
         children = [self._chain.next(now, deps=[], clock_ahead=too_far + number) for number in range(ORPHANS_A_ROUND)]
+        for child in children:
+            attacker.tell_flawed(child.wire, "a clock too far ahead")
         victim, *others = attacker.some(len(attacker.peers))
         attacker.lies += 1
         bad = attacker.together([victim], [child.wire for child in children])

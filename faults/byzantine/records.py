@@ -7,6 +7,8 @@ sybil   sends peer records that must change no table.  It replays outdated recor
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from msgspec.structs import replace
 
 from faults.byzantine.attacker import Attacker, Strategy
@@ -15,7 +17,7 @@ from knhk_mesh.effects import Effect, Instant
 from knhk_mesh.formats.commits import network_id
 from knhk_mesh.formats.frames import RECORDS_MAX, Peers
 from knhk_mesh.formats.peer_records import VERSION_MAX, PeerRecord, sign_record
-from knhk_mesh.identity import SEED_BYTES, AgentId, Signer
+from knhk_mesh.identity import AgentId, Signer
 
 ROUNDS_PER_FORGERY = 10
 """Each invalid record costs reputation.  A faster node would be ignored before the members' records change."""
@@ -38,23 +40,23 @@ class Sybil(Strategy):
         turn, rest = divmod(self._rounds, ROUNDS_PER_FORGERY)
         self._rounds += 1
         if not rest:
-            forgeries = self._forgeries()
+            forgeries = forged_records(attacker, attacker.stranger(), self._first)
             records.append(forgeries[turn % len(forgeries)])
         frames: list[Effect] = [attacker.frame(peer, Peers, records) for peer in attacker.peers if records]
         attacker.lies += len(frames)
         return frames
 
-    def _forgeries(self) -> list[PeerRecord]:
-        """Invalid records.  They name addresses of this cluster, so a node that accepts one dials no other host."""
-        attacker, own = self.attacker, self.attacker.node.config.discovery
-        stranger = Signer(attacker.random.getrandbits(8 * SEED_BYTES).to_bytes(SEED_BYTES, "big"))
-        self_made = admit(attacker.signer, attacker.network, stranger.agent_id)
-        if own is None:
-            return [sign_record(stranger, self_made, version=1, address="127.0.0.1:0")]
-        foreign = replace(own.admission, network=network_id("another network"))
-        return [
-            *(replace(self._first[victim], version=VERSION_MAX, left=True) for victim in attacker.some(1)),
-            sign_record(stranger, self_made, version=1, address=own.advertise),
-            sign_record(stranger, own.admission, version=1, address=own.advertise),
-            sign_record(attacker.signer, foreign, version=VERSION_MAX, address=own.advertise),
-        ]
+
+def forged_records(attacker: Attacker, stranger: Signer, records: Mapping[AgentId, PeerRecord]) -> list[PeerRecord]:
+    """Invalid records.  They name addresses of this cluster, so a node that accepts one dials no other host."""
+    own = attacker.node.config.discovery
+    self_made = admit(attacker.signer, attacker.network, stranger.agent_id)
+    if own is None:
+        return [sign_record(stranger, self_made, version=1, address="127.0.0.1:0")]
+    foreign = replace(own.admission, network=network_id("another network"))
+    return [
+        *(replace(records[victim], version=VERSION_MAX, left=True) for victim in attacker.some(1)),
+        sign_record(stranger, self_made, version=1, address=own.advertise),
+        sign_record(stranger, own.admission, version=1, address=own.advertise),
+        sign_record(attacker.signer, foreign, version=VERSION_MAX, address=own.advertise),
+    ]

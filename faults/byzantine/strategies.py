@@ -4,8 +4,26 @@ from __future__ import annotations
 
 from faults.byzantine import commits, frames, pasts, records, votes
 from faults.byzantine.attacker import Attacker, Strategy
+from faults.byzantine.flaws.branches import LoneFork, ThreeBranches
+from faults.byzantine.flaws.certificates import BadCertificates
+from faults.byzantine.flaws.commits import BadCommits, TooWide
+from faults.byzantine.flaws.frames import BadFrames
+from faults.byzantine.flaws.records import BadRecords
+from faults.byzantine.flaws.votes import ForgedVotes
 from knhk_mesh.effects import Effect, Instant, Send
 from knhk_mesh.identity import AgentId
+
+VOLLEYS: dict[str, type[Strategy]] = {
+    "bad-commits": BadCommits,
+    "too-wide": TooWide,
+    "three-branches": ThreeBranches,
+    "lone-fork": LoneFork,
+    "forged-votes": ForgedVotes,
+    "bad-certificates": BadCertificates,
+    "bad-frames": BadFrames,
+    "bad-records": BadRecords,
+}
+"""The strategies of `faults.byzantine.flaws`, which try each check of a correct node."""
 
 _SINGLE: dict[str, type[Strategy]] = {
     "equivocate": commits.Equivocate,
@@ -34,6 +52,7 @@ _SINGLE: dict[str, type[Strategy]] = {
     "double-propose": votes.DoublePropose,
     "late-propose": votes.LatePropose,
     "sybil": records.Sybil,
+    **VOLLEYS,
 }
 SHUNNED = ("forge", "bad-signature", "clocks", "orphan", "slander", "garbage", "flood")
 """Strategies after which peers may suspect the node.  Peers ignore a suspected node for some time."""
@@ -44,7 +63,7 @@ PROVEN = ("equivocate", "double-propose")
 NOT_ALONE = ("vouch", "sybil")
 """Strategies that need another node that is already proven Byzantine, or discovery."""
 
-NOT_MIXED = (*NOT_ALONE, "bad-vote")
+NOT_MIXED = (*NOT_ALONE, "bad-vote", *VOLLEYS)
 """Strategies that `Mix` leaves out.  A new strategy belongs here, because a stored plan with `mix` must replay."""
 
 ROUNDS_EACH = 5

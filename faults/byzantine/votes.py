@@ -30,7 +30,7 @@ from knhk_mesh.errors import BadCertificate, BadCommit
 from knhk_mesh.formats.certificates import Certificate, Roster, Vote, check_vote, statement_of
 from knhk_mesh.formats.commits import Commit, Slot, open_commit
 from knhk_mesh.formats.frames import VOTES_MAX, Certificates, Propose, Votes
-from knhk_mesh.identity import AgentId, Signer
+from knhk_mesh.identity import AgentId
 
 OPEN_MAX = 64
 REMEMBERED_MAX = 4096
@@ -54,7 +54,7 @@ class _Voter(Strategy):
         message = self.attacker.decoded(frame)
         if roster is None or not isinstance(message, Propose):
             return True, []
-        votes = self._answer(roster, _proposed(self.attacker, message))
+        votes = self._answer(roster, proposed_commits(self.attacker, message))
         return not self.hides_proposals, _vote_frames(self.attacker, peer, votes)
 
     def _answer(self, roster: Roster, commits: Iterator[Commit]) -> list[Vote]:
@@ -112,7 +112,7 @@ class BadVote(_Voter):
             signature[int(random.random() * len(signature))] ^= 1
             return Vote(statement, bytes(signature))
         if flaw == 1:
-            return Vote(statement, _stranger(self.attacker).sign(statement))
+            return Vote(statement, self.attacker.stranger().sign(statement))
         if flaw == 2:
             other_commit = msgspec.structs.replace(commit, id=commit.prev)
             return Vote(statement, signer.sign(statement_of(roster.network, roster.epoch, other_commit)))
@@ -132,7 +132,7 @@ class HollowPropose(Strategy):
         return [attacker.frame(peer, Propose, wires) for peer in attacker.peers]
 
 
-class _Open(msgspec.Struct):
+class Proposal(msgspec.Struct):
     """A proposed commit and the votes for it.  `shown` is true once its certificate was sent."""
 
     statement: bytes
@@ -146,7 +146,7 @@ class DoublePropose(Strategy):
     def __init__(self, attacker: Attacker) -> None:
         super().__init__(attacker)
         self._chain = Chain(attacker)
-        self._open: dict[bytes, _Open] = {}
+        self._open: dict[bytes, Proposal] = {}
         self._pair: tuple[Commit, Commit] | None = None
 
     def round(self, now: Instant) -> list[Effect]:
@@ -174,13 +174,14 @@ class DoublePropose(Strategy):
         second = [attacker.frame(peer, Propose, [other.wire, one.wire]) for peer in right]
         return [*self._bogus(one), *first, *second]
 
-    def _vote(self, roster: Roster, commit: Commit) -> None:
+    def _vote(self, roster: Roster, commit: Commit) -> Proposal:
         """Vote for the commit, and start to collect the votes of others."""
         statement = statement_of(roster.network, roster.epoch, commit)
         own = {self.attacker.signer.agent_id: self.attacker.signer.sign(statement)}
-        self._open[commit.id] = _Open(statement, own)
+        proposal = self._open[commit.id] = Proposal(statement, own)
         while len(self._open) > OPEN_MAX:
             del self._open[next(iter(self._open))]
+        return proposal
 
     def _bogus(self, commit: Commit) -> list[Effect]:
         """A frame to a random peer with an invalid certificate: too few voters, or the same voter several times."""
@@ -216,7 +217,7 @@ class DoublePropose(Strategy):
             found += self._counted(roster, proposed)
         return True, found
 
-    def _counted(self, roster: Roster, proposed: _Open) -> list[Effect]:
+    def _counted(self, roster: Roster, proposed: Proposal) -> list[Effect]:
         """Called after each new vote.  Returns the frames with the certificate when the votes first reach a quorum."""
         if len(proposed.votes) < roster.quorum_size or proposed.shown:
             return []
@@ -246,7 +247,7 @@ class ShortCertificate(DoublePropose):
         self._vote(roster, commit)
         return [attacker.frame(peer, Propose, [commit.wire]) for peer in attacker.some(roster.quorum_size - 2)]
 
-    def _counted(self, roster: Roster, proposed: _Open) -> list[Effect]:
+    def _counted(self, roster: Roster, proposed: Proposal) -> list[Effect]:
         """Called after each new vote.  If the certificate lacks only one vote, sometimes send it to one peer.
 
         Half of the time, the vote of an unknown key is added.
@@ -256,7 +257,7 @@ class ShortCertificate(DoublePropose):
             return []
         votes = dict(proposed.votes)
         if attacker.random.random() < 0.5:
-            stranger = _stranger(attacker)
+            stranger = attacker.stranger()
             votes[stranger.agent_id] = stranger.sign(proposed.statement)
         attacker.lies += 1
         bogus = Certificate(proposed.statement, tuple(sorted(votes.items())))
@@ -303,7 +304,7 @@ class LatePropose(DoublePropose):
         return [attacker.frame(peer, Propose, [twin.wire]) for peer in attacker.peers]
 
 
-def _proposed(attacker: Attacker, proposal: Propose) -> Iterator[Commit]:
+def proposed_commits(attacker: Attacker, proposal: Propose) -> Iterator[Commit]:
     """The valid commits of a proposal."""
     for wire in proposal.commits:
         try:
@@ -315,8 +316,3 @@ def _proposed(attacker: Attacker, proposal: Propose) -> Iterator[Commit]:
 def _vote_frames(attacker: Attacker, peer: AgentId, votes: list[Vote]) -> list[Effect]:
     parts = [votes[at : at + VOTES_MAX] for at in range(0, len(votes), VOTES_MAX)]
     return [attacker.frame(peer, Votes, part) for part in parts]
-
-
-def _stranger(attacker: Attacker) -> Signer:
-    """A new key, which is no member's."""
-    return Signer(attacker.random.getrandbits(256).to_bytes(32, "big"))

@@ -19,7 +19,6 @@ from harness.plan.plan import Plan, PlannedCluster, strategy_seats
 from knhk_mesh.admission import Admission, admit
 from knhk_mesh.config import DiscoveryConfig, NodeConfig, PeerConfig
 from knhk_mesh.effects import Record
-from knhk_mesh.errors import BadCommit
 from knhk_mesh.formats.certificates import Certificate, Roster, sign_roster
 from knhk_mesh.formats.commits import Commit, Verify, WireCommit, network_id, open_commit
 from knhk_mesh.identity import Signer
@@ -190,9 +189,10 @@ def node_config(
 def memoised_opener(verify: Verify) -> Callable[[bytes, WireCommit], Commit]:
     """Return a function like `open_commit`, which checks and decodes a commit, but with a memory.
 
-    All simulated nodes share one process, so each commit is opened only once.
+    All simulated nodes share one process, so each valid commit is opened only once.  An invalid commit is checked each
+    time, because a node may refuse it once and accept it the next time.
     """
-    opened: dict[tuple[bytes, bytes, bytes, bytes], Commit | BadCommit] = {}
+    opened: dict[tuple[bytes, bytes, bytes, bytes], Commit] = {}
 
     def opener(network: bytes, wire: WireCommit) -> Commit:
         key = (wire.header, wire.signature, wire.deps, wire.body)
@@ -200,13 +200,7 @@ def memoised_opener(verify: Verify) -> Callable[[bytes, WireCommit], Commit]:
         if found is None:
             if len(opened) >= OPENED_MAX:
                 opened.clear()
-            try:
-                found = open_commit(network, wire, verify)
-            except BadCommit as error:
-                found = error
-            opened[key] = found
-        if isinstance(found, BadCommit):
-            raise BadCommit(found.reason)
+            found = opened[key] = open_commit(network, wire, verify)
         return found
 
     return opener

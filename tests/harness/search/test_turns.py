@@ -59,13 +59,14 @@ def test_the_opening_comes_first_and_begins_without_faults(where):
     assert order[:2] == OPENING[:2] and set(order[:5]) == set(OPENING) and order[5] == "swarm-consensus"
 
 
-def test_the_opening_of_a_lease_has_the_paused_holders_and_that_of_the_mesh_the_order():
+def test_the_opening_of_a_lease_has_the_paused_holders_and_that_of_the_mesh_the_byzantine_nodes():
     def opening(where):
         return {campaign.name for campaign, _ in runnable_campaigns(paths, where)[0]}
 
     paths = [path for path in bundled().values() if read_campaign(path).fit.opening]
     assert opening(example("raft", types=("lease",))) == {*OPENING, "lease"}
-    assert opening(Where()) == {*OPENING, "the-order"} - {"opening-leader"}
+    byzantine = {"the-order", "flawed-commits", "flawed-frames", "flawed-records", "behind"}
+    assert opening(Where()) == {*OPENING, *byzantine} - {"opening-leader"}
 
 
 def test_each_other_campaign_runs_once_between_the_swarms_and_the_cheap_ones_first():
