@@ -89,6 +89,7 @@ nav:
       - specification/README.md
       - specification/decisions.md
       - specification/byzantine.md
+      - specification/checks.md
       - discovery.md
   - Development:
       - repository/ARCHITECTURE.md

@@ -9,8 +9,12 @@ memory.  SHOWS says how the bug is found, in one of two ways:
 If the first seed does not find the bug, SEED names the seed that found it last.  That seed runs first.  If it no longer
 finds the bug, the other seeds run, and the output gives the new value.
 
+checks.toml beside these files lists the checks that the mesh makes of what it receives.  Each gives two more bugs: the
+check is removed, or it applies only the first time.
+
 A bug is stale if it only makes the code raise an error.  So a node that crashes, or a test that fails by a TypeError or
-the like, does not count as a find.
+the like, does not count as a find.  FINDS may name the anomaly that the campaign must show.  Then only this anomaly
+counts, and nodes may crash: a Byzantine node can cause that.
 
 `launch.py` beside the bugs plants one bug, and then runs the same command that a user would run.  So the product needs
 no hook for tests.  Each bug runs in its own process.  Afterwards the mesh without bugs runs the same tests and
@@ -27,6 +31,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from operator import attrgetter
 from pathlib import Path
 
 import msgspec
@@ -44,6 +49,8 @@ from harness.support.progress import progress
 BATCH = 6
 """So many campaigns share a process when they run without a bug, because its start takes as long as a run."""
 NOTHING = "nothing"
+CHECKS = "checks.toml"
+FORMS = {"removed": "A node without this check", "once": "A node that makes this check only the first time"}
 PLANTED_IN_IMAGE = "/opt/knhk/app/tests/planted_bugs"
 _PATHS = ("property", "campaign")
 _STALE = ("TypeError", "AttributeError", "NameError", "ImportError", "ModuleNotFoundError", "KeyError")
@@ -63,6 +70,15 @@ class PlantedBug:
     where: str
     where_local: str | None = None
     seed: int = 0
+    finds: str = ""
+    """The anomaly that must show, such as "quorum/bad-certificate".  If empty, any counts unless a node has crashed."""
+
+
+class _Check(msgspec.Struct):
+    """What CHECKS says about finding the bugs of one check.  The launcher reads the other keys."""
+
+    shows: str = ""
+    finds: str = ""
 
 
 @dataclass(frozen=True)
@@ -88,7 +104,23 @@ def read_bugs(directory: Path) -> list[PlantedBug]:
     if not (directory / LAUNCHER).is_file():
         raise BadInput(str(directory), "", f"holds no planted bugs ({LAUNCHER} is not there)")
     paths = [path for path in sorted(directory.glob("*.py")) if path.name not in (LAUNCHER, "__init__.py")]
-    return [_read_bug(path) for path in paths if not path.name.startswith("_")]
+    bugs = [_read_bug(path) for path in paths if not path.name.startswith("_")]
+    return sorted([*bugs, *_bugs_of_checks(directory / CHECKS)], key=attrgetter("name"))
+
+
+def _bugs_of_checks(path: Path) -> Iterator[PlantedBug]:
+    """Yield two bugs for each check that has a campaign.  Raises BadInput."""
+    if not path.is_file():
+        return
+    try:
+        checks = msgspec.toml.decode(path.read_bytes(), type=dict[str, _Check])
+    except msgspec.DecodeError as error:
+        raise BadInput(path.name, "", str(error)) from None
+    for name, check in checks.items():
+        if not check.shows:
+            continue
+        for form, wrong in FORMS.items():
+            yield PlantedBug(f"{name}_{form}", wrong, "campaign", f"{check.shows}.toml", finds=check.finds)
 
 
 def _read_bug(path: Path) -> PlantedBug:
@@ -113,6 +145,7 @@ def _read_bug(path: Path) -> PlantedBug:
         where=where.strip(),
         where_local=shows_local if isinstance(shows_local, str) else None,
         seed=seed,
+        finds=str(_constant(tree, "FINDS") or ""),
     )
 
 
@@ -149,15 +182,14 @@ def run_mutants(
     chosen = chosen_bugs(directory, names)
     wanted = [bug for bug in chosen if bug.path]
     if campaign is not None:
-        where = str(campaign.resolve())
-        wanted = [replace(bug, where=where, seed=0) for bug in wanted if bug.path == "campaign"]
+        wanted = [_in_other_campaign(bug, campaign) for bug in wanted if bug.path == "campaign"]
     if not wanted:
         raise BadInput(str(directory), "", "these bugs show only on real nodes: add --backend local")
     launcher = Launcher(directory)
     hunts = list(launcher.each(partial(_hunt, launcher, seeds), wanted, jobs, "planted bugs"))
     _print_table(hunts)
     if campaign is None:
-        _print_new_seeds(hunts)
+        _print_new_seeds(hunts, directory)
     others = [bug.name for bug in chosen if not bug.path]
     if others:
         say(f"not hunted, because they show only on real nodes (--backend local): {', '.join(others)}")
@@ -165,6 +197,12 @@ def run_mutants(
     if false_alarm_seeds:
         alarms += _false_alarms(launcher, wanted, false_alarm_seeds, jobs, everything=not names and campaign is None)
     return _conclude(hunts, alarms, false_alarm_seeds)
+
+
+def _in_other_campaign(bug: PlantedBug, campaign: Path) -> PlantedBug:
+    """Another campaign may show the bug by another anomaly.  A bug whose harm is a crash must still not be stale."""
+    finds = bug.finds if bug.finds.startswith("crashes/") else ""
+    return replace(bug, where=str(campaign.resolve()), seed=0, finds=finds)
 
 
 def _conclude(hunts: Sequence[Hunt], alarms: Sequence[str], false_alarm_seeds: int) -> int:
@@ -276,7 +314,10 @@ def _judge_sweep(result: SweepResult, bug: PlantedBug) -> Hunt:
     if not caught:
         trouble = "unknown" if result.unexpected else None
         return Hunt(bug, caught_by=None, seeds=result.seeds, trouble=trouble)
-    if any(one.startswith("crashes/") for one in caught[0].anomalies):
+    if bug.finds and bug.finds not in caught[0].anomalies:
+        trouble = f"it shows {', '.join(caught[0].anomalies)} in place of {bug.finds}"
+        return Hunt(bug, caught_by=None, seeds=result.seeds, trouble=trouble)
+    if not bug.finds and any(one.startswith("crashes/") for one in caught[0].anomalies):
         crash = next((line.strip() for line in caught[0].lines if "node-crashed:" in line), "a node crashed")
         return Hunt(bug, caught_by=None, seeds=result.seeds, trouble=f"it has gone stale: {crash}")
     return Hunt(bug, caught_by=", ".join(caught[0].anomalies), seeds=result.seeds, seed=caught[0].seed)
@@ -345,7 +386,11 @@ def _print_table(hunts: Sequence[Hunt]) -> None:
     say_table(("bug", "caught by", "in", "seeds"), rows, numbers_from=3)
 
 
-def _print_new_seeds(hunts: Sequence[Hunt]) -> None:
+def _print_new_seeds(hunts: Sequence[Hunt], directory: Path) -> None:
     for hunt in hunts:
-        if hunt.seed is not None and hunt.seed != hunt.bug.seed:
+        if hunt.seed is None or hunt.seed == hunt.bug.seed:
+            continue
+        if (directory / f"{hunt.bug.name}.py").is_file():
             say(f"to find it at once, write SEED = {hunt.seed} in {hunt.bug.name}.py")
+        else:
+            say(f"{hunt.bug.name} needs seed {hunt.seed}, but a sweep's opening has seed 0: improve {hunt.bug.where}")

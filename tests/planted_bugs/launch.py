@@ -24,9 +24,15 @@ COMMANDS = ("pytest", "harness", "node")
 
 
 def plant(name: str) -> None:
-    """Import the bug's file and let it break the mesh."""
+    """Import the bug's file and let it break the mesh.  A bug of checks.toml has no file of its own."""
     if name == "nothing":
         return
+    if not (HERE / f"{name}.py").is_file() and (HERE / "checks.toml").is_file():
+        import _checks
+
+        if _checks.names_a_bug(name):
+            _checks.plant(name)
+            return
     spec = importlib.util.spec_from_file_location(f"planted_bug_{name}", HERE / f"{name}.py")
     if spec is None or spec.loader is None or not (HERE / f"{name}.py").is_file():
         raise SystemExit(f"no planted bug {name}")

@@ -376,6 +376,17 @@ def test_a_bug_that_only_makes_the_code_raise_is_stale_and_not_caught(shows, lau
     assert "it has gone stale" in printed and "TypeError" in printed and "0 of 1 planted bugs caught" in printed
 
 
+def test_a_bug_that_names_its_anomaly_is_not_caught_by_another(launcher, capsys):
+    bug = STALE.format(shows="campaign halves.toml")
+    (launcher / "crash.py").write_text(f'{bug}\nFINDS = "crashes/node-crashed"\n')
+    (launcher / "forgery.py").write_text(f'{bug}\nFINDS = "acceptance/forgery-accepted"\n')
+    command = ["mutants", "--bugs", str(launcher), "--seeds", "1", "--false-alarm-seeds", "0", "--json"]
+    assert main(command) == EXIT_INVALID
+    crash, forgery = json.loads(capsys.readouterr().out)["bugs"]
+    assert crash["caught_by"] and not forgery["caught_by"]
+    assert "acceptance/forgery-accepted" in forgery["trouble"]
+
+
 def _running(mark):
     """Processes that name `mark` on their command line."""
     found = []
