@@ -99,7 +99,7 @@ def opened(made: Liar, wire):
     return open_commit(made.node.replica.network, wire)
 
 
-ANSWERS = {"vouch", "slander", "withhold", "behind", "double-vote", "bad-vote", "short-certificate"}
+ANSWERS = {"vouch", "slander", "withhold", "behind", "double-vote", "bad-vote", "forged-votes", "short-certificate"}
 """Those that lie with what they are sent."""
 
 

@@ -226,7 +226,7 @@ type = "gset"
             "faults[0].strategy: names each at most once",
         ),
         ("", "[[faults]]\nfault='byzantine'\nstrategy=['forge', 'lie']\nnodes=[0]", 'unknown strategy "lie"; one of'),
-        ("", "[[checks]]\nname='vibes'", 'checks[0].name: unknown checker "vibes"; one of accountability'),
+        ("", "[[checks]]\nname='vibes'", 'checks[0].name: unknown checker "vibes"; one of acceptance'),
         ("", "[[checks]]\nname='set_full'\noptions={object='a'}", "checks[0].options"),
     ],
 )
