@@ -10,8 +10,6 @@ from msgspec.structs import replace
 from faults.byzantine.attacker import LIARS, Attacker, Chain
 from faults.byzantine.flaws.drafts import Draft
 from faults.byzantine.flaws.volley import Volleys, flipped
-from knhk_mesh.crdt import TYPES
-from knhk_mesh.crdt.element import ELEMENT_BYTES_MAX
 from knhk_mesh.effects import Effect, Instant
 from knhk_mesh.formats.commits import (
     BODY_BYTES_MAX,
@@ -38,6 +36,20 @@ OTHER_NETWORK = network_id("another network")
 OTHER_DOMAIN = b"knhk.other.v1".ljust(16, b"\0")
 VICTIMS_MAX = 2
 ORDER_TRIES = 64
+ELEMENT_BYTES_MAX = 1024
+ACTIONS = {
+    "ewflag": "enable",
+    "gcounter": "increment",
+    "gset": "add",
+    "lwwregister": "write",
+    "mvregister": "write",
+    "ormap": "update",
+    "orset": "add",
+    "pncounter": "increment",
+    "rwset": "add",
+    "twopset": "add",
+}
+"""One action of each type.  Faults may not import the mesh's types, so a test compares these with them."""
 
 
 class BadCommits(Volleys):
@@ -167,9 +179,9 @@ class _Flaws:
             ("an element that is too long", Operation(LIARS, "gset", "add", "x" * (ELEMENT_BYTES_MAX + 1))),
             ("a negative amount for a gcounter", Operation(LIARS, "gcounter", "increment", -1)),
         ]
-        for name, kind in TYPES.items():
+        for name, action in ACTIONS.items():
             operations.append((f"an unknown action for the type {name}", Operation(LIARS, name, "unknown", 1)))
-            operations.append((f"a wrong value for the type {name}", Operation(LIARS, name, kind.ACTIONS[0], 0.5)))
+            operations.append((f"a wrong value for the type {name}", Operation(LIARS, name, action, 0.5)))
         for flaw, operation in operations:
             valid = self._attacker.write()
             yield flaw, self._changed(body=encode(Body((valid, operation, valid))))
