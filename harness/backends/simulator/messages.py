@@ -10,7 +10,6 @@ from typing import Annotated, Literal
 import msgspec
 
 from harness.backends.simulator.host import Host
-from knhk_mesh.errors import BadFrame
 from knhk_mesh.formats.frames import FRAME_NAMES, decode_frame
 
 MESSAGES_MAX = 20_000
@@ -109,5 +108,5 @@ def reference_label(frame: bytes) -> str:
     """The kind of a frame of the reference mesh."""
     try:
         return FRAME_NAMES[type(decode_frame(frame, bytes_max=len(frame)))]
-    except BadFrame:
+    except Exception:  # the decoder is under test, and its bug must not end the harness
         return "malformed frame"

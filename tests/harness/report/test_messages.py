@@ -114,6 +114,11 @@ def test_any_frame_has_a_short_label(frame, label):
     assert (text_label(frame), reference_label(frame)) == (label, "malformed frame")
 
 
+def test_a_frame_has_a_label_if_the_decoder_under_test_fails(monkeypatch):
+    monkeypatch.setattr("harness.backends.simulator.messages.decode_frame", lambda frame, bytes_max: 1 / 0)
+    assert reference_label(b"x") == "malformed frame"
+
+
 def test_a_long_table_has_the_first_and_last_messages_with_data():
     labels = [label for number in range(400) for label in ("SYN", f"data {number};", "ACK")]
     page = "".join(

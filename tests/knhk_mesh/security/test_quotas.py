@@ -18,11 +18,15 @@ from knhk_mesh.requests import ClientOperation, Status, Write
 from knhk_mesh.security.quotas import SECOND, TokenBucket
 from knhk_mesh.security.validator import (
     ANSWERS_BURST,
+    COMMITS_A_SECOND,
+    COMMITS_BURST,
     EARNED_TIMES,
     FRAMES_A_SECOND,
     FRAMES_BURST,
     PULLS_A_SECOND,
     PULLS_BURST,
+    PUSHES_A_SECOND,
+    PUSHES_BURST,
     VOTES_A_SECOND,
     VOTES_BURST,
 )
@@ -129,12 +133,18 @@ def test_a_frame_that_was_throttled_may_come_again():
 
 
 @pytest.mark.parametrize(
-    ("what", "rate", "burst"), [("pull", PULLS_A_SECOND, PULLS_BURST), ("vote", VOTES_A_SECOND, VOTES_BURST)]
+    ("question", "what", "rate", "burst"),
+    [
+        ("may_pull", "pull", PULLS_A_SECOND, PULLS_BURST),
+        ("may_push", "push", PUSHES_A_SECOND, PUSHES_BURST),
+        ("may_vote", "vote", VOTES_A_SECOND, VOTES_BURST),
+        ("may_open", "commit", COMMITS_A_SECOND, COMMITS_BURST),
+    ],
 )
-def test_pulls_and_votes_are_answered_at_their_own_rates(what, rate, burst):
+def test_each_kind_of_work_has_its_own_rate(question, what, rate, burst):
     pair = Pair()
     validator, peer = pair.node.validator, pair.peers[0]
-    may = getattr(validator, f"may_{what}")
+    may = getattr(validator, question)
     assert sum(may(0, peer) for _ in range(burst + 9)) == burst
     assert sum(may(SECOND, peer) for _ in range(rate + 99)) == rate
     assert validator.rejected[f"{what}-throttled"] == 9 + 99
