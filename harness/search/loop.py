@@ -49,7 +49,7 @@ LATE_S = 600.0
 SLOWER = 20
 """So does a batch that has run for three graces, and SLOWER times as long as any earlier run of its campaign."""
 FAILED_STARTS = 2
-"""A campaign that draws its plans may begin with so many seeds whose nodes do not start."""
+"""A campaign may begin with so many seeds whose nodes do not start, if chance may be the cause."""
 UNDECIDED = "it did not end long after its heal, so its nodes may not have recovered; `knhk run` has no such limit"
 
 
@@ -127,9 +127,19 @@ class Loop:
 
     def _closed(self, progress: CampaignProgress) -> CampaignProgress:
         """Call this after the campaign's last run.  If only failed starts came of it, it could not run."""
-        if progress.failed_starts and not progress.result.seeds and progress.error is None:
+        has_never_started = progress.failed_starts and not progress.result.seeds
+        if has_never_started and progress.error is None and not self._subject_has_started():
             self._end_campaign(progress, progress.failed_starts[-1])
         return progress
+
+    def _subject_has_started(self) -> bool:
+        """Whether a timed sweep has had a run.  Some servers fail to form a cluster now and then."""
+        return self._work.endless and self._totals.seeds > 0
+
+    def _others_may_start(self, progress: CampaignProgress) -> bool:
+        """Whether a seed whose nodes did not start is only left out.  Such seeds never outnumber the runs for long."""
+        may_be_chance = progress.draws_plans or self._subject_has_started()
+        return len(progress.failed_starts) < max(progress.result.seeds, FAILED_STARTS if may_be_chance else 0)
 
     def _start_workers(self) -> tuple[Workers, Workers]:
         """Return the workers for shrinks and those for batches.  They differ only with dask.
@@ -241,7 +251,7 @@ class Loop:
             self._totals.repeated += 1
             queue.append(job._replace(tries=job.tries + 1))
             return
-        if isinstance(error, NotStarted) and is_batch and _others_may_start(job.progress):
+        if isinstance(error, NotStarted) and is_batch and self._others_may_start(job.progress):
             job.progress.failed_starts.append(error)
             job.then([not_started(job.seeds[0], error)])  # a batch raises only for its first seed
             return
@@ -352,9 +362,3 @@ class Loop:
             job.progress.abandoned = True
             if not self._is_caught:
                 self._totals.abandoned.append(job.name)
-
-
-def _others_may_start(progress: CampaignProgress) -> bool:
-    """Whether a seed whose nodes did not start is only left out.  Failed starts never outnumber the runs for long."""
-    allowed = max(progress.result.seeds, FAILED_STARTS if progress.draws_plans else 0)
-    return len(progress.failed_starts) < allowed

@@ -48,7 +48,7 @@ def next_campaign(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
         if pausing := _untried_pauses(campaigns):
             return min(pausing, key=cost)
         campaigns = [progress for progress in campaigns if not _cannot_hit(progress)] or campaigns
-    rest_of_opening = [progress for progress in campaigns if in_opening(progress) and not progress.seeds_begun]
+    rest_of_opening = [progress for progress in campaigns if in_opening(progress) and _awaits_a_run(progress)]
     if rest_of_opening:
         return min(rest_of_opening, key=_rank_in_opening)
     swarms = [progress for progress in campaigns if progress.campaign.swarm]
@@ -60,6 +60,10 @@ def next_campaign(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
 
 def in_opening(progress: CampaignProgress) -> bool:
     return progress.campaign.fit.opening
+
+
+def _awaits_a_run(progress: CampaignProgress) -> bool:
+    return progress.seeds_begun == len(progress.failed_starts)
 
 
 def cost(progress: CampaignProgress) -> float:
@@ -161,7 +165,7 @@ def unfinished_opening(campaigns: Sequence[CampaignProgress]) -> dict[str, float
     """Return the campaigns of the opening that the time did not allow, each with the seconds that it would take."""
     can_run = [progress for progress in campaigns if progress.error is None and not progress.no_worker_can_run]
     opening = [progress for progress in can_run if in_opening(progress)]
-    not_begun = [progress for progress in opening if not progress.seeds_begun]
+    not_begun = [progress for progress in opening if _awaits_a_run(progress)]
     return {progress.campaign.name: round(_expected_s(progress, opening), 1) for progress in not_begun}
 
 

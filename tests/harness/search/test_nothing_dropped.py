@@ -15,6 +15,7 @@ from harness.run.observer import Observer
 from harness.search import loop, seed, workers
 from harness.search.search import search
 from harness.search.seed import SeedResult
+from harness.search.turns import next_campaign
 from harness.search.work import CampaignProgress, Until, Work
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, NotReady
@@ -73,6 +74,25 @@ def test_a_plain_sweep_without_a_fault_is_unknown_and_says_how_long_it_needs(mon
     more_s, whole_s = map(int, re.search(r"needs about (\d+) s more: --for (\d+)s", output).groups())
     assert whole_s == more_s + 20
     assert main(["sweep", "baseline", "--for", "0.5s", "--jobs", "1", "--store", "store"]) == EXIT_VALID
+
+
+def test_a_campaign_of_the_opening_gets_another_seed_if_its_nodes_did_not_start(monkeypatch, capsys):
+    tried = []
+
+    def stand_in(campaign, number, *_, **__):
+        tried.append((campaign.name, number))
+        if len(tried) == 2:
+            raise NotReady("node 0 is not ready", ["no leader"]).as_bad_input(campaign.name, "sim")
+        is_valid = len(tried) < 5
+        return SeedResult(number, "valid" if is_valid else "invalid", is_valid, [], 1.0, 0.001, [])
+
+    monkeypatch.setattr(seed, "run_seed", stand_in)
+    campaigns = [parse_campaign(TINY.replace("tiny", name) + "[fit]\nopening = true", source=name) for name in "abc"]
+    work = Work([CampaignProgress(campaign, SIMULATOR, iter(range(9)), 9) for campaign in campaigns], 1, inline=True)
+    work.endless, work.choose = True, next_campaign
+    list(search(work, Until(failure_ends="search")))
+    assert tried[:4] == [("a", 0), ("b", 0), ("b", 1), ("c", 0)]
+    assert work.totals.not_started == ["b seed 0: node 0 is not ready"] and not work.totals.lost
 
 
 def searched(monkeypatch, failing, *, swarm, error=None):
