@@ -26,14 +26,15 @@ async def exchange(address, request):
 async def listen(address, primary, file):
     values = {}
     with suppress(OSError, ValueError), open(file) as stream:  # noqa: PTH123
-        values = json.load(stream)
+        for line in stream:
+            values = json.loads(line)
 
     async def serve(reader, writer):
         with closing(writer), suppress(OSError, ValueError):
             request = json.loads(await reader.readline())
             answer = apply(values, *request) if address == primary else await exchange(primary, request)
-            with open(file, "w") as stream:  # noqa: PTH123
-                json.dump(values, stream)
+            with open(file, "a") as stream:  # noqa: PTH123 (a kill could strike just after a truncation)
+                stream.write(json.dumps(values) + "\n")
             writer.write(json.dumps(answer).encode() + b"\n")
 
     return await asyncio.start_server(serve, address, PORT)
