@@ -219,7 +219,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     quiet: Quiet | None = None
     damage: Damage | None = None
     quick_set_up: bool = False
-    """Whether slow disks become slow only when all nodes are ready.  Only a simulated program has such a set-up."""
+    """Whether a simulated program's slow disks are slow only during the load, and not in the set-up or afterwards."""
     spares_disks: bool = False
     """Whether a power loss leaves the disk as a kill does.  Connections and clocks still lose their power."""
     kill_loses: Literal["nothing", "node", "cluster"] = "nothing"

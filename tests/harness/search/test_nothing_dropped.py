@@ -159,9 +159,10 @@ class Store(set):
 """
 
 
-def test_disks_become_slow_after_the_set_up(tmp_path):
+def test_disks_are_slow_only_during_the_load(tmp_path):
     subject = read_subject(a_program(tmp_path, TIMES_ITS_SYNCS))
     tables = {"cluster": {"nodes": 1, "disk_sync_ms_max": 200}, "load": {"duration_s": 2}}
     campaign = knhk.campaign("x", workloads=[{"type": "gset", "rate": 5}], **tables)
     outcome = execute(plan_for(campaign, 0, Where(subject=subject), source="x"), subject=subject, repeat=False)
     assert max(op.end_ns - op.start_ns for op in outcome.evidence.ops("add")) > 50e6
+    assert max(op.end_ns - op.start_ns for op in outcome.evidence.recovery) < 10e6

@@ -150,6 +150,8 @@ class Remote:
         self._set_up()
         self._backend.set_quick_disks(False)
         self._origin = self._loop.now
+        if self.plan.quick_set_up and not self.plan.is_open:  # so may an election after the heal
+            self._loop.at(self._origin + self.plan.load_ns, self._backend.set_quick_disks, True)
         if self._records_messages:
             self._messages = self._backend.record_messages()
         for trigger, call in self._triggers:
