@@ -133,8 +133,12 @@ class Loop:
         return progress
 
     def _subject_has_started(self) -> bool:
-        """Whether a timed sweep has had a run.  Some servers fail to form a cluster now and then."""
-        return self._work.endless and self._totals.seeds > 0
+        """Whether a plain sweep has had a run.  Some servers fail to form a cluster now and then.
+
+        A campaign that the user has named must run itself, whatever the others do.
+        """
+        is_plain_sweep = self._totals.needs_fault
+        return is_plain_sweep and self._totals.seeds > 0
 
     def _others_may_start(self, progress: CampaignProgress) -> bool:
         """Whether a seed whose nodes did not start is only left out.  Such seeds never outnumber the runs for long."""

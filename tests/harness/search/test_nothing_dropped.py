@@ -89,7 +89,7 @@ def test_a_campaign_of_the_opening_gets_another_seed_if_its_nodes_did_not_start(
     monkeypatch.setattr(seed, "run_seed", stand_in)
     campaigns = [parse_campaign(TINY.replace("tiny", name) + "[fit]\nopening = true", source=name) for name in "abc"]
     work = Work([CampaignProgress(campaign, SIMULATOR, iter(range(9)), 9) for campaign in campaigns], 1, inline=True)
-    work.endless, work.choose = True, next_campaign
+    work.endless, work.totals.needs_fault, work.choose = True, True, next_campaign
     list(search(work, Until(failure_ends="search")))
     assert tried[:4] == [("a", 0), ("b", 0), ("b", 1), ("c", 0)]
     assert work.totals.not_started == ["b seed 0: node 0 is not ready"] and not work.totals.lost
