@@ -24,7 +24,7 @@ X32_GETPID = 0x40000000 + 39
         ("while True: os.urandom(1), [time.time() for _ in range(1500)]", "loop .* keeps reading the clock"),
         ("os.mkfifo('fifo'); open('fifo')", "blocks in the system call openat"),
         ("os.splice(0, os.pipe()[1], 1)", "blocks in the system call splice"),
-        ("import ctypes; ctypes.CDLL(None).signalfd(-1, bytes(128), 0)", "uses signalfd"),
+        ("import ctypes; ctypes.CDLL(None).syscall(209, 0, 0, 0)", "uses Linux's native AIO"),
         (START_TIMER.format(clock="time.CLOCK_PROCESS_CPUTIME_ID"), "POSIX timer with a clock of processor time"),
         ("os.kill(os.getpid(), 19)", "uses the signal SIGSTOP"),
         (f"import ctypes; ctypes.CDLL(None).syscall({X32_GETPID})", "32-bit"),

@@ -1,3 +1,7 @@
+import subprocess
+import sys
+from pathlib import Path
+
 import pytest
 
 from tests.harness.lockstep.kernel.supervised import needs_virtual_time, output_of, python
@@ -80,3 +84,11 @@ def test_only_one_thread_is_interrupted_and_only_by_a_signal_that_it_takes():
 def test_a_program_kills_its_own_children_and_sees_no_other_process():
     script = "sleep 100 & sleep 1; kill $!; wait $! 2>/dev/null; echo $?; kill -0 $PPID 2>/dev/null || echo alone"
     assert output_of(["sh", "-c", script]) == ["143", "alone"]
+
+
+def test_signals_and_the_ends_of_processes_act_as_on_linux():
+    command = [sys.executable, "-I", "-S", str(Path(__file__).with_name("signal_scenes.py"))]
+    real = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout.splitlines()
+    assert not [line for line in real if "Error" in line]
+    for seed in range(2):
+        assert output_of(command, seed=seed) == real

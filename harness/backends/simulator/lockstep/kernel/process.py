@@ -139,6 +139,7 @@ class Thread:
         "deadline",
         "futex",
         "interrupted",
+        "masked_signals",
         "notice",
         "number",
         "on_wall_clock",
@@ -164,6 +165,7 @@ class Thread:
         self.interrupted: Callable[[], int] | None = None
         self.watched: tuple[Descriptor, ...] = ()
         self.awaited_signals = 0
+        self.masked_signals = 0  # by the mask of its call, which the kernel does not know while the call is held
         self.futex: Hashable = None
         self.written = 0  # by a write that had to wait in its middle
         self.yields = 0  # since it last waited for something

@@ -9,9 +9,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 RUNNING, ASLEEP, IN_KILLABLE_WAIT, ZOMBIE, GONE = "R", "S", "D", "Z", "X"
+STANDING = (ASLEEP, IN_KILLABLE_WAIT, ZOMBIE, GONE)
 YIELDS_MAX, LOOK_EVERY_S, PATIENCE_S = 20, 0.0002, 60
 FILE_BYTES_MAX = 1 << 16
-STATUS = re.compile(r"\nState:\s(\w).*\nSigPnd:\s(\w+)\nShdPnd:\s(\w+)\nSigBlk:\s(\w+)", re.DOTALL)
+STATUS = re.compile(
+    r"\nState:\s(\w).*?\nPPid:\s(\d+).*\nSigPnd:\s(\w+)\nShdPnd:\s(\w+)\nSigBlk:\s(\w+)\nSigIgn:\s\w+\nSigCgt:\s(\w+)",
+    re.DOTALL,
+)
 
 
 class Status(NamedTuple):
@@ -20,6 +24,8 @@ class Status(NamedTuple):
     state: str
     pending: int = 0
     blocked: int = 0
+    caught: int = 0
+    parent: int = 0
 
 
 class Area(NamedTuple):
@@ -53,8 +59,9 @@ def status_of(pid: int, tid: int) -> Status:
     found = STATUS.search(_read(f"/proc/{pid}/task/{tid}/status"))
     if found is None:
         return Status(GONE)
-    state, for_thread, for_process, blocked = found.groups()
-    return Status(state, int(for_thread, 16) | int(for_process, 16), int(blocked, 16))
+    state, parent, *masks = found.groups()
+    for_thread, for_process, blocked, caught = (int(mask, 16) for mask in masks)
+    return Status(state, for_thread | for_process, blocked, caught, int(parent))
 
 
 def await_state(pid: int, tid: int, states: tuple[str, ...]) -> Status:

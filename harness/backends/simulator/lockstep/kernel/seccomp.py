@@ -16,7 +16,7 @@ from harness.backends.simulator.lockstep.kernel.watchdog import refuse
 KERNEL = -(1 << 20)
 """The answer that lets the kernel do the call.  Any other answer is the call's result, or minus its errno."""
 
-ABSENT = (Call.RSEQ, Call.IO_URING_SETUP, Call.CLONE3, Call.FUTEX_WAITV)
+ABSENT = (Call.RSEQ, Call.IO_SETUP, Call.IO_URING_SETUP, Call.CLONE3, Call.FUTEX_WAITV)
 """These fail as on an older kernel.  Libraries then use calls that we can follow."""
 
 AUDIT_ARCH_X86_64 = 0xC000003E

@@ -26,7 +26,10 @@ THREADS_MAX, PROCESSES_MAX = 2000, 128
 
 
 class Tree:
-    """`ending` says how the first process has ended.  `signalled` has the processes that may have a new signal."""
+    """`ending` says how the first process has ended.  `signalled` has the processes that may have a new signal.
+
+    `signalfd_signals` is the union of the masks of all signalfds that the program has made.
+    """
 
     def __init__(self, pid: int, listener: int, random: Random) -> None:
         self.random = random
@@ -35,6 +38,7 @@ class Tree:
         self.processes: list[Process] = []  # in the order of their births, until they are reaped
         self.threads: dict[int, Thread] = {}
         self.signalled: dict[Process, None] = {}
+        self.signalfd_signals = 0
         self.ending: str | None = None
         self._first_pid = pid
         self._poller = select.poll()
@@ -112,6 +116,8 @@ class Tree:
         self._release(thread, KERNEL)
         procfs.await_state(thread.process.pid, thread.tid, (procfs.ZOMBIE, procfs.GONE))
         self._remove_thread(thread)
+        self._look_after_children(thread.process)
+        self._await_all()
 
     def await_end_of(self, process: Process) -> None:
         """For a process that has got a fatal signal."""
@@ -156,6 +162,7 @@ class Tree:
         assert notice is not None
         thread.notice = thread.answer = thread.deadline = None
         thread.on_wall_clock = False
+        thread.masked_signals = 0
         thread.process.held_calls += 1
         self.scheduler.show_time_in(thread.process.memory)
         self.listener.answer(notice, answer)
@@ -166,8 +173,9 @@ class Tree:
             events = dict(self._poller.poll(LOOK_EVERY_MS))
             if not events:
                 watchdog.look(self._running)
-            for process in [process for process in self.processes if process.pidfd in events]:
-                self._note_end(process)
+            for process in self.processes:
+                if process.pidfd in events and not process.has_ended:
+                    self._note_end(process)
             if events.get(self.listener.fd, 0) & select.POLLIN:
                 self._note_arrival(self.listener.receive())
         self._cloning = None
@@ -253,6 +261,36 @@ class Tree:
             return
         self.signalled[process.parent] = None
         self._resume_vfork_caller(process)
+        self._look_after_children(process)
+
+    def _look_after_children(self, parent: Process) -> None:
+        """A thread of the parent has ended.  A child may get a signal for that, and a subreaper may adopt it."""
+        for child in parent.children[:]:
+            if parent.has_ended:
+                self._note_adoption(child, parent)
+            if child.has_ended:
+                continue
+            self.signalled[child] = None
+            if self._is_killed(child):
+                child.await_end()
+                self._note_end(child)
+
+    def _note_adoption(self, child: Process, parent: Process) -> None:
+        if child.is_reaped():
+            return
+        adopter = self.threads.get(procfs.status_of(child.pid, child.pid).parent)
+        if adopter is not None:
+            parent.children.remove(child)
+            child.parent = adopter.process
+            adopter.process.children.append(child)
+            self.signalled[adopter.process] = None
+
+    def _is_killed(self, process: Process) -> bool:
+        for thread in process.threads:
+            if thread.notice is not None:
+                procfs.await_state(process.pid, thread.tid, procfs.STANDING)
+                return not self.listener.is_held(thread.notice)
+        return False
 
     def _close_reaped(self) -> None:
         for process in [process for process in self.processes if process.has_ended]:

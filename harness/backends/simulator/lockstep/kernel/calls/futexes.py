@@ -1,9 +1,16 @@
-"""Futexes, on which all locks and condition variables wait (futex(2)).  The kernel never sees them."""
+"""Futexes, on which all locks and condition variables wait (futex(2)).  The kernel never sees them.
+
+So its own wakes reach nobody: those at a thread's exit, for `pthread_join` and for each robust mutex that the thread
+has held.  Nor does the wake of another program that shares the memory.  But in all these cases the word changes, and
+we end the wait for that.  Its thread cannot tell this from a wait that came too late.
+"""
 
 from __future__ import annotations
 
 import errno
 from collections.abc import Hashable
+from functools import partial
+from typing import NamedTuple
 
 from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import (
@@ -24,6 +31,13 @@ ANY_BIT = -1
 WAKE_OP = 5
 
 
+class SharedWord(NamedTuple):
+    """Processes may have one piece of shared memory at different addresses."""
+
+    inode: int
+    offset: int
+
+
 @handles(Call.FUTEX)
 def futex(tree: Tree, thread: Thread) -> int:
     address, flags, value, timeout_at, _, third_value = thread.arguments
@@ -32,7 +46,7 @@ def futex(tree: Tree, thread: Thread) -> int:
     if operation in (WAIT, WAIT_BITSET):
         if not _holds(process, address, value):
             return -errno.EAGAIN
-        if timeout_at:
+        if timeout_at and thread.deadline is None:
             timeout = process.memory.read_time(timeout_at) + SLACK_NS
             if operation == WAIT:
                 thread.deadline = scheduler.now() + timeout
@@ -42,7 +56,8 @@ def futex(tree: Tree, thread: Thread) -> int:
                 thread.deadline = timeout
         thread.futex, thread.yields = key, 0
         scheduler.futexes.setdefault(key, []).append(thread)
-        return scheduler.wait(thread, timed_out=-errno.ETIMEDOUT)
+        until = partial(_has_changed, thread) if isinstance(key, SharedWord) else None
+        return scheduler.wait(thread, timed_out=-errno.ETIMEDOUT, until=until)
 
     waiters = scheduler.futexes.get(key, [])
     if operation == WAKE:
@@ -63,12 +78,18 @@ def futex(tree: Tree, thread: Thread) -> int:
 
 
 def wake_joiners(tree: Tree, process: Process) -> None:
-    """At a thread's exit the kernel changes a word, and wakes its waiters.  But they wait here, where it cannot see."""
+    """Call this after a thread's exit."""
     for thread in process.threads:
-        if thread.futex is not None and not thread.arguments[1] & PRIVATE:
-            address, _, value = thread.arguments[:3]
-            if not _holds(process, address, value):
-                tree.scheduler.wake(thread, 0)
+        if thread.futex is not None and not thread.arguments[1] & PRIVATE and _has_changed(thread):
+            tree.scheduler.wake(thread, 0)
+
+
+def _has_changed(waiter: Thread) -> bool:
+    address, _, value = waiter.arguments[:3]
+    try:
+        return not _holds(waiter.process, address, value)
+    except OSError:  # another thread has unmapped the word, and Linux lets the wait go on
+        return False
 
 
 def _holds(process: Process, address: int, value: int) -> bool:
@@ -82,8 +103,7 @@ def _bits_of(waiter: Thread) -> int:
 
 
 def _shared_key(process: Process, address: int) -> Hashable:
-    """Processes may have one piece of shared memory at different addresses."""
     for area in procfs.areas_of(process.pid):
         if area.is_shared and area.start <= address < area.end:
-            return (area.inode, area.offset + address - area.start)
+            return SharedWord(area.inode, area.offset + address - area.start)
     return (process, address)

@@ -14,7 +14,8 @@ from harness.backends.simulator.lockstep.kernel.abi import (
     as_int,
     pack_time,
 )
-from harness.backends.simulator.lockstep.kernel.calls.signals import awaits_pending, unblocked_by
+from harness.backends.simulator.lockstep.kernel.calls.signalfds import as_seen_by, await_signalfds
+from harness.backends.simulator.lockstep.kernel.calls.signals import apply_mask
 from harness.backends.simulator.lockstep.kernel.calls.table import handles, never_restarted
 from harness.backends.simulator.lockstep.kernel.process import Condition, Descriptor, Thread, readiness
 from harness.backends.simulator.lockstep.kernel.scheduler import SLACK_NS
@@ -113,6 +114,7 @@ def _wait(
     tree: Tree, thread: Thread, watched: tuple[Descriptor, ...], is_ready: Condition, timeout: int | None, mask_at: int
 ) -> int:
     """Return KERNEL, TIMED_OUT or WAITS.  `mask_at` has the signals that are blocked during the call, or is 0."""
+    is_ready = as_seen_by(tree, thread, is_ready)
     if is_ready():
         return KERNEL
     scheduler = tree.scheduler
@@ -121,7 +123,8 @@ def _wait(
             return TIMED_OUT
     elif timeout is not None:
         thread.deadline = scheduler.now() + timeout + SLACK_NS
-    if mask_at and awaits_pending(thread, unblocked_by(thread, mask_at)):
+    if mask_at and apply_mask(thread, mask_at):
         return KERNEL
+    await_signalfds(tree, thread)
     thread.yields = 0
     return scheduler.wait(thread, until=is_ready, watched=watched, interrupted=never_restarted)

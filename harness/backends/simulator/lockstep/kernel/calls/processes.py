@@ -97,6 +97,11 @@ def _wait_for_child(tree: Tree, thread: Thread, kind: int, which: int, options: 
     return tree.scheduler.wait(thread, until=one_has_ended)
 
 
+@handles(Call.IO_SUBMIT)
+def io_submit(tree: Tree, thread: Thread) -> int:
+    raise refuse("Linux's native AIO (io_submit) without a fallback")
+
+
 @handles(Call.PTRACE)
 def ptrace(tree: Tree, thread: Thread) -> int:
     raise refuse("ptrace")

@@ -29,15 +29,18 @@ from harness.backends.simulator.lockstep.kernel.watchdog import refuse
 ERESTARTSYS = 512
 """The kernel turns this into a restart or into EINTR, as the handler asks.  Only the chosen thread may get it."""
 STOP_SIGNALS = (signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
-STANDING = (procfs.ASLEEP, procfs.IN_KILLABLE_WAIT, procfs.ZOMBIE, procfs.GONE)
 ALL_SIGNALS = (1 << 64) - 1
 
 
 def deliver_signals(tree: Tree) -> None:
     """A process stays in `tree.signalled` while a signal can reach a thread, which may still pass it on to another."""
-    for process in list(tree.signalled):
-        if not _deliver_to(tree, process):
-            del tree.signalled[process]
+    staying: dict[Process, None] = {}
+    while tree.signalled:  # a fatal signal adds the parent and the children
+        process = next(iter(tree.signalled))
+        del tree.signalled[process]
+        if _deliver_to(tree, process):
+            staying[process] = None
+    tree.signalled = staying
 
 
 def _deliver_to(tree: Tree, process: Process) -> bool:
@@ -46,16 +49,16 @@ def _deliver_to(tree: Tree, process: Process) -> bool:
         if thread.notice is None:  # suspended by its vfork
             reaches_a_thread = True
             continue
-        status = procfs.await_state(process.pid, thread.tid, STANDING)
+        status = procfs.await_state(process.pid, thread.tid, procfs.STANDING)
         if not tree.listener.is_held(thread.notice):
             tree.await_end_of(process)
             return False
         is_awaited = status.pending & thread.awaited_signals
-        is_chosen = status.pending & ~status.blocked and status.state == procfs.IN_KILLABLE_WAIT
-        if not (is_awaited or is_chosen):
+        chosen_for = status.pending & ~status.blocked if status.state == procfs.IN_KILLABLE_WAIT else 0
+        if not (is_awaited or chosen_for):
             continue
         reaches_a_thread = True
-        if thread in scheduler.waiting:
+        if thread in scheduler.waiting and (is_awaited or chosen_for & ~thread.masked_signals):
             scheduler.wake(thread, None if is_awaited else _answer_to_signal(thread))
     return reaches_a_thread
 
@@ -73,8 +76,10 @@ def send_signal(tree: Tree, process: Process, number: int, information: bytes | 
     deliver_signals(tree)
 
 
-def unblocked_by(thread: Thread, mask_at: int) -> int:
-    return ALL_SIGNALS & ~_signals_at(thread, mask_at)
+def apply_mask(thread: Thread, mask_at: int) -> bool:
+    """For a call that has a mask of its own, such as `ppoll`.  Return whether that lets a pending signal through."""
+    thread.masked_signals = signals_at(thread, mask_at)
+    return awaits_pending(thread, ALL_SIGNALS & ~thread.masked_signals)
 
 
 def awaits_pending(thread: Thread, signals: int) -> bool:
@@ -85,7 +90,7 @@ def awaits_pending(thread: Thread, signals: int) -> bool:
     return False
 
 
-def _signals_at(thread: Thread, address: int) -> int:
+def signals_at(thread: Thread, address: int) -> int:
     return int.from_bytes(thread.process.memory.read(address, LONG.size), "little")
 
 
@@ -113,9 +118,21 @@ def kill(tree: Tree, thread: Thread) -> int:
         targets = [process for process in targets if os.getpgid(process.pid) == group]
     if not targets:
         return -errno.ESRCH
+    names_one_process = which > 0 or thread.number == Call.PIDFD_SEND_SIGNAL
+    if names_one_process and _survives(targets[0], number):
+        tree.signalled[targets[0]] = None
+        return KERNEL  # so the signal has its true sender
     for process in targets:
         send_signal(tree, process, number)
     return WAITS if sender.has_ended or tree.ending else 0
+
+
+def _survives(process: Process, number: int) -> bool:
+    """Return whether the process has a handler for the signal, or blocks it in all threads."""
+    if not 0 < number <= signal.SIGRTMAX:
+        return False
+    statuses = (procfs.status_of(process.pid, thread.tid) for thread in process.threads)
+    return all((status.caught | status.blocked) & procfs.signal_bit(number) for status in statuses)
 
 
 @handles(Call.TKILL, Call.TGKILL, Call.RT_SIGQUEUEINFO, Call.RT_TGSIGQUEUEINFO)
@@ -138,21 +155,16 @@ def pause(tree: Tree, thread: Thread) -> int:
 
 @handles(Call.RT_SIGSUSPEND)
 def sigsuspend(tree: Tree, thread: Thread) -> int:
-    if awaits_pending(thread, unblocked_by(thread, thread.arguments[0])):
+    if apply_mask(thread, thread.arguments[0]):
         return KERNEL
     return tree.scheduler.wait(thread, interrupted=never_restarted)
 
 
 @handles(Call.RT_SIGTIMEDWAIT)
 def sigtimedwait(tree: Tree, thread: Thread) -> int:
-    signals_at, _, timeout_at = thread.arguments[:3]
+    wanted_at, _, timeout_at = thread.arguments[:3]
     if timeout_at and thread.deadline is None:
         thread.deadline = tree.scheduler.now() + thread.process.memory.read_time(timeout_at)
-    if awaits_pending(thread, _signals_at(thread, signals_at)):
+    if awaits_pending(thread, signals_at(thread, wanted_at)):
         return KERNEL
     return tree.scheduler.wait(thread, timed_out=-errno.EAGAIN, interrupted=never_restarted)
-
-
-@handles(Call.SIGNALFD, Call.SIGNALFD4)
-def signalfd(tree: Tree, thread: Thread) -> int:
-    raise refuse("signalfd")  # our copy of it would show our own signals

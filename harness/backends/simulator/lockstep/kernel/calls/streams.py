@@ -21,6 +21,7 @@ from harness.backends.simulator.lockstep.kernel.abi import (
     failure,
 )
 from harness.backends.simulator.lockstep.kernel.calls.facts import random_bytes
+from harness.backends.simulator.lockstep.kernel.calls.signalfds import as_seen_by, await_signalfds
 from harness.backends.simulator.lockstep.kernel.calls.table import handles
 from harness.backends.simulator.lockstep.kernel.process import Condition, Descriptor, Kind, Thread
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
@@ -40,11 +41,15 @@ def read(tree: Tree, thread: Thread) -> int:
     descriptor = thread.process.descriptor(as_int(thread.arguments[0]))
     if descriptor.kind is Kind.RANDOM and thread.number in (Call.READ, Call.READV):
         return sum(random_bytes(tree, thread, address, size) for address, size in _buffers(thread))
-    if not _may_block(thread, descriptor) or descriptor.is_readable():
+    if not _may_block(thread, descriptor):
         return KERNEL
-    if thread.number == Call.READ and thread.arguments[2] == 0:
+    may_be_signalfd = descriptor.kind is Kind.OTHER
+    is_readable = as_seen_by(tree, thread, descriptor.is_readable) if may_be_signalfd else descriptor.is_readable
+    if is_readable() or (thread.number == Call.READ and thread.arguments[2] == 0):
         return KERNEL
-    return _wait(tree, thread, descriptor, descriptor.is_readable, socket.SO_RCVTIMEO)
+    if may_be_signalfd:
+        await_signalfds(tree, thread)
+    return _wait(tree, thread, descriptor, is_readable, socket.SO_RCVTIMEO)
 
 
 @handles(Call.WRITE, Call.WRITEV, Call.SENDTO, Call.SENDMSG)
