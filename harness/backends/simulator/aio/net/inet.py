@@ -59,6 +59,7 @@ class InetEndpoint(Endpoint):
         self._has_port = False
         """An accepted socket has an address, but the port belongs to its listener."""
         self._reading_ended = False
+        self._asked_address = self.address  # by `bind`, so the port may be 0
 
     def _number(self, name: Option) -> int:
         """Return the value of an option as an integer."""
@@ -139,14 +140,31 @@ class InetEndpoint(Endpoint):
         if self.address[1] or (":" not in ip and self._number(V6ONLY)):
             raise os_error(errno.EINVAL)
         self._bind(ip, port)
+        self._asked_address = ip, port
+
+    def _is_free(self) -> bool:
+        """Whether this socket may have its `address`."""
+        return self._ports.is_free_for(self)
+
+    def disconnect(self) -> None:
+        """Connect to the family AF_UNSPEC.  The socket keeps only what it has asked for with `bind`."""
+        if self._has_port:
+            self._ports.remove(self)
+        self.peer = None
+        self.address = self._asked_address
+        self._has_port = bool(self.address[1])
+        if self._has_port:
+            self._ports.add(self)
+        self._configured()
 
     def _bind(self, ip: str, port: int) -> None:
         unbound = self.address
+        is_chosen = bool(port)
         port = port or self._stack.free_port()
         if not (self._stack.is_own(ip) or is_for_all(ip)):
             raise os_error(errno.EADDRNOTAVAIL)
         self.address = ip, port
-        if not self._ports.is_free_for(self):
+        if is_chosen and not self._is_free():
             self.address = unbound
             raise os_error(errno.EADDRINUSE)
         self._ports.add(self)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Generic, Protocol, TypeVar
+from typing import Generic, NamedTuple, Protocol, TypeVar
 from zlib import crc32
 
 from harness.backends.simulator.aio.net.addresses import ANY, ANY6, Address, is_loopback
@@ -52,6 +52,28 @@ def _may_share(new: Bound, other: Bound) -> bool:
     if new.reuses_port() and other.reuses_port():
         return True
     return new.reuses_address() and other.reuses_address() and not other.listening
+
+
+class Sharing(NamedTuple):
+    """A connection keeps SO_REUSEADDR and SO_REUSEPORT of its socket."""
+
+    reuses_address: bool = False
+    reuses_port: bool = False
+
+
+class PortUse(NamedTuple):
+    """A connection, also one in TIME-WAIT, keeps other sockets from binding to its port."""
+
+    address: Address
+    sharing: Sharing
+
+    def excludes(self, new: Bound) -> bool:
+        ip, port = self.address
+        if port != new.address[1] or not new.covers(ip):
+            return False
+        shares_address = self.sharing.reuses_address and new.reuses_address()
+        shares_port = self.sharing.reuses_port and new.reuses_port()
+        return not (shares_address or shares_port)
 
 
 def receiver(sockets: list[B], sender: Address, ip: str, *, strict: bool) -> B | None:

@@ -8,6 +8,9 @@ only an event a moment later.  Both arrive in `Stack.receive`, which looks for t
 - Any other frame is refused as by a kernel: see `frames.refusal_of`.
 
 `strict` is the plan's `strict_sockets` throughout this package.  Plans without it must keep their traces.
+
+The stack of a `supervised` node, whose programs are real processes, follows Linux further.  A frame to the node itself
+takes no time and is never split, and a connection keeps its port after its socket is closed.
 """
 
 from __future__ import annotations
@@ -51,8 +54,8 @@ from harness.backends.simulator.aio.net.frames import (
     payload_of,
     refusal_of,
 )
-from harness.backends.simulator.aio.net.ports import Bound, Ports, receiver
-from harness.backends.simulator.aio.net.tcp import NEVER, SEGMENT_BYTES, Connection, ConnectionKey
+from harness.backends.simulator.aio.net.ports import Bound, Ports, PortUse, receiver
+from harness.backends.simulator.aio.net.tcp import FIN_WAIT_NS, NEVER, SEGMENT_BYTES, Connection, ConnectionKey
 from harness.backends.simulator.aio.wakeups import Callback, Wakeups
 from harness.backends.simulator.messages import text_label
 from harness.backends.simulator.storm import KIB_BITS
@@ -120,8 +123,9 @@ class Listener(Bound, Protocol):
 class Stack:
     """`agents` has the id of each peer, by its address.  `sockets` has the endpoint of each open descriptor."""
 
-    def __init__(self, node: Node, agents: dict[str, bytes]) -> None:
+    def __init__(self, node: Node, agents: dict[str, bytes], *, supervised: bool = False) -> None:
         self.node = node
+        self.supervised = supervised
         self.ip = node.place.ip
         self.strict = node.host.lan.strict
         self.accepted = node.host.accepted
@@ -140,6 +144,8 @@ class Stack:
         self._names |= {"": ANY, "localhost": LOOPBACK, "<broadcast>": BROADCAST}
         self._ports = count(node.entropy.randrange(len(EPHEMERAL)))
         self._probes_at = NEVER
+        self._looped: deque[tuple[str, bytes, str]] = deque()  # the arguments of `receive`
+        self._time_waits: dict[PortUse, int] = {}  # with their ends
 
     def open(self, endpoint: Endpoint) -> int:
         """Return a new descriptor for the endpoint."""
@@ -157,6 +163,29 @@ class Stack:
 
     def is_own(self, ip: str) -> bool:
         return ip in (self.ip, ANY, ANY6) or is_loopback(ip)
+
+    def is_instant(self, ip: str) -> bool:
+        """Whether frames to this address take no time."""
+        return self.supervised and self.is_own(ip)
+
+    def enter_time_wait(self, connection: Connection) -> None:
+        if self.supervised:
+            self._time_waits[_port_use(connection)] = self.node.now + FIN_WAIT_NS
+
+    def has_connection_against(self, new: Bound) -> bool:
+        """Whether a connection keeps this TCP socket from its address."""
+        if not self.supervised:
+            return False
+        self._time_waits = {use: end for use, end in self._time_waits.items() if end > self.node.now}
+        uses = [_port_use(connection) for connection in self.connections.values() if connection.holds_port()]
+        return any(use.excludes(new) for use in (*uses, *self._time_waits))
+
+    def forget_orphans(self) -> None:
+        """After a power loss, nothing is left of the connections that only the kernel knew.  No peer learns of it."""
+        for connection in list(self.connections.values()):
+            if connection.is_orphan():
+                connection.vanish()
+        self._time_waits.clear()
 
     def free_port(self) -> int:
         for _ in EPHEMERAL:
@@ -176,7 +205,15 @@ class Stack:
             node.send(self.agents[ip], frame)
         elif self.is_own(ip):
             node.spend(1 + (len(frame) >> KIB_BITS))
-            node.at(node.now + LOOPBACK_NS, self.receive, source, frame, ip)
+            if self.supervised:
+                self._looped.append((source, frame, ip))
+            else:
+                node.at(node.now + LOOPBACK_NS, self.receive, source, frame, ip)
+
+    def deliver_looped(self) -> None:
+        """A supervised node calls this after each use of its stack.  `send` cannot, as its caller is not done yet."""
+        while self._looped:
+            self.receive(*self._looped.popleft())
 
     def frame_to_all(self, port: int, target: Address, data: bytes) -> bytes:
         if not self.strict:
@@ -283,6 +320,10 @@ class Stack:
         connections = list(self.connections.values())  # one that gives up removes itself
         next_times = [connection.keep_alive() for connection in connections]
         self.probe_at(min(next_times, default=NEVER))
+
+
+def _port_use(connection: Connection) -> PortUse:
+    return PortUse((connection.ip, connection.port), connection.sharing)
 
 
 def label(frame: bytes) -> str:

@@ -19,6 +19,7 @@ from harness.backends.simulator.aio.net.addresses import Shown, is_for_all
 from harness.backends.simulator.aio.net.endpoint import os_error
 from harness.backends.simulator.aio.net.frames import SYN
 from harness.backends.simulator.aio.net.inet import PEEK, RCVBUF, SNDBUF, InetEndpoint, option
+from harness.backends.simulator.aio.net.ports import Sharing
 from harness.backends.simulator.aio.net.stack import Stack
 from harness.backends.simulator.aio.net.tcp import BUFFER_BYTES, Connection, Keepalive
 from harness.backends.simulator.loop import do_nothing
@@ -29,6 +30,8 @@ KEEPINTVL = option(socket.IPPROTO_TCP, "TCP_KEEPINTVL", 5)
 KEEPCNT = option(socket.IPPROTO_TCP, "TCP_KEEPCNT", 6)
 USER_TIMEOUT = option(socket.IPPROTO_TCP, "TCP_USER_TIMEOUT", 18)
 DEFAULTS = {RCVBUF: BUFFER_BYTES, SNDBUF: BUFFER_BYTES, KEEPIDLE: 7200, KEEPINTVL: 75, KEEPCNT: 9}
+INSTANT_DEFAULTS = DEFAULTS | {SNDBUF: 1 << 20}
+"""On the loopback device, Linux begins with a large send buffer."""
 RANGES = {KEEPIDLE: range(1, 1 << 15), KEEPINTVL: range(1, 1 << 15), KEEPCNT: range(1, 128)}
 NODELAY = socket.IPPROTO_TCP, socket.TCP_NODELAY
 BACKLOG_MAX = 4096
@@ -47,6 +50,16 @@ class StreamEndpoint(InetEndpoint):
     def __init__(self, stack: Stack, family: int, proto: int) -> None:
         super().__init__(stack, family, proto, stack.tcp, DEFAULTS)
         self._accept_queue: deque[Connection] = deque()
+
+    @property
+    def connection(self) -> Connection | None:
+        return self._connection
+
+    def _is_free(self) -> bool:
+        return super()._is_free() and not self._stack.has_connection_against(self)
+
+    def _sharing(self) -> Sharing:
+        return Sharing(self.reuses_address(), self.reuses_port())
 
     def readable(self) -> object:
         connection = self._connection
@@ -102,6 +115,7 @@ class StreamEndpoint(InetEndpoint):
             return
         user_timeout_ns = self._number(USER_TIMEOUT) * 10**6
         connection.set_timeouts(self._keepalive(), user_timeout_ns)
+        connection.sharing = self._sharing()
         if self._stack.strict:
             connection.resize(self._number(SNDBUF), self._number(RCVBUF))
             self.wake()
@@ -145,6 +159,7 @@ class StreamEndpoint(InetEndpoint):
                 self._stop_listening()
 
         connection.changed = changed
+        connection.sharing = self._sharing()
         if self._stack.strict and RCVBUF in self._options:
             connection.resize(BUFFER_BYTES, self._number(RCVBUF))
 
@@ -169,6 +184,9 @@ class StreamEndpoint(InetEndpoint):
         self.peer = connection.peer
         self._connection = connection
         connection.changed = self.wake
+        if connection.is_instant:
+            self._defaults = INSTANT_DEFAULTS
+            connection.resize(self._number(SNDBUF), self._number(RCVBUF))
         self._configured()
 
     def connect(self, address: Any) -> None:
@@ -189,6 +207,15 @@ class StreamEndpoint(InetEndpoint):
         self._error_taken = False
         connection.open()
         raise os_error(errno.EINPROGRESS)  # also if the socket blocks: `Blocking.connect` then waits
+
+    def disconnect(self) -> None:
+        connection, self._connection = self._connection, None
+        if connection is not None:
+            connection.changed = do_nothing
+            connection.close(reset=True)
+        self._stop_listening()
+        self._reading_ended = False
+        super().disconnect()
 
     def _connect_again(self, connection: Connection) -> None:
         """Without blocking, the first call after the handshake tells its result.  Only then may the socket try anew."""

@@ -21,8 +21,8 @@ A sender may be ahead of what the peer's program has read by its own send buffer
 because it has a number and so counts exactly once.  It also makes probes of a zero window needless.
 
 Left out, because they change only when bytes arrive: congestion control, Nagle's algorithm, fast retransmission and
-estimates of the round trip.  There is no TIME-WAIT, either.  A random id tells a connection from an earlier one between
-the same ports.
+estimates of the round trip.  A random id tells a connection from an earlier one between the same ports.  So all that is
+left of TIME-WAIT is that the port stays taken: see `ports.PortUse`.
 """
 
 from __future__ import annotations
@@ -36,12 +36,17 @@ from typing import NamedTuple, Protocol
 from harness.backends.simulator.aio.net.addresses import Address
 from harness.backends.simulator.aio.net.frames import ACK, DATA, FIN, RESET, SEGMENT, SYN_ACK, WINDOW_UPDATE
 from harness.backends.simulator.aio.net.pieces import Pieces, Split
+from harness.backends.simulator.aio.net.ports import Sharing
 from harness.backends.simulator.loop import do_nothing
 from harness.backends.simulator.storm import KIB_BITS
 
 SEGMENT_BYTES = 8192
 BUFFER_BYTES = 128 * 1024
 """The default size of a send buffer and of a receive buffer."""
+LOOPBACK_SEGMENT_BYTES = 1 << 24
+"""More than any window, so that a write arrives whole."""
+FIN_WAIT_NS = 60 * 10**9
+"""Linux keeps a closed connection so long, both in FIN-WAIT-2 and in TIME-WAIT."""
 _WINDOW_CHANGE = struct.Struct(">i")
 """The payload of a window update or a SYN.  A window update without it opens the window by BUFFER_BYTES."""
 NEVER = 1 << 62
@@ -78,6 +83,8 @@ class Wire(Protocol):
     def node(self) -> Timers: ...
     def send(self, ip: str, frame: bytes, source: str) -> None: ...
     def probe_at(self, when: int) -> None: ...
+    def is_instant(self, ip: str) -> bool: ...
+    def enter_time_wait(self, connection: Connection) -> None: ...
 
 
 class Keepalive(NamedTuple):
@@ -99,7 +106,11 @@ class Connection:
         self.established = False
         self.fin_sent = False
         self.fin_received = False
+        self.is_instant = stack.is_instant(peer[0])
+        self.sharing = Sharing()
         self._closed = False  # by the program
+        self._closed_at = 0
+        self._ends_first = False
         self._stack = stack
         self._node = stack.node
         self._syn = syn
@@ -107,6 +118,8 @@ class Connection:
         # Sending.
         self.send_window = 2 * BUFFER_BYTES
         self._send_buffer = BUFFER_BYTES
+        self._segment_bytes = LOOPBACK_SEGMENT_BYTES if self.is_instant else stack.segment_bytes
+        self._queued: list[bytes] = []
         self._next_number = 0
         self._unacknowledged: deque[_Segment] = deque()
         self._waiting_since = 0  # for the next acknowledgement
@@ -117,7 +130,7 @@ class Connection:
         self.received = b""
         """What the program can read now."""
         self._held: list[bytes] = []  # has arrived, and is not readable yet
-        self._pieces = Pieces(id << 8 | syn) if stack.strict else None
+        self._pieces = Pieces(id << 8 | syn) if stack.strict and not self.is_instant else None
         self._expected = 0
         self._out_of_order: dict[int, tuple[int, bytes]] = {}  # the kind and the payload, by the number
         self._owes_ack = False
@@ -195,12 +208,39 @@ class Connection:
     def write(self, data: bytes) -> None:
         """The caller keeps within `send_window`."""
         self.send_window -= len(data)
-        size = self._stack.segment_bytes
+        size = self._segment_bytes
         if 0 < len(data) <= size:  # the usual case, without the cost of a loop
             self._send_reliably(DATA, data)
             return
         for start in range(0, len(data), size):
             self._send_reliably(DATA, data[start : start + size])
+
+    def queue(self, data: bytes) -> None:
+        """Like `write`, but the data waits for `push`.  So several writes can share a segment."""
+        self.send_window -= len(data)
+        self._queued.append(data)
+
+    def push(self) -> None:
+        if self._queued:
+            data = b"".join(self._queued)
+            self._queued.clear()
+            self.send_window += len(data)  # `write` takes it again
+            self.write(data)
+
+    def unacknowledged_bytes(self) -> int:
+        sent = (data for _, kind, data in self._unacknowledged if kind == DATA)
+        return sum(map(len, sent)) + sum(map(len, self._queued))
+
+    def is_orphan(self) -> bool:
+        """Whether no program has a socket for it: it is closed, or a listener still waits for its handshake."""
+        return self._closed or (self._syn == SYN_ACK and not self.established)
+
+    def holds_port(self) -> bool:
+        return not self._closed or self._node.now < self._closed_at + FIN_WAIT_NS
+
+    def vanish(self) -> None:
+        """End without a word to the peer."""
+        self._end(errno.ECONNABORTED)
 
     def arrivals(self) -> tuple[int, ...]:
         """See `Endpoint.arrivals`."""
@@ -231,14 +271,18 @@ class Connection:
 
     def shutdown(self) -> None:
         if not (self.fin_sent or self.error):
+            self.push()
             self.fin_sent = True
+            self._ends_first = not self.fin_received
             self._send_reliably(FIN)
 
     def close(self, *, reset: bool) -> None:
         """Data that the program has not read causes a reset, too."""
         self._closed = True
+        self._closed_at = self._node.now
         if self.error:
             return
+        self.push()
         has_unread_data = self.received or self._held
         if reset or has_unread_data or not self.established:
             self._abort(errno.ECONNABORTED)
@@ -276,9 +320,11 @@ class Connection:
 
         # An acknowledgement waits for the next tick, unless the peer's `accept` needs it, or no tick will send it.
         is_finished = self.fin_received and self.fin_sent and not unacknowledged
-        if self._owes_ack and (is_finished or kind == SYN_ACK):
+        if self._owes_ack and (is_finished or kind == SYN_ACK or self.is_instant):
             self._transmit(0, ACK, b"")
         if is_finished:
+            if self._ends_first:
+                self._stack.enter_time_wait(self)
             self._end(0)
             return
         if self._owes_ack and not self._ticking:
@@ -326,7 +372,8 @@ class Connection:
         self._next_number = number + 1
         self._unacknowledged.append((number, kind, data))
         self._transmit(number, kind, data)
-        if not self._ticking:
+        needs_timer = not self.is_instant or kind == self._syn  # a full listener drops a SYN
+        if needs_timer and not self._ticking:
             self._tick_later()
 
     def _transmit(self, number: int, kind: int, data: bytes) -> None:
@@ -369,6 +416,7 @@ class Connection:
         self.error = error
         self._owes_ack = False
         self._unacknowledged.clear()
+        self._queued.clear()
         self._join_held()  # what has arrived can still be read
         self._stack.connections.pop((self.port, self.peer, self.id), None)
         self.changed()

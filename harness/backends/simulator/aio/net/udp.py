@@ -80,6 +80,9 @@ class DatagramEndpoint(InetEndpoint):
     def has_input(self) -> object:
         return self._waiting or self._reading_ended
 
+    def next_size(self) -> int:
+        return len(self._waiting[0][0]) if self._waiting else 0
+
     def failed(self) -> object:
         return self._error
 

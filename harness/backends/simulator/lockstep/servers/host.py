@@ -71,13 +71,12 @@ class ServerHost(LockstepHost):
             mesh.lan,
             stream(self._seed, "network stack", number),
             transmit=partial(self._transmit, number),
-            after_event=self._catch_up,
         )
-        self._machine = Machine(self._loop, self._place, self._interface.stack, self.disk, self.log, self._random)
+        self._machine = Machine(self._loop, self._place, self._interface, self.disk, self.log, self._random)
 
     def boot(self) -> None:
         self.paused = self.killed = False
-        self._interface.has_power = True
+        self._interface.switch_on()
         recipe = self._mesh.recipe(self._subject)
         has_client = recipe.has_client(needed=self.number not in self._mesh.idle)
         server = self._server = self._make_server(recipe)
@@ -127,14 +126,6 @@ class ServerHost(LockstepHost):
     def deliver(self, sender: bytes, frame: bytes) -> None:
         self.deferred += self.paused
         self._interface.receive(sender, frame)
-
-    def _catch_up(self) -> None:
-        """Let each program run whose sockets have changed."""
-        if self._server is not None:
-            for program in self._server.programs:
-                program.catch_up()
-        if self._clients is not None:
-            self._clients.program.catch_up()
 
     def request(self, what: Any, done: Callable[[Any], None]) -> bool:
         op = cast(Op, what)

@@ -10,39 +10,76 @@ from collections import deque
 from collections.abc import Callable
 from random import Random
 from types import SimpleNamespace
-from typing import cast
+from typing import Protocol, cast
 
-from harness.backends.simulator.aio.net.stack import Lan, Node, Stack
+from harness.backends.simulator.aio.net.stack import LOOPBACK_NS, Lan, Node, Stack
+from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pairs
+from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
 from harness.backends.simulator.loop import Loop
 from harness.subjects.adapter.adapter import Host
 
 
+class Resident(Protocol):
+    """A program that runs on the machine."""
+
+    wires: Wires
+
+    def has_input(self) -> bool:
+        """Whether one of its threads waits for a descriptor that is ready now."""
+
+    def catch_up(self) -> None:
+        """Let it run if its wires have news."""
+
+
 class Interface:
-    """What a `Stack` needs of its node.  `after_event` is called whenever a socket may have changed."""
+    """What a `Stack` needs of its node.  It also wakes the machine's `programs` when they have input."""
 
     alive = True
 
     def __init__(
-        self,
-        loop: Loop,
-        place: Host,
-        lan: Lan,
-        entropy: Random,
-        *,
-        transmit: Callable[[bytes, bytes], None],
-        after_event: Callable[[], None],
+        self, loop: Loop, place: Host, lan: Lan, entropy: Random, *, transmit: Callable[[bytes, bytes], None]
     ) -> None:
         self.place = place
         self.entropy = entropy
         self.has_power = True
+        self.programs: list[Resident] = []
         self.host = SimpleNamespace(lan=lan, accepted=set())
         self.loop = SimpleNamespace(ready=deque())  # it stays empty, because no event loop reads these sockets
         self._simulator = loop
         self._transmit = transmit
-        self._after_event = after_event
+        self._wakes_soon = False
         agents = {node.ip: node.name.encode() for node in place.nodes}
         self._addresses = {agent: ip for ip, agent in agents.items()}
-        self.stack = Stack(cast(Node, self), agents)
+        self.stack = Stack(cast(Node, self), agents, supervised=True)
+        self.pairs = Pairs(self.stack)
+
+    def switch_on(self) -> None:
+        """After a power loss, the kernel knows nothing of the server's connections, and so does not close them."""
+        if not self.has_power:
+            self.stack.forget_orphans()
+            self.has_power = True
+
+    def after_turn_of(self, program: Resident) -> None:
+        """The program may have written to another one: over loopback, a Unix socket, a pipe or anything else.
+
+        The other one runs a moment later.  Otherwise two programs that answer each other could stop the clock.
+        """
+        for other in self.programs:
+            if other is not program and (other.wires.has_news or other.has_input()):
+                other.wires.has_news = True
+                if not self._wakes_soon:
+                    self._wakes_soon = True
+                    self.at(self.now + LOOPBACK_NS, self._end_moment)
+
+    def _end_moment(self) -> None:
+        self._wakes_soon = False
+
+    def remove(self, program: Resident) -> None:
+        """The program has ended, and its descriptors are closed."""
+        self.programs.remove(program)
+        heir = self.programs[0] if self.programs else program
+        self.pairs.hand_over(program.wires, heir.wires)
+        self.after_turn_of(program)
 
     @property
     def now(self) -> int:
@@ -53,7 +90,9 @@ class Interface:
 
     def _handle(self, call: Callable[..., object], arguments: tuple[object, ...]) -> None:
         call(*arguments)
-        self._after_event()
+        self.stack.deliver_looped()
+        for program in tuple(self.programs):
+            program.catch_up()
 
     def spend(self, events: int) -> None:
         self._simulator.events += events
@@ -64,5 +103,4 @@ class Interface:
 
     def receive(self, sender: bytes, frame: bytes) -> None:
         if self.has_power:
-            self.stack.receive(self._addresses[sender], frame)
-            self._after_event()
+            self._handle(self.stack.receive, (self._addresses[sender], frame))

@@ -10,14 +10,14 @@ from random import Random
 from typing import NamedTuple
 
 from harness.backends.lookups import search_path
-from harness.backends.simulator.aio.net.stack import Stack
 from harness.backends.simulator.lockstep.environment import environment_in
 from harness.backends.simulator.lockstep.kernel.machine.facts import Facts
-from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Wires
 from harness.backends.simulator.lockstep.kernel.machine.sockets import Sockets
 from harness.backends.simulator.lockstep.kernel.machine.syncs import Syncs
+from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
 from harness.backends.simulator.lockstep.kernel.program import Launch, Program
 from harness.backends.simulator.lockstep.servers.disk import Directory
+from harness.backends.simulator.lockstep.servers.network import Interface
 from harness.backends.simulator.loop import Loop
 from harness.subjects.adapter.adapter import Host
 from harness.subjects.adapter.log import PRINT, Log
@@ -32,7 +32,7 @@ class Machine(NamedTuple):
 
     loop: Loop
     place: Host
-    stack: Stack
+    network: Interface
     disk: Directory
     log: Log
     random: Random
@@ -56,7 +56,7 @@ class NodeProgram:
         self._tail = ""
         self._machine = machine
         self._is_dead = False
-        self._sockets = Sockets(machine.stack, self.wires)
+        self._sockets = Sockets(machine.network.pairs, self.wires)
         syncs = Syncs(machine.disk, self._after)
         facts = Facts(machine.place.name, syncs.note_open)
         self._output, their_output = os.pipe()
@@ -78,19 +78,22 @@ class NodeProgram:
                 Random(machine.random.getrandbits(64)),
                 on_idle=self._collect,
                 on_exit=on_exit,
-                calls=self._sockets.calls | syncs.calls | facts.calls,
+                calls=self._sockets.calls(syncs.calls | facts.calls),
             )
         finally:
             os.close(nothing)
             os.close(their_output)
+        machine.network.programs.append(self)
 
     @property
     def last_words(self) -> str:
         return telling_line(self._tail)
 
     def _collect(self) -> None:
+        self._sockets.flush()
         self.wires.collect()
         self.wires.has_news = False  # the supervisor looks at all waiting threads after this call
+        self._machine.network.after_turn_of(self)
 
     def _log_output(self, events: int) -> None:
         with suppress(BlockingIOError):
@@ -99,6 +102,9 @@ class NodeProgram:
                 self._machine.log.write(PRINT, text, self._machine.loop.now)
                 self.supervised.note_log(text)
                 self._tail = (self._tail + text)[-TAIL_CHARACTERS:]
+
+    def has_input(self) -> bool:
+        return self._sockets.has_input()
 
     def catch_up(self) -> None:
         """Let the program run if one of its sockets has changed."""
@@ -121,6 +127,7 @@ class NodeProgram:
         self._is_dead = True
         self.supervised.kill()
         self.wires.collect()
-        self._sockets.close()
+        self._sockets.flush()
+        self._machine.network.remove(self)
         self.wires.close()
         os.close(self._output)

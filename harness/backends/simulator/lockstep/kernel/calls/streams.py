@@ -8,11 +8,13 @@ import os
 import select
 import socket
 import struct
+import termios
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 
 from harness.backends.simulator.lockstep.kernel.abi import (
+    INT,
     MICROSECOND,
     SECOND,
     TIME,
@@ -33,7 +35,7 @@ VECTORS_MAX = 1024
 PIECE_BYTES = 1 << 16
 
 FLAGS_ARGUMENT: dict[int, int] = {Call.RECVFROM: 3, Call.RECVMSG: 2, Call.SENDTO: 3, Call.SENDMSG: 2}
-DONT_WAIT = int(socket.MSG_DONTWAIT)
+DONT_WAIT, WAIT_FOR_ALL, PEEK = int(socket.MSG_DONTWAIT), int(socket.MSG_WAITALL), int(socket.MSG_PEEK)
 
 
 @handles(Call.READ, Call.READV, Call.RECVFROM, Call.RECVMSG, Call.ACCEPT, Call.ACCEPT4)
@@ -43,6 +45,8 @@ def read(tree: Tree, thread: Thread) -> int:
         return sum(random_bytes(tree, thread, address, size) for address, size in _buffers(thread))
     if not _may_block(thread, descriptor):
         return KERNEL
+    if _waits_for_all(thread, descriptor):
+        return _read_all(tree, thread, descriptor)
     may_be_signalfd = descriptor.kind is Kind.OTHER
     is_readable = as_seen_by(tree, thread, descriptor.is_readable) if may_be_signalfd else descriptor.is_readable
     if is_readable() or (thread.number == Call.READ and thread.arguments[2] == 0):
@@ -52,16 +56,43 @@ def read(tree: Tree, thread: Thread) -> int:
     return _wait(tree, thread, descriptor, is_readable, socket.SO_RCVTIMEO)
 
 
+def _waits_for_all(thread: Thread, descriptor: Descriptor) -> bool:
+    if thread.number != Call.RECVFROM or thread.arguments[3] & (WAIT_FOR_ALL | PEEK) != WAIT_FOR_ALL:
+        return False
+    return descriptor.kind is Kind.SOCKET and _is_plain_stream(thread, descriptor)
+
+
+def _read_all(tree: Tree, thread: Thread, descriptor: Descriptor) -> int:
+    """With MSG_WAITALL, a read could block in its middle, so we do it."""
+    _, address, size = thread.arguments[:3]
+    if not thread.written and _queued_bytes(descriptor, termios.FIONREAD) >= size:
+        return KERNEL
+    while descriptor.is_readable():
+        if not _queued_bytes(descriptor, termios.FIONREAD):  # the end of the stream, or an error
+            return _take_written(thread) or KERNEL
+        piece = os.read(descriptor.fd, min(size - thread.written, PIECE_BYTES))
+        thread.process.memory.write(address + thread.written, piece)
+        thread.written += len(piece)
+        if thread.written == size:
+            return _take_written(thread)
+    return _wait(tree, thread, descriptor, descriptor.is_readable, socket.SO_RCVTIMEO)
+
+
+def _queued_bytes(descriptor: Descriptor, request: int) -> int:
+    return int(INT.unpack(fcntl.ioctl(descriptor.fd, request, bytes(INT.size)))[0])
+
+
 @handles(Call.WRITE, Call.WRITEV, Call.SENDTO, Call.SENDMSG)
 def write(tree: Tree, thread: Thread) -> int:
     """A writable pipe or socket has room for PIPE_BUF bytes.  A longer write could block in its middle, so we do it."""
     descriptor = thread.process.descriptor(as_int(thread.arguments[0]))
     if not _may_block(thread, descriptor):
         return KERNEL
-    if descriptor.is_writable():
+    has_room = descriptor.is_writable() or _has_room_left(descriptor)
+    if has_room or descriptor.kind is Kind.PIPE:  # the last page of a pipe may have room, too
         buffers = _buffers(thread)
         size = sum(length for _, length in buffers)
-        if size <= select.PIPE_BUF or not _is_plain_stream(thread, descriptor):
+        if has_room and (size <= select.PIPE_BUF or not _is_plain_stream(thread, descriptor)):
             return KERNEL
         try:
             _write_what_fits(thread, descriptor, buffers)
@@ -70,6 +101,22 @@ def write(tree: Tree, thread: Thread) -> int:
         if thread.written == size:
             return _take_written(thread)
     return _wait(tree, thread, descriptor, descriptor.is_writable, socket.SO_SNDTIMEO)
+
+
+def _has_room_left(descriptor: Descriptor) -> bool:
+    """A Unix socket counts as writable only up to a quarter of its buffer.  But a write waits only if that is full."""
+    if descriptor.kind is not Kind.SOCKET:
+        return False
+    with _as_socket(descriptor) as ours:
+        if ours.family != socket.AF_UNIX:
+            return False
+        try:
+            has_named_peer = bool(ours.getpeername())
+        except OSError:
+            return False
+        if has_named_peer and ours.type != socket.SOCK_STREAM:  # its queue has a limit of its own
+            return False
+        return _queued_bytes(descriptor, termios.TIOCOUTQ) + 1 < ours.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF)
 
 
 def _may_block(thread: Thread, descriptor: Descriptor) -> bool:
@@ -107,6 +154,16 @@ def _buffers(thread: Thread) -> list[tuple[int, int]]:
     return list(IO_VECTOR.iter_unpack(memory.read(address, as_int(count) * IO_VECTOR.size)))
 
 
+def pieces_of(buffers: list[tuple[int, int]], start: int, size: int) -> Iterator[tuple[int, int]]:
+    """Yield the addresses and lengths of at most `size` bytes of the buffers, from their byte `start` on."""
+    for address, length in buffers:
+        taken = min(length - start, size)
+        if taken > 0:
+            yield address + start, taken
+            size -= taken
+        start = max(start - length, 0)
+
+
 def _is_plain_stream(thread: Thread, descriptor: Descriptor) -> bool:
     """Return whether the call's bytes can be written in pieces."""
     if descriptor.kind is not Kind.SOCKET:
@@ -122,12 +179,9 @@ def _is_plain_stream(thread: Thread, descriptor: Descriptor) -> bool:
 def _write_what_fits(thread: Thread, descriptor: Descriptor, buffers: list[tuple[int, int]]) -> None:
     os.set_blocking(descriptor.fd, False)  # the program shares this flag, but none of its threads runs now
     try:
-        end = 0
-        for address, length in buffers:
-            end += length
-            while (rest := end - thread.written) > 0:
-                piece = thread.process.memory.read(address + length - rest, min(rest, PIECE_BYTES))
-                thread.written += os.write(descriptor.fd, piece)
+        memory = thread.process.memory
+        while pieces := [memory.read(*piece) for piece in pieces_of(buffers, thread.written, PIECE_BYTES)]:
+            thread.written += os.write(descriptor.fd, b"".join(pieces))
     except BlockingIOError:
         pass
     finally:

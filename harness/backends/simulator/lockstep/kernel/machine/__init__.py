@@ -1,8 +1,9 @@
 """The calls that join a program to a simulated machine.  Servers need them, and Maelstrom's programs do not.
 
-sockets.py        addresses, options, listening and connecting, for TCP and UDP
-socket_pairs.py   what a program holds in place of a socket, and the way of TCP's bytes
-datagrams.py      the way of UDP's bytes
+socket_table.py   what becomes of each family, flag, option and ioctl of a socket
+sockets.py        the entrance for TCP and UDP: making, listening and connecting.  socket_options.py has the options
+socket_pairs.py   what a program holds in place of a socket, and how `poll` sees its state
+connections.py    the reads and writes of TCP, and datagrams.py those of UDP.  messages.py reads their arguments
 syncs.py          the calls that make a file durable
 facts.py          the host name, and the files of /proc that would tell real figures
 """

@@ -15,6 +15,10 @@ AFTER_FAMILY = {socket.AF_INET: struct.Struct(">H4s8x"), socket.AF_INET6: struct
 """The port and the IP address of a sockaddr_in and a sockaddr_in6."""
 
 
+def is_unspecified(memory: Memory, at: int, size: int) -> bool:
+    return as_int(size) >= FAMILY.size and FAMILY.unpack(memory.read(at, FAMILY.size)) == (socket.AF_UNSPEC,)
+
+
 def read_address(memory: Memory, at: int, size: int, family: int) -> Address:
     """`family` is that of the socket.  Raises OSError."""
     layout = AFTER_FAMILY[socket.AddressFamily(family)]

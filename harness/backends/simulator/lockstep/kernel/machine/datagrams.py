@@ -1,106 +1,145 @@
-"""Reads and writes of a UDP socket.  Each has an address, so we copy between the program's memory and the endpoint.
-
-`sendmmsg` and `recvmmsg` transfer one datagram at a time, as Linux may.  No call gets or gives control data.
-"""
+"""Reads and writes of a UDP socket.  We copy between the program's memory and the endpoint."""
 
 from __future__ import annotations
 
 import errno
 import socket
 import struct
-from typing import NamedTuple
+from collections.abc import Callable, Iterator
 
-from harness.backends.simulator.lockstep.kernel.abi import INT, LONG, Call, as_int, failure
-from harness.backends.simulator.lockstep.kernel.calls import streams
-from harness.backends.simulator.lockstep.kernel.machine.addresses import read_address, read_size, write_address
-from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pair
-from harness.backends.simulator.lockstep.kernel.process import Descriptor, Thread
-from harness.backends.simulator.lockstep.kernel.tree import Tree
+from harness.backends.simulator.aio.net.addresses import ANY, ANY6, LOOPBACK, LOOPBACK6, MAPPED, Shown, is_loopback
+from harness.backends.simulator.aio.net.inet import Option
+from harness.backends.simulator.aio.net.udp import DATAGRAM_BYTES_MAX
+from harness.backends.simulator.lockstep.kernel.abi import INT, Call, as_int, failure
+from harness.backends.simulator.lockstep.kernel.calls.streams import VECTORS_MAX
+from harness.backends.simulator.lockstep.kernel.machine import socket_table as table
+from harness.backends.simulator.lockstep.kernel.machine.addresses import read_address
+from harness.backends.simulator.lockstep.kernel.machine.messages import WITH_ROWS, Message, message_of
+from harness.backends.simulator.lockstep.kernel.machine.socket_call import SocketCall
+from harness.backends.simulator.lockstep.kernel.machine.socket_options import number_of
+from harness.backends.simulator.lockstep.kernel.watchdog import refuse
 
-HEADER = struct.Struct("<Q8xQQ")  # of a msghdr: its address, its vectors, and their number
-ADDRESS_SIZE_AT, CONTROL_SIZE_AT, FLAGS_AT = 8, 40, 48
-TRANSFERRED_AT = 56
-"""In an mmsghdr, which begins with a msghdr."""
-WITH_HEADER = (Call.SENDMSG, Call.RECVMSG, Call.SENDMMSG, Call.RECVMMSG)
-FLAGS_ARGUMENT: dict[int, int] = streams.FLAGS_ARGUMENT | {Call.RECVMMSG: 3}
-DATAGRAM_BYTES_MAX = 1 << 16
-
-
-class Message(NamedTuple):
-    """`buffers` has the address and the length of each.  `header_at` is 0 for a call without a msghdr."""
-
-    buffers: list[tuple[int, int]]
-    header_at: int = 0
-    address_at: int = 0
+SEGMENTS_MAX = 128
+LOOPBACK_INDEX = 1
+"""The only interface that a program sees."""
+HOPS = 64
 
 
-def _message_of(thread: Thread) -> Message:
-    _, at, count = thread.arguments[:3]
-    if thread.number in WITH_HEADER:
-        address_at, vectors_at, vectors = HEADER.unpack(thread.process.memory.read(at, HEADER.size))
-        return Message(_buffers(thread, vectors_at, vectors), at, address_at)
-    if thread.number in (Call.READV, Call.WRITEV):
-        return Message(_buffers(thread, at, as_int(count)))
-    has_address = thread.number in (Call.SENDTO, Call.RECVFROM)
-    return Message([(at, count)], address_at=thread.arguments[4] if has_address else 0)
+def send(call: SocketCall) -> int:
+    if call.thread.number in WITH_ROWS:
+        return _transfer_rows(call, _send_one)
+    return _send_one(call, message_of(call.thread))
 
 
-def _buffers(thread: Thread, at: int, count: int) -> list[tuple[int, int]]:
-    if not 0 <= count <= streams.VECTORS_MAX:
-        raise failure(errno.EINVAL)
-    return list(streams.IO_VECTOR.iter_unpack(thread.process.memory.read(at, count * streams.IO_VECTOR.size)))
-
-
-def send(tree: Tree, thread: Thread, pair: Pair, descriptor: Descriptor) -> int:
-    memory, endpoint = thread.process.memory, pair.endpoint
-    message = _message_of(thread)
-    if sum(length for _, length in message.buffers) > DATAGRAM_BYTES_MAX:
-        return -errno.EMSGSIZE
-    data = b"".join(memory.read(at, length) for at, length in message.buffers)
+def receive(call: SocketCall) -> int:
+    thread, endpoint = call.thread, call.pair.endpoint
+    message = message_of(thread)
+    if message.flags & table.ERROR_QUEUE:
+        return -errno.EAGAIN
     try:
-        if message.address_at:
-            size = read_size(memory, message.header_at + ADDRESS_SIZE_AT) if message.header_at else thread.arguments[5]
-            endpoint.sendto(data, 0, read_address(memory, message.address_at, size, endpoint.family))
-        else:
+        if thread.number not in WITH_ROWS:
+            return _receive_one(call, message)
+        received = _transfer_rows(call, _receive_one)
+        has_timeout = thread.arguments[4]
+        if received == _rows_of(call) or has_timeout or endpoint.failed() or message.flags & table.WAIT_FOR_ONE:
+            return received
+    except BlockingIOError:
+        pass
+    return call.wait(endpoint.readable, table.RECEIVE_TIMEOUT, message.flags)
+
+
+def _rows_of(call: SocketCall) -> int:
+    return min(as_int(call.thread.arguments[2]), VECTORS_MAX)
+
+
+def _transfer_rows(call: SocketCall, transfer: Callable[[SocketCall, Message], int]) -> int:
+    """Return the number of rows that are done.  Only the first row's error is told."""
+    thread = call.thread
+    while thread.written < _rows_of(call) and not (thread.written and call.pair.endpoint.failed()):
+        try:
+            message = message_of(thread, thread.written)
+            message.tell_size(transfer(call, message))
+        except OSError:
+            if thread.written:
+                break
+            raise
+        thread.written += 1
+    return thread.written
+
+
+def _send_one(call: SocketCall, message: Message) -> int:
+    endpoint = call.pair.endpoint
+    if message.flags & table.MORE:
+        raise refuse("MSG_MORE on a UDP socket")
+    if message.flags & table.OUT_OF_BAND:
+        raise failure(errno.EOPNOTSUPP)
+    if message.size > DATAGRAM_BYTES_MAX:
+        raise failure(errno.EMSGSIZE)
+    target = None
+    if message.address_at:
+        target = read_address(message.memory, message.address_at, message.address_size, endpoint.family)
+        if not target[1]:
+            raise failure(errno.EINVAL)
+    for data in _segments(call, message):
+        if target is None:
             endpoint.send(data, 0)
-    finally:
-        pair.after_taking(descriptor.fd)  # the call may have taken the error of an earlier datagram
-    return _result(thread, message, len(data))
+        else:
+            endpoint.sendto(data, 0, target)
+    return message.size
 
 
-def receive(tree: Tree, thread: Thread, pair: Pair, descriptor: Descriptor) -> int:
-    memory, endpoint = thread.process.memory, pair.endpoint
-    flags = thread.arguments[FLAGS_ARGUMENT[thread.number]] if thread.number in FLAGS_ARGUMENT else 0
-    if not endpoint.readable():
-        return -errno.EAGAIN if flags & streams.DONT_WAIT else streams.read(tree, thread)
-    message = _message_of(thread)
-    try:
-        data, sender = endpoint.recvfrom(DATAGRAM_BYTES_MAX, flags)
-    finally:
-        pair.after_taking(descriptor.fd)
-    copied = 0
-    for at, length in message.buffers:
-        piece = data[copied : copied + length]
-        memory.write(at, piece)
-        copied += len(piece)
-    size_at = thread.arguments[5]
-    if message.header_at:
-        size_at = message.header_at + ADDRESS_SIZE_AT
-        memory.write(message.header_at + CONTROL_SIZE_AT, LONG.pack(0))
-        memory.write(message.header_at + FLAGS_AT, INT.pack(socket.MSG_TRUNC if copied < len(data) else 0))
-    if sender is not None:
-        write_address(memory, message.address_at, size_at, sender)
-    return _result(thread, message, len(data) if flags & socket.MSG_TRUNC else copied)
+def _segments(call: SocketCall, message: Message) -> list[bytes]:
+    """With UDP_SEGMENT, one buffer becomes several datagrams."""
+    size = number_of(call.pair, table.SEGMENT)
+    for kind, value in message.controls():
+        if kind not in table.SENT_CONTROLS:
+            raise failure(errno.EINVAL)
+        if kind == table.SEGMENT:
+            size = int.from_bytes(value[:2], "little")
+    data = message.read(0, message.size)
+    if not 0 < size < len(data):
+        return [data]
+    if len(data) > size * SEGMENTS_MAX:
+        raise failure(errno.EINVAL)
+    return [data[start : start + size] for start in range(0, len(data), size)]
 
 
-def _result(thread: Thread, message: Message, size: int) -> int:
-    if thread.number not in (Call.SENDMMSG, Call.RECVMMSG):
-        return size
-    thread.process.memory.write(message.header_at + TRANSFERRED_AT, INT.pack(size))
-    return 1
+def _receive_one(call: SocketCall, message: Message) -> int:
+    if not message.size and call.thread.number in (Call.READ, Call.READV):
+        return 0
+    data, sender = call.pair.endpoint.recvfrom(DATAGRAM_BYTES_MAX, message.flags)
+    message.write(0, data)
+    flags = table.TRUNCATED if len(data) > message.size else 0
+    message.describe(sender, flags, _controls(call, sender) if sender else ())
+    return len(data) if message.flags & table.TRUNCATED else min(len(data), message.size)
 
 
-HANDLERS = {
-    **dict.fromkeys(map(int, (Call.WRITE, Call.WRITEV, Call.SENDTO, Call.SENDMSG, Call.SENDMMSG)), send),
-    **dict.fromkeys(map(int, (Call.READ, Call.READV, Call.RECVFROM, Call.RECVMSG, Call.RECVMMSG)), receive),
-}
+def _controls(call: SocketCall, sender: Shown) -> Iterator[tuple[Option, bytes]]:
+    """Yield what the socket's options ask to know about a datagram."""
+    if not call.pair.options:
+        return
+    target = _target_of(call, sender[0].removeprefix(MAPPED))
+    is_ipv6 = ":" in target
+    target6 = socket.inet_pton(socket.AF_INET6, target if is_ipv6 else MAPPED + target)
+    known = [(table.WANTS_PACKET_INFO6, table.PACKET_INFO6, target6 + INT.pack(LOOPBACK_INDEX))]
+    if is_ipv6:
+        known.append((table.WANTS_HOP_LIMIT, table.HOP_LIMIT, INT.pack(HOPS)))
+        known.append((table.WANTS_TRAFFIC_CLASS, table.TRAFFIC_CLASS, INT.pack(0)))
+    else:
+        target4 = socket.inet_aton(target)
+        known.append((table.PACKET_INFO, table.PACKET_INFO, struct.pack("<i4s4s", LOOPBACK_INDEX, target4, target4)))
+        known.append((table.WANTS_TTL, table.TTL, INT.pack(HOPS)))
+        known.append((table.WANTS_TOS, table.TOS, b"\0"))
+    for option, kind, value in known:
+        if number_of(call.pair, option):
+            yield kind, value
+
+
+def _target_of(call: SocketCall, sender: str) -> str:
+    """Return the address of this node that a datagram from `sender` was sent to."""
+    bound = call.pair.endpoint.address[0]
+    if bound not in (ANY, ANY6):
+        return bound
+    if ":" in sender:
+        return LOOPBACK6
+    return LOOPBACK if is_loopback(sender) else call.pair.machine_ip

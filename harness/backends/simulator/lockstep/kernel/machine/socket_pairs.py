@@ -1,17 +1,20 @@
-"""What a program holds in place of a TCP socket: one end of a real pair of Unix sockets.
+"""What a program holds in place of a TCP or UDP socket: one end of a real pair of Unix sockets.
 
-The kernel's TCP has real timers and draws ports, so it cannot repeat.  A Unix socket has neither.  The program reads,
-writes and polls its end as usual, with no help from us.  We hold the other end, and copy bytes between it and an
-endpoint of the simulated TCP in `aio.net`.  `sockets` answers the calls that deal with addresses and options.
+The kernel's TCP has real timers and draws ports, so it cannot repeat.  We answer each call on such a socket from an
+endpoint of the simulated stack in `aio.net`, and no data passes through the pair.  The pair has two other uses.  It
+tells us when the program's last descriptor is closed.  And it shows the endpoint's state to `poll` and `epoll`:
 
-A Unix socket lacks three states of a TCP socket.  Each is imitated with bytes that are never passed on:
+    readable        the program's end has unread bytes, the bells.  Each new bell is an edge for epoll
+    not writable    its send buffer is full of filler
+    POLLRDHUP       our end is shut down for writing
+    POLLHUP         our end is shut down in both directions
+    POLLERR         our end is closed with unread input.  So we always leave one byte unread
 
-    a listener with a waiting connection is readable    we write a byte, which `accept` takes back
-    a socket is not writable while it connects          we fill its send buffer, and empty it after the handshake
-    a reset is an error, and not the end of the stream  Linux reports one if our end closes with unread input.
-                                                        So we always leave the last byte unread
+We can change the program's end only during a call, when we have a copy of its descriptor.  That is enough, because a
+socket stops being readable or writable only through its own calls.
 
-All that ends a connection by force thus shows as ECONNRESET, a time-out too.
+The last three states are for ever, and the pair is then spent.  A socket that connects again gets a new pair.  For the
+same reason, the error of a UDP socket shows as readable, and not as POLLERR.
 """
 
 from __future__ import annotations
@@ -19,211 +22,159 @@ from __future__ import annotations
 import os
 import select
 import socket
-from collections.abc import Callable
 from contextlib import suppress
-from itertools import count
 
-from harness.backends.simulator.aio.net.inet import InetEndpoint
-from harness.backends.simulator.aio.net.streams import ABORTS, LINGER
+from harness.backends.simulator.aio.net.inet import InetEndpoint, Option
+from harness.backends.simulator.aio.net.stack import Stack
+from harness.backends.simulator.aio.net.streams import StreamEndpoint
+from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
 
-BUFFER_BYTES = 104 * 1024
-"""The send buffer of each end.  Linux doubles the number.  It is set, because the default differs between machines.
-
-Our unread byte keeps a whole piece of up to 37 KiB in the buffer.  That must not make the program's end unwritable.
-"""
-FILLER = bytes(BUFFER_BYTES // 2 + 1)
+OUR_BUFFER_BYTES, THEIR_BUFFER_BYTES = 104 * 1024, 16 * 1024
+"""The send buffers.  Linux doubles the numbers.  They are set, because the default differs between machines."""
+FILLER = bytes(THEIR_BUFFER_BYTES // 2 + 1)
 """A Unix socket is writable while at most a quarter of its send buffer is in use."""
-CHUNK_BYTES = 4 * BUFFER_BYTES
-INPUT = select.EPOLLIN | select.EPOLLRDHUP | select.EPOLLET
-_PEEK, _NO_SIGNAL = int(socket.MSG_PEEK), int(socket.MSG_NOSIGNAL)
+BYTE = b"\0"
 
 
-class Wires:
-    """Our ends of all sockets and pipes of one program.
+class Pairs:
+    """The sockets of all programs of one machine, by their inodes.  So one may be duplicated, inherited or sent."""
 
-    `has_news` says that the program may have something to do, and so must be settled.
-    """
-
-    def __init__(self) -> None:
-        self.has_news = False
-        self._epoll = select.epoll()
-        self._numbers = count()
-        self._readers: dict[int, tuple[int, Callable[[int], None]]] = {}
-
-    def watch(self, descriptor: int, read: Callable[[int], None]) -> None:
-        """`collect` calls `read` with the events, once after each change.  So it must take all that is there."""
-        self._epoll.register(descriptor, INPUT)
-        self._readers[descriptor] = next(self._numbers), read
-
-    def watch_room(self, descriptor: int, *, wanted: bool) -> None:
-        self._epoll.modify(descriptor, INPUT | select.EPOLLOUT if wanted else INPUT)
-
-    def forget(self, descriptor: int) -> None:
-        self._epoll.unregister(descriptor)
-        del self._readers[descriptor]
+    def __init__(self, stack: Stack) -> None:
+        self.stack = stack
+        self.by_inode: dict[int, Pair] = {}
+        self.wires = Wires()
 
     def collect(self) -> None:
-        """Take what the program has written, from the oldest descriptor to the newest."""
-        changed = [(*self._readers[descriptor], events) for descriptor, events in self._epoll.poll(0)]
-        for _, read, events in sorted(changed):
-            read(events)
+        """Close the endpoints whose programs have closed their sockets."""
+        self.wires.collect()
+        self.stack.deliver_looped()
 
-    def close(self) -> None:
-        self._epoll.close()
+    def hand_over(self, user: Wires, heir: Wires) -> None:
+        """A program has ended.  Those of its sockets that are still open have been sent to another program."""
+        for pair in [pair for pair in self.by_inode.values() if pair.user is user]:
+            pair.user = heir
+            if not pair.is_watched:
+                pair.discard()
 
 
 class Pair:
-    """A socket whose bytes do not pass through the pair.  The program's end is readable whenever the endpoint is.
+    """`user` belongs to the program that has last used the socket.  `options` has those that the endpoint does not.
 
     The maker passes `theirs` on to the program, and closes it.  Any copy would hide the program's own close.
     """
 
-    def __init__(self, endpoint: InetEndpoint, wires: Wires) -> None:
+    def __init__(self, endpoint: InetEndpoint, pairs: Pairs, user: Wires, options: dict[Option, bytes]) -> None:
         self.endpoint = endpoint
-        self.is_open = True
-        self._wires = wires
+        self.user = user
+        self.options = options
+        self.is_spent = False
+        self.is_watched = True
+        self._pairs = pairs
         self._ours, self.theirs = socket.socketpair()
-        self.inode = os.fstat(self.theirs.fileno()).st_ino
-        for end in (self._ours, self.theirs):
-            end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
+        self._ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, OUR_BUFFER_BYTES)
+        self.theirs.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, THEIR_BUFFER_BYTES)
         self._ours.setblocking(False)
-        self._has_rung = False
+        self.theirs.send(BYTE)
+        self.inode = os.fstat(self.theirs.fileno()).st_ino
+        self._bells = 0
+        self._arrivals: object = None
+        self._is_filled = False
+        self._has_hung_up = False
+        self._shows_error = False
         endpoint.blocks = False
         endpoint.watchers.append(self.follow)
-        wires.watch(self._ours.fileno(), self._take)
+        pairs.by_inode[self.inode] = self
+        pairs.wires.watch(self._ours.fileno(), self._notice_close)
+
+    @property
+    def machine_ip(self) -> str:
+        return self._pairs.stack.ip
+
+    def is_writable(self) -> object:
+        """Whether a write would not wait, also because it would fail."""
+        endpoint = self.endpoint
+        if not isinstance(endpoint, StreamEndpoint):
+            return True
+        if endpoint.connection is None:
+            return not endpoint.listening
+        return endpoint.writable() or endpoint.connection.fin_sent
 
     def follow(self) -> None:
-        """Let the program's end show the endpoint's new state.  Each byte is an edge for the program's epoll."""
-        if self.is_open and self.endpoint.readable():
-            self._wires.has_news = True
-            with suppress(OSError):
-                self._ours.send(b"\0", _NO_SIGNAL)
-                self._has_rung = True
-
-    def after_taking(self, theirs: int) -> None:
-        """The program has taken a connection or a datagram.  Its end is no longer readable if that was the last."""
-        if self._has_rung and not self.endpoint.readable():
-            self._has_rung = False
-            os.read(theirs, CHUNK_BYTES)
-
-    def _take(self, events: int) -> None:
-        if events & select.EPOLLHUP:
-            self.close()
-
-    def abort(self) -> None:
-        """Close the socket so that its peer gets a reset."""
-        self.endpoint.setsockopt(*LINGER, ABORTS)
-        self.close()
-
-    def close(self, *, with_error: bool = False) -> None:
-        """`with_error` makes the program's next call fail.  The endpoint still answers for addresses and options."""
-        if not self.is_open:
+        """Show what the endpoint has gained."""
+        if not self.is_watched:
             return
-        self.is_open = False
-        self._wires.has_news = True
-        self._wires.forget(self._ours.fileno())
-        if not with_error:
-            with suppress(OSError):
-                self._ours.recv(CHUNK_BYTES)
-        self._ours.close()
+        endpoint = self.endpoint
+        if endpoint.readable():
+            arrivals = endpoint.arrivals()
+            if arrivals != self._arrivals or not self._bells:
+                self._arrivals = arrivals
+                self._ring()
+        if self._is_filled and self.is_writable():
+            self._is_filled = False
+            self._ours.recv(len(FILLER) + len(BYTE))
+            self.user.has_news = True
+        if endpoint.ended():
+            self._show_end()
+
+    def _ring(self) -> None:
+        self.user.has_news = True
+        with suppress(BlockingIOError, ConnectionError):  # hundreds of bells are unread, or the pair is shut down
+            self._bells += self._ours.send(BYTE, socket.MSG_NOSIGNAL)
+
+    def _show_end(self) -> None:
+        self.is_spent = True
+        self.user.has_news = True
+        if self.endpoint.failed():
+            self._shows_error = True
+            self._close()  # now, because we will not learn of the program's close
+        elif self._has_hung_up:
+            return
+        elif self.endpoint.hung_up():
+            self._has_hung_up = True
+            self._ours.shutdown(socket.SHUT_RDWR)
+        else:
+            self._ours.shutdown(socket.SHUT_WR)
+
+    def after_call(self, theirs: int) -> None:
+        """Show what the endpoint has lost through a call.  `theirs` is our copy of the program's descriptor."""
+        endpoint = self.endpoint
+        if self._shows_error and not endpoint.failed():
+            self._shows_error = False
+            with socket.socket(fileno=os.dup(theirs)) as copy:
+                copy.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+        if not self.is_watched or self._has_hung_up:
+            return
+        needed_bells = 1 if endpoint.readable() else 0
+        if self._bells > needed_bells:
+            self._bells -= len(os.read(theirs, self._bells - needed_bells))
+        if not self.is_writable():
+            if not self._is_filled:
+                self._is_filled = True
+                os.write(theirs, FILLER)
+                os.write(theirs, BYTE)  # on its own, because an unread byte keeps all of its write in the buffer
+        elif self._is_filled:
+            self.follow()
+
+    def _notice_close(self, events: int) -> None:
+        """After our own shutdown, EPOLLHUP says nothing.  But a close with unread bells is an error at our end."""
+        sign = select.EPOLLERR if self._has_hung_up and self._bells else select.EPOLLHUP
+        if events & sign:
+            self._close()
+            self.discard()
+
+    def _close(self) -> None:
+        """The endpoint still answers calls afterwards."""
+        self._unwatch()
         self.endpoint.close()
 
+    def _unwatch(self) -> None:
+        if self.is_watched:
+            self.is_watched = False
+            self.endpoint.watchers.remove(self.follow)
+            self._pairs.wires.forget(self._ours.fileno())
+            self._ours.close()
 
-class StreamPair(Pair):
-    """A TCP socket.  Its bytes pass through the pair as soon as it has a peer."""
-
-    def __init__(self, endpoint: InetEndpoint, wires: Wires) -> None:
-        super().__init__(endpoint, wires)
-        self.theirs.send(b"\0")
-        self._stale_bytes = 1  # at the head of our input: filler, or the last byte that was passed on
-        self._connects = False
-        self._events = 0  # all that our end has ever reported
-        self._has_backlog = False  # whether the program has written more than the connection could take
-        self._awaits_room = False
-        self._input_has_ended = False
-
-    def begin_to_connect(self, theirs: int) -> None:
-        self._connects = True
-        self._stale_bytes += os.write(theirs, FILLER)
-
-    def follow(self) -> None:
-        endpoint = self.endpoint
-        if not self.is_open or endpoint.peer is None:
-            super().follow()
-            return
-        if self._connects:
-            if not endpoint.writable():
-                return
-            if endpoint.failed():
-                self.close(with_error=True)
-                return
-            self._connects = False
-            self._has_backlog = True
-        self._give()
-        if endpoint.failed():
-            self.close(with_error=not self._input_has_ended)
-        if self.is_open and self._has_backlog:
-            self._pass_on()
-
-    def _give(self) -> None:
-        """Copy what has arrived to the program, as far as its end has room."""
-        endpoint = self.endpoint
-        while not self._input_has_ended and endpoint.readable():
-            try:
-                data = endpoint.recv(CHUNK_BYTES, _PEEK)
-            except OSError:
-                self.close(with_error=True)
-                return
-            self._wires.has_news = True
-            if not data:
-                self._input_has_ended = True
-                self._ours.shutdown(socket.SHUT_WR)
-                return
-            try:
-                given = self._ours.send(data, _NO_SIGNAL)
-            except BlockingIOError:
-                self._await_room(wanted=True)
-                return
-            except OSError:  # the program has shut down its input
-                given = len(data)
-            endpoint.recv(given, 0)
-        self._await_room(wanted=False)
-
-    def _await_room(self, *, wanted: bool) -> None:
-        if wanted != self._awaits_room:
-            self._awaits_room = wanted
-            self._wires.watch_room(self._ours.fileno(), wanted=wanted)
-
-    def _take(self, events: int) -> None:
-        self._events |= events
-        if self._awaits_room:
-            self._give()
-        if not self.is_open:
-            return
-        if self.endpoint.peer is not None and not self._connects:
-            self._pass_on()
-        else:
-            super()._take(events)
-
-    def _pass_on(self) -> None:
-        """Copy what the program has written to the connection, and then its shutdown or its close."""
-        written = self._ours.recv(CHUNK_BYTES, _PEEK)
-        data = written[self._stale_bytes :]
-        sent = 0
-        if data:
-            with suppress(OSError):  # `follow` comes when the window opens or the connection fails
-                sent = self.endpoint.send(data, 0)
-        self._has_backlog = sent < len(data)
-        if used := self._stale_bytes + sent - 1:
-            self._ours.recv(used)
-            self._stale_bytes = 1
-            self._wires.has_news = True  # a thread may wait for room
-        if self._has_backlog:
-            return
-        if self._events & select.EPOLLERR:  # it has closed its end with unread input
-            self.abort()
-        elif self._events & select.EPOLLHUP:
-            self.close()
-        elif self._events & select.EPOLLRDHUP:
-            with suppress(OSError):
-                self.endpoint.shutdown(socket.SHUT_WR)
+    def discard(self) -> None:
+        """Forget the pair, but leave its endpoint as it is."""
+        self._unwatch()
+        del self._pairs.by_inode[self.inode]

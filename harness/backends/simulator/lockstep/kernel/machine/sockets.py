@@ -1,7 +1,6 @@
 """A program's TCP and UDP sockets.  `socket` gives it one end of a pair, and other calls go to the pair's endpoint.
 
-A socket is known by its inode, so it may be duplicated, inherited or sent to another process.  Calls on sockets of any
-other family go on as if this module did not exist.
+A call on any other descriptor goes on as if this module did not exist.
 """
 
 from __future__ import annotations
@@ -9,205 +8,252 @@ from __future__ import annotations
 import errno
 import os
 import socket
-from collections.abc import Callable
+from collections.abc import Mapping
 from functools import partial
+from pathlib import Path
+from typing import NamedTuple
 
-from harness.backends.simulator.aio.net.inet import InetEndpoint
-from harness.backends.simulator.aio.net.stack import Stack
+from harness.backends.simulator.aio.net.inet import InetEndpoint, Option
 from harness.backends.simulator.aio.net.streams import StreamEndpoint
+from harness.backends.simulator.aio.net.tcp import Connection
 from harness.backends.simulator.aio.net.udp import DatagramEndpoint
-from harness.backends.simulator.lockstep.kernel.abi import INT, Call, as_int
+from harness.backends.simulator.lockstep.kernel import procfs
+from harness.backends.simulator.lockstep.kernel.abi import Call, as_int
 from harness.backends.simulator.lockstep.kernel.calls import HANDLERS, Handler
-from harness.backends.simulator.lockstep.kernel.machine import datagrams
-from harness.backends.simulator.lockstep.kernel.machine.addresses import read_address, read_size, write_address
-from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pair, StreamPair, Wires
-from harness.backends.simulator.lockstep.kernel.process import Descriptor, Kind, Thread
+from harness.backends.simulator.lockstep.kernel.machine import connections, datagrams, socket_options
+from harness.backends.simulator.lockstep.kernel.machine import socket_table as table
+from harness.backends.simulator.lockstep.kernel.machine.addresses import is_unspecified, read_address, write_address
+from harness.backends.simulator.lockstep.kernel.machine.messages import RECEIVES, SENDS
+from harness.backends.simulator.lockstep.kernel.machine.socket_call import SocketCall, SocketHandler
+from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pair, Pairs
+from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
+from harness.backends.simulator.lockstep.kernel.process import Kind, Thread
+from harness.backends.simulator.lockstep.kernel.scheduler import WAITS, Scheduler
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
+from harness.backends.simulator.lockstep.kernel.watchdog import refuse
 
-TYPE_MASK = 0xF
-PROTOCOLS = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
-OF_THE_PAIR = ((socket.SOL_SOCKET, socket.SO_RCVTIMEO), (socket.SOL_SOCKET, socket.SO_SNDTIMEO))
-"""The supervisor reads these options from the program's end, when a call has to wait."""
-PROTOCOL = socket.SOL_SOCKET, socket.SO_PROTOCOL
-OPTION_BYTES_MAX = 1024
 
-SocketHandler = Callable[[Tree, Thread, Pair, Descriptor], int]
-"""A handler for a call on one of our sockets.  It may raise any OSError that the call can fail with."""
+class Route(NamedTuple):
+    """The handlers of a call for each protocol, and which of its arguments is the socket."""
+
+    for_tcp: SocketHandler
+    for_udp: SocketHandler
+    argument: int = 0
 
 
 class Sockets:
-    """The sockets of one program.  `calls` has the handlers for its `Program`."""
+    """The sockets of one program.  `wires` get the news of them."""
 
-    def __init__(self, stack: Stack, wires: Wires) -> None:
-        self._stack = stack
+    def __init__(self, pairs: Pairs, wires: Wires) -> None:
+        self._pairs = pairs
         self._wires = wires
-        self._pairs: dict[int, Pair] = {}  # by inode; also closed ones, since the program may still hold its end
-        self._has_datagrams = False
+        self._unpushed: dict[Connection, None] = {}
+        self._scheduler: Scheduler | None = None  # known from the program's first read or write
+
+    def calls(self, others: Mapping[int, Handler]) -> dict[int, Handler]:
+        """Return the handlers for the `Program`.  Those of `others` get each call that is not on one of our sockets."""
         on_any_socket: dict[Call, SocketHandler] = {
             Call.BIND: _bind,
-            Call.LISTEN: _listen,
+            Call.LISTEN: self._listen,
             Call.ACCEPT: self._accept,
             Call.ACCEPT4: self._accept,
-            Call.CONNECT: _connect,
+            Call.CONNECT: self._connect,
             Call.SHUTDOWN: _shutdown,
             Call.GETSOCKNAME: _tell_address,
             Call.GETPEERNAME: _tell_address,
-            Call.SETSOCKOPT: _setsockopt,
-            Call.GETSOCKOPT: _getsockopt,
+            Call.SETSOCKOPT: socket_options.set_option,
+            Call.GETSOCKOPT: socket_options.get_option,
+            Call.IOCTL: socket_options.control,
         }
-        self.calls: dict[int, Handler] = {Call.SOCKET: self._socket}
-        for call, handler in on_any_socket.items():
-            self.calls[call] = partial(self._dispatch, handler)
-        self.calls |= dict.fromkeys(datagrams.HANDLERS, self._transfer)
+        routes = [
+            *((call, Route(handler, handler)) for call, handler in on_any_socket.items()),
+            *((call, Route(connections.send, datagrams.send)) for call in SENDS),
+            *((call, Route(connections.receive, datagrams.receive)) for call in RECEIVES),
+            (Call.SENDFILE, Route(connections.send_file, _cannot_splice)),
+            (Call.SENDFILE, Route(_cannot_splice, _cannot_splice, argument=1)),
+            (Call.SPLICE, Route(connections.splice_to_pipe, _cannot_splice)),
+            (Call.SPLICE, Route(connections.splice_from_pipe, _cannot_splice, argument=2)),
+        ]
+        calls = {**others, Call.SOCKET: self._socket}
+        for call, route in routes:
+            otherwise = calls.get(call) or HANDLERS.get(call, _in_kernel)
+            calls[call] = partial(self._dispatch, route, otherwise)
+        return calls
 
-    def _pair_of(self, descriptor: Descriptor) -> Pair | None:
-        if descriptor.kind is not Kind.SOCKET:
-            return None
-        return self._pairs.get(os.fstat(descriptor.fd).st_ino)
+    def flush(self) -> None:
+        """Call this when the program waits.  What it has written and closed goes out."""
+        for connection in self._unpushed:
+            connection.push()
+        self._unpushed.clear()
+        self._pairs.collect()
 
-    def _dispatch(self, handler: SocketHandler, tree: Tree, thread: Thread) -> int:
-        descriptor = thread.process.descriptor(as_int(thread.arguments[0]))
-        pair = self._pair_of(descriptor)
+    def has_input(self) -> bool:
+        """Whether a thread waits for a descriptor that is ready now."""
+        waiting = self._scheduler.waiting if self._scheduler else ()
+        return any(thread.until() for thread in waiting if thread.until)
+
+    def _dispatch(self, route: Route, otherwise: Handler, tree: Tree, thread: Thread) -> int:
+        self._scheduler = tree.scheduler
+        number = as_int(thread.arguments[route.argument])
+        descriptor = thread.process.descriptor(number)
+        pair = self._pairs.by_inode.get(os.fstat(descriptor.fd).st_ino) if descriptor.kind is Kind.SOCKET else None
         if pair is None:
-            return _as_usual(tree, thread)
-        self._wires.collect()  # the call must not overtake the program's earlier writes and closes
+            return otherwise(tree, thread)
+        pair.user = self._wires
+        self._pairs.collect()  # the call must not overtake the program's earlier closes
+        endpoint = pair.endpoint
+        handler = route.for_tcp if isinstance(endpoint, StreamEndpoint) else route.for_udp
         try:
-            return handler(tree, thread, pair, descriptor)
+            answer = handler(SocketCall(tree, thread, pair, descriptor))
         except OSError as error:
-            return -(error.errno or errno.EIO)
-
-    def _transfer(self, tree: Tree, thread: Thread) -> int:
-        """Each read and write comes here, and most programs have no UDP socket."""
-        if self._has_datagrams:
-            pair = self._pair_of(thread.process.descriptor(as_int(thread.arguments[0])))
-            if pair is not None and pair.endpoint.type == socket.SOCK_DGRAM:
-                return self._dispatch(datagrams.HANDLERS[thread.number], tree, thread)
-        return _as_usual(tree, thread)
+            answer = thread.written or -(error.errno or errno.EIO)
+        if answer != WAITS:
+            thread.written = 0
+        if thread.process.descriptors.get(number) is descriptor:  # or SIGPIPE has ended the process, or the pair is new
+            pair.after_call(descriptor.fd)
+        if isinstance(endpoint, StreamEndpoint) and (connection := endpoint.connection):
+            if connection.is_instant:
+                connection.push()
+            else:
+                self._unpushed[connection] = None
+        self._pairs.stack.deliver_looped()
+        return answer
 
     def _socket(self, tree: Tree, thread: Thread) -> int:
         family, flags, protocol = map(as_int, thread.arguments[:3])
-        if family not in (socket.AF_INET, socket.AF_INET6):
+        if family not in table.FAMILIES:
+            return -errno.EAFNOSUPPORT
+        if table.FAMILIES[family].fate is table.Fate.KERNEL:
             return KERNEL
-        kind = flags & TYPE_MASK
-        if kind not in PROTOCOLS or protocol not in (0, PROTOCOLS[socket.SocketKind(kind)]):
+        kind = flags & table.TYPE_MASK
+        if flags & ~(table.TYPE_MASK | table.SOCKET_FLAGS):
+            return -errno.EINVAL
+        if kind not in table.PROTOCOLS or protocol not in (0, table.PROTOCOLS[kind]):
             return -errno.EPROTONOSUPPORT
-        if kind == socket.SOCK_STREAM:
-            return self._open(tree, thread, StreamEndpoint(self._stack, family, socket.IPPROTO_TCP), flags)
-        self._has_datagrams = True
-        return self._open(tree, thread, DatagramEndpoint(self._stack, family, socket.IPPROTO_UDP), flags)
+        make_endpoint = StreamEndpoint if kind == socket.SOCK_STREAM else DatagramEndpoint
+        return self._open(tree, thread, make_endpoint(self._pairs.stack, family, table.PROTOCOLS[kind]), {}, flags)
 
-    def _open(self, tree: Tree, thread: Thread, endpoint: InetEndpoint, flags: int) -> int:
+    def _open(
+        self,
+        tree: Tree,
+        thread: Thread,
+        endpoint: InetEndpoint,
+        options: dict[Option, bytes],
+        flags: int,
+        at: int | None = None,
+    ) -> int:
         """Give the program a descriptor for the endpoint, and return its number."""
-        make_pair = StreamPair if endpoint.type == socket.SOCK_STREAM else Pair
-        pair = make_pair(endpoint, self._wires)
-        self._pairs[pair.inode] = pair
-        with pair.theirs as theirs:
-            theirs.setblocking(not flags & socket.SOCK_NONBLOCK)
-            try:
-                number = tree.give_descriptor(thread, theirs.fileno(), close_on_exec=bool(flags & socket.SOCK_CLOEXEC))
-            except OSError as error:  # such as too many open files
-                return -(error.errno or errno.EIO)
+        try:
+            pair = Pair(endpoint, self._pairs, self._wires, options)
+            with pair.theirs as theirs:
+                theirs.setblocking(not flags & socket.SOCK_NONBLOCK)
+                close_on_exec = bool(flags & socket.SOCK_CLOEXEC)
+                number = tree.give_descriptor(thread, theirs.fileno(), close_on_exec=close_on_exec, at=at)
+        except OSError as error:  # such as too many open files
+            endpoint.close()
+            return -(error.errno or errno.EIO)
         pair.follow()  # an accepted connection may have data already
         return number
 
-    def _accept(self, tree: Tree, thread: Thread, pair: Pair, descriptor: Descriptor) -> int:
+    def _accept(self, call: SocketCall) -> int:
+        thread, listener = call.thread, call.pair.endpoint
         _, address_at, size_at, flags = thread.arguments[:4]
+        flags = as_int(flags) if thread.number == Call.ACCEPT4 else 0
+        if flags & ~table.SOCKET_FLAGS:
+            return -errno.EINVAL
         try:
-            endpoint, peer = pair.endpoint.accept()
+            endpoint, peer = listener.accept()
         except BlockingIOError:
-            if not os.get_blocking(descriptor.fd):
-                raise
-            return _as_usual(tree, thread)  # this waits until the program's end is readable
+            return call.wait(listener.readable, table.RECEIVE_TIMEOUT)
         assert isinstance(endpoint, StreamEndpoint)
-        pair.after_taking(descriptor.fd)
+        number = self._open(call.tree, thread, endpoint, call.pair.options.copy(), flags)
         write_address(thread.process.memory, address_at, size_at, peer)
-        return self._open(tree, thread, endpoint, as_int(flags) if thread.number == Call.ACCEPT4 else 0)
+        return number
 
-    def close(self) -> None:
-        """Reset each connection that is still open, because the program has ended."""
-        for pair in self._pairs.values():
-            if pair.is_open:
-                pair.abort()
-        self._pairs.clear()
+    def _listen(self, call: SocketCall) -> int:
+        if _needs_new_pair(call.pair):
+            return self._with_new_pair(call)
+        call.pair.endpoint.listen(as_int(call.thread.arguments[1]))
+        return 0
+
+    def _connect(self, call: SocketCall) -> int:
+        """A blocking call waits until the socket is writable, and then connects again to learn the outcome."""
+        endpoint, memory = call.pair.endpoint, call.thread.process.memory
+        _, address_at, size = call.thread.arguments[:3]
+        if is_unspecified(memory, address_at, size):
+            endpoint.disconnect()
+            return 0
+        if _needs_new_pair(call.pair):
+            return self._with_new_pair(call)
+        try:
+            endpoint.connect(read_address(memory, address_at, size, endpoint.family))
+        except BlockingIOError as error:
+            has_waited = call.thread.deadline is not None
+            error_number = errno.EINPROGRESS if has_waited else error.errno or errno.EIO
+            return call.wait(call.pair.is_writable, table.SEND_TIMEOUT, error=error_number)
+        return 0
+
+    def _with_new_pair(self, call: SocketCall) -> int:
+        """Put a new pair in the place of the spent one, and let the thread try again."""
+        tree, thread, pair, _ = call
+        number = as_int(thread.arguments[0])
+        if _has_other_references(thread.process.pid, number, pair.inode):
+            raise refuse("a socket again after its connection has failed, while an epoll or a second descriptor has it")
+        flags = int(procfs.descriptor_info(thread.process.pid, number)["flags"], 8)  # they equal those of `socket`
+        pair.discard()
+        pair.endpoint.disconnect()
+        result = self._open(tree, thread, pair.endpoint, pair.options, flags, at=number)
+        if result < 0:
+            return result
+        tree.scheduler.ready.append(thread)
+        return WAITS
 
 
 def _in_kernel(tree: Tree, thread: Thread) -> int:
     return KERNEL
 
 
-def _as_usual(tree: Tree, thread: Thread) -> int:
-    return HANDLERS.get(thread.number, _in_kernel)(tree, thread)
+def _cannot_splice(call: SocketCall) -> int:
+    """Linux answers so for a descriptor that cannot do it.  Libraries then read and write."""
+    return -errno.EINVAL
 
 
-def _bind(tree: Tree, thread: Thread, pair: Pair, descriptor: Descriptor) -> int:
-    _, address_at, size = thread.arguments[:3]
-    pair.endpoint.bind(read_address(thread.process.memory, address_at, size, pair.endpoint.family))
+def _needs_new_pair(pair: Pair) -> bool:
+    return pair.is_spent and pair.endpoint.peer is None
+
+
+def _has_other_references(pid: int, number: int, inode: int) -> bool:
+    """Whether the process has the socket in an epoll, or under another number."""
+    for entry in Path(f"/proc/{pid}/fd").iterdir():
+        if entry.name == str(number):
+            continue
+        if entry.readlink().name == f"socket:[{inode}]":
+            return True
+        if f" ino:{inode:x} " in Path(f"/proc/{pid}/fdinfo", entry.name).read_text():
+            return True
+    return False
+
+
+def _bind(call: SocketCall) -> int:
+    _, address_at, size = call.thread.arguments[:3]
+    endpoint = call.pair.endpoint
+    endpoint.bind(read_address(call.thread.process.memory, address_at, size, endpoint.family))
     return 0
 
 
-def _listen(tree: Tree, thread: Thread, pair: Pair, descriptor: Descriptor) -> int:
-    pair.endpoint.listen(as_int(thread.arguments[1]))
-    return 0
-
-
-def _connect(tree: Tree, thread: Thread, pair: Pair, descriptor: Descriptor) -> int:
-    """A blocking call waits until the socket is writable, and then connects again to learn the outcome."""
-    _, address_at, size = thread.arguments[:3]
-    if not pair.is_open and pair.endpoint.peer is None:  # it has failed before, and its pair is gone
-        return -errno.ECONNABORTED
-    try:
-        pair.endpoint.connect(read_address(thread.process.memory, address_at, size, pair.endpoint.family))
-    except BlockingIOError as error:
-        if error.errno == errno.EINPROGRESS:
-            assert isinstance(pair, StreamPair)
-            pair.begin_to_connect(descriptor.fd)
-        if not os.get_blocking(descriptor.fd):
-            raise
-        return tree.scheduler.wait(thread, until=descriptor.is_writable, watched=(descriptor,))
-    return 0
-
-
-def _shutdown(tree: Tree, thread: Thread, pair: Pair, descriptor: Descriptor) -> int:
-    """A connection's shutdown goes through the pair, since it must not overtake the bytes before it."""
-    if isinstance(pair, StreamPair) and pair.endpoint.peer is not None:
-        return KERNEL
-    pair.endpoint.shutdown(as_int(thread.arguments[1]))
-    return 0
-
-
-def _tell_address(tree: Tree, thread: Thread, pair: Pair, descriptor: Descriptor) -> int:
-    _, address_at, size_at = thread.arguments[:3]
-    endpoint = pair.endpoint
-    address = endpoint.getsockname() if thread.number == Call.GETSOCKNAME else endpoint.getpeername()
-    write_address(thread.process.memory, address_at, size_at, address)
-    return 0
-
-
-def _setsockopt(tree: Tree, thread: Thread, pair: Pair, descriptor: Descriptor) -> int:
-    level, name = map(as_int, thread.arguments[1:3])
-    value_at, size = thread.arguments[3], as_int(thread.arguments[4])
-    if (level, name) in OF_THE_PAIR:
-        return KERNEL
-    if not 0 <= size <= OPTION_BYTES_MAX:
+def _shutdown(call: SocketCall) -> int:
+    how = as_int(call.thread.arguments[1])
+    if how not in (socket.SHUT_RD, socket.SHUT_WR, socket.SHUT_RDWR):
         return -errno.EINVAL
-    value = thread.process.memory.read(value_at, size)
-    is_number = size <= INT.size
-    pair.endpoint.setsockopt(level, name, int.from_bytes(value, "little", signed=True) if is_number else value)
+    call.pair.endpoint.shutdown(how)
+    call.pair.follow()
     return 0
 
 
-def _getsockopt(tree: Tree, thread: Thread, pair: Pair, descriptor: Descriptor) -> int:
-    """An option that the program has not set is all zeros, unless the simulated stack has a default for it."""
-    level, name = map(as_int, thread.arguments[1:3])
-    value_at, size_at = thread.arguments[3:5]
-    if (level, name) in OF_THE_PAIR:
-        return KERNEL
-    memory = thread.process.memory
-    size = min(read_size(memory, size_at), OPTION_BYTES_MAX)
-    value = pair.endpoint.proto if (level, name) == PROTOCOL else pair.endpoint.getsockopt(level, name)
-    raw = INT.pack(value) if isinstance(value, int) else value
-    raw = (raw if value else bytes(size))[:size]
-    memory.write(value_at, raw)
-    memory.write(size_at, INT.pack(len(raw)))
+def _tell_address(call: SocketCall) -> int:
+    _, address_at, size_at = call.thread.arguments[:3]
+    endpoint = call.pair.endpoint
+    address = endpoint.getsockname() if call.thread.number == Call.GETSOCKNAME else endpoint.getpeername()
+    write_address(call.thread.process.memory, address_at, size_at, address)
     return 0
