@@ -29,10 +29,14 @@ from contextlib import ExitStack
 from functools import partial
 from itertools import islice
 from math import inf
+from shlex import quote
 from typing import Any, NamedTuple
 
+from harness.backends.registry import has_virtual_time
+from harness.fit.fit import Where
 from harness.search.results import NOT_STARTED, count_situations
 from harness.search.seed import SeedResult, not_started, run_batch
+from harness.search.smallest import knhk_program
 from harness.search.work import CampaignProgress, Job, Until, Work
 from harness.search.workers import FINISH_S, GRACE_S, REAL_GRACE_S, Inline, Processes, Workers, dask_cluster, has_result
 from harness.support.errors import BadInput, NotStarted
@@ -77,6 +81,8 @@ class Loop:
         """Whether a failure has ended the search."""
         self._reported_problems: set[str] = set()
         """Why campaigns could not run, without the numbers of nodes."""
+        self._refusals: set[str] = set()
+        """What virtual time could not follow, without any numbers."""
 
     def run(self) -> Iterator[CampaignProgress]:
         shrink_workers, batch_workers = self._start_workers()
@@ -286,7 +292,12 @@ class Loop:
             self._work.take(progress, run)
         last = runs[-1]
         is_failure = not last.as_expected and last.validity != "unknown"
-        if is_failure and self._until.failure_ends == "search":
+        if self._is_refused_again(progress, runs):
+            self._totals.stopped = _on_real_nodes(progress.where)
+            for other in self._work.campaigns:
+                if has_virtual_time(other.where.backend):
+                    other.seeds_left = 0
+        elif is_failure and self._until.failure_ends == "search":
             self._is_caught = True
             for other in self._work.campaigns:
                 other.seeds_left = 0
@@ -294,6 +305,18 @@ class Loop:
             progress.seeds_left = 0
         elif rest := seeds[len(runs) :]:
             self._batches.append(self._batch(progress, rest, estimate_s))
+
+    def _is_refused_again(self, progress: CampaignProgress, runs: list[SeedResult]) -> bool:
+        """Each further run would take long to meet the same refusal."""
+        if not has_virtual_time(progress.where.backend):
+            return False
+        for run in runs:
+            if run.refusal is not None:
+                refusal = re.sub(r"\d+", "", run.refusal)
+                if refusal in self._refusals:
+                    return True
+                self._refusals.add(refusal)
+        return False
 
     def _add_skipped(self, progress: CampaignProgress, run: SeedResult) -> None:
         totals, result = self._totals, progress.result
@@ -366,3 +389,9 @@ class Loop:
             job.progress.abandoned = True
             if not self._is_caught:
                 self._totals.abandoned.append(job.name)
+
+
+def _on_real_nodes(where: Where) -> str:
+    """Say why the sweep has stopped, and give the command for real nodes."""
+    command = f"{knhk_program()} sweep --for 2m --backend local --subject {quote(str(where.subject.file))}"
+    return f"the sweep has stopped, because virtual time refused the same thing twice. Use real nodes: {command}"

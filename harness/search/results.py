@@ -146,6 +146,8 @@ class SweepTotals:
     """The seeds that were left out because their nodes did not start, each with the reason."""
     needs_fault: bool = False
     """Whether the runs show nothing without a fault, even if they had none.  That is so unless the user chose them."""
+    stopped: str | None = None
+    """Why further runs had no use, and what to do instead."""
 
     @property
     def passed(self) -> int:
@@ -168,7 +170,7 @@ class SweepTotals:
     @property
     def untested(self) -> list[str]:
         """Why runs that passed show nothing."""
-        reasons = []
+        reasons = [self.stopped] if self.stopped else []
         expects_fault = self.faults or (self.needs_fault and self.seeds)
         if expects_fault and not self.coverage.kinds and not self.failed:
             reasons.append("no fault took effect in any run")
@@ -214,7 +216,7 @@ class SweepTotals:
             lines.append(NO_RUN_ENDED)
         if self.at_once > 1:
             lines.append(f"clusters at once on one machine: up to {self.at_once}")
-        if self.not_run:
+        if self.not_run and not self.stopped:
             lines.append(f"campaigns for which the time was too short: {self.not_run}")
         if self.skipped:
             lines.append(f"seeds skipped, because their plan cannot run here: {self.skipped}")
@@ -226,7 +228,7 @@ class SweepTotals:
         if self.situations:
             lines.append(reached_line(self.situations))
         lines += [*self.unreached, *self.untested]
-        if self.opening_left:
+        if self.opening_left and not self.stopped:
             line = f"the opening did not end. Not tested: {', '.join(self.opening_left)}"
             if self.seeds:  # else no run has shown the pace
                 more_s = ceil(sum(self.opening_left.values()))

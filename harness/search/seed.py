@@ -111,6 +111,8 @@ class SeedResult(msgspec.Struct, frozen=True):
     """How many messages the nodes sent to each other, if the backend has counted them."""
     not_started: bool = False
     """Whether the nodes did not start.  Such a seed is skipped, too."""
+    refusal: str | None = None
+    """What the program did that the backend cannot follow."""
 
 
 def run_seed(
@@ -373,8 +375,16 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         untested=untested(verdict),
         sometimes=sometimes_of(verdict),
         peer_messages=_peer_messages(verdict),
+        refusal=_refusal(outcome),
         exceptions={found.cause: traceback_lines(found, run=in_this_run) for found in exceptions_of(outcome.history)},
     )
+
+
+def _refusal(outcome: Result) -> str | None:
+    if outcome.verdict.validity != "unknown":
+        return None
+    failures = outcome.evidence.told("harness-failed")
+    return next((failure.data["error"] for failure in failures if failure.data.get("cannot_follow")), None)
 
 
 def _kinds(outcome: Result) -> dict[str, tuple[str, ...]]:

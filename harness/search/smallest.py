@@ -343,8 +343,11 @@ def run_command(campaign: Path, seed: int, where: Where) -> str:
 
 def knhk(command: str, run: Path) -> str:
     """Return a command line for a stored run, such as "./knhk replay store/halves/latest"."""
-    program = "./knhk" if in_checkout() and Path("knhk").is_file() else "knhk"
-    return f"{program} {command} {quote(str(run))}"
+    return f"{knhk_program()} {command} {quote(str(run))}"
+
+
+def knhk_program() -> str:
+    return "./knhk" if in_checkout() and Path("knhk").is_file() else "knhk"
 
 
 def anomaly_of(found: Smallest) -> Anomaly:
