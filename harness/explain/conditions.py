@@ -1,4 +1,4 @@
-"""Names what held during a whole run without being a step of its schedule: slow disks, a poor network, late loops.
+"""Names what held during a whole run without being a step of its schedule: slow disks, a poor network, stalls.
 
 The seed draws these, so the reader of a schedule does not know of them.  Shrinking makes them ordinary if the anomaly
 stays.  A smallest schedule that still names one therefore needs it.
@@ -15,6 +15,7 @@ from harness.explain.figures import duration
 from harness.plan.campaign import Between, Network
 from harness.plan.network import poor_links
 from harness.plan.plan import LATE_NS, Plan
+from harness.plan.scheduling import STALL_NS_MAX
 
 LINKS_SHOWN = 3
 
@@ -23,7 +24,7 @@ def condition_lines(plan: Plan, backend: str, late_nodes: Collection[int] = ()) 
     """Return a line for each unusual condition of a run of `plan`.  The loops of `late_nodes` have woken late in it."""
     conditions = []
     if has_virtual_time(backend):  # real disks take their own time
-        conditions += _slow_disks(plan)
+        conditions += _slow_disks(plan) + _stalls(plan)
     if late_nodes:
         late = f"sometimes wakes up to {duration(LATE_NS / 1e9)} late, and takes what has come meanwhile in one turn"
         conditions.append(f"the event loop of {nodes(late_nodes)} {late}")
@@ -41,6 +42,13 @@ def network_lines(plan: Plan) -> list[str]:
 
 def _as_lines(conditions: list[str]) -> list[str]:
     return [f"    throughout: {condition}" for condition in conditions]
+
+
+def _stalls(plan: Plan) -> list[str]:
+    if plan.scheduling is None or not plan.scheduling.stall_share:
+        return []
+    percent = 100 * plan.scheduling.stall_share
+    return [f"a thread stalls for up to {duration(STALL_NS_MAX / 1e9)} before {percent:g} % of its system calls"]
 
 
 def _slow_disks(plan: Plan) -> list[str]:

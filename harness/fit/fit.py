@@ -20,6 +20,7 @@ import msgspec
 from msgspec.structs import replace
 
 from checkers.history import CheckEntry
+from checkers.service import latency
 from checkers.values import last_writes
 from faults.kinds.custom import Custom
 from harness.backends.registry import BACKENDS, has_virtual_time
@@ -57,6 +58,7 @@ from harness.plan.compiler import compile_campaign, with_link_limit
 from harness.plan.limits import MILLISECOND
 from harness.plan.members import CHECK
 from harness.plan.plan import Damage, Plan, link_limit, strategy_seats
+from harness.plan.scheduling import drawn_scheduling
 from harness.subjects.subject import REFERENCE, Subject, not_tolerated
 from harness.support.errors import BadInput
 
@@ -145,6 +147,10 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
         plan = with_server_checks(plan)
     if subject.kind.unmodified:
         plan = with_least_answers(plan)
+    if has_virtual_time(where.backend) and not subject.kind.in_python:
+        has_races = any(spec.lockstep for spec in campaign.workloads)
+        judges_latency = any(check.name == latency.NAME for check in plan.checks)
+        plan = replace(plan, scheduling=drawn_scheduling(plan.seed, has_races=has_races, judges_latency=judges_latency))
     return plan
 
 

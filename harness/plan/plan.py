@@ -28,6 +28,7 @@ from harness.plan import limits
 from harness.plan.campaign import Expect, Network, NodeLimits, Observed, Strategy, Transport, Wiring
 from harness.plan.commands import Commands
 from harness.plan.limits import in_ns
+from harness.plan.scheduling import Scheduling
 from harness.plan.work import WorkBudget
 
 PLAN_FORMAT = 1
@@ -218,6 +219,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """A script has none."""
     quiet: Quiet | None = None
     damage: Damage | None = None
+    scheduling: Scheduling | None = None
+    """Only a simulated program in any language has it."""
     quick_set_up: bool = False
     """Whether a simulated program's slow disks are slow only during the load, and not in the set-up or afterwards."""
     spares_disks: bool = False

@@ -151,6 +151,12 @@ def with_ordinary_disks(plan: Plan) -> Plan:
     return replace(plan, cluster=replace(plan.cluster, disk_sync_ns_max=sync_ns_max))
 
 
+def without_stalls(plan: Plan) -> Plan:
+    if plan.scheduling is None:
+        return plan
+    return replace(plan, scheduling=replace(plan.scheduling, stall_share=0.0))
+
+
 def with_ordinary_network(plan: Plan) -> Plan:
     if not poor_links(plan.cluster):
         return plan

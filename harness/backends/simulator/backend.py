@@ -269,9 +269,20 @@ class SimulatorBackend:
         leaving = fault.nodes if isinstance(fault, Leave) and fault.notice else ()
         if notices := sum(self.hosts[node].give_notice() for node in leaving):
             at = self.loop.now + self._plan.cluster.gossip_interval_ns
-            self.loop.at(at, self._inject, planned, done, {"notices": notices})
+            self.loop.at(at, self._shut_down, leaving, partial(self._inject, planned, done, {"notices": notices}))
         else:
             self._inject(planned, done, {})
+
+    def _shut_down(self, nodes: tuple[int, ...], done: Callable[[], None]) -> None:
+        running = set(nodes)
+
+        def has_ended(node: int) -> None:
+            running.remove(node)
+            if not running:
+                done()
+
+        for node in sorted(running):
+            self.hosts[node].shut_down(partial(has_ended, node))
 
     def _inject(self, planned: PlannedFault, done: FaultDone, proof: Proof) -> None:
         done(proof | self.faults.inject(planned), None)

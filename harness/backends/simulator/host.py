@@ -235,6 +235,10 @@ class Host:
         self._carry_out(self._ask(leave))
         return True
 
+    def shut_down(self, done: Callable[[], None]) -> None:
+        """Let a node that has got its notice end by itself, if it can.  The caller then kills it."""
+        done()
+
     def pause(self) -> None:
         self.paused = True
 

@@ -11,6 +11,7 @@ from harness.backends.simulator.backend import SimulatorBackend
 from harness.backends.simulator.host import WALL_START_NS, Host, MakeNode, Mesh
 from harness.backends.simulator.messages import text_label
 from harness.plan.plan import Plan
+from harness.plan.scheduling import Scheduling
 from harness.subjects.adapter.adapter import name_of
 from harness.subjects.adapter.log import Log
 from harness.subjects.subject import Subject
@@ -25,6 +26,7 @@ class Supervised(Protocol):
     def resume(self) -> None: ...
     def kill(self) -> None: ...
     def set_wall_offset(self, offset_ns: int) -> None: ...
+    def set_scheduling(self, scheduling: Scheduling) -> None: ...
 
 
 class LockstepHost(Host):
@@ -38,6 +40,7 @@ class LockstepHost(Host):
         self.crash: str | None = None
         """Why the node has ended by itself, if it has."""
         self.program: Supervised | None = None
+        self._scheduling = Scheduling()
 
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
         self._observer(self.number, name, at, WALL_START_NS + at, data)
@@ -51,6 +54,13 @@ class LockstepHost(Host):
         self.program = program
         if program is not None:
             program.set_wall_offset(self.wall_offset_ns)
+            program.set_scheduling(self._scheduling)
+
+    def set_scheduling(self, scheduling: Scheduling) -> None:
+        """It holds for the present life, and for all later ones."""
+        self._scheduling = scheduling
+        if self.program is not None:
+            self.program.set_scheduling(scheduling)
 
     def end_run(self) -> None:
         """End all its processes, because the run is over."""

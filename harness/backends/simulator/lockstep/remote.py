@@ -40,6 +40,9 @@ class LockstepRemote(Remote):
                 self._fail_to_start(late[0], f"is not ready after {start_s:g} s (start_s): {late[0].why_not_ready()}")
             self._wait_a_little()
         self._mesh.end_set_up()
+        if scheduling := self._mesh.plan.scheduling:
+            for host in self._hosts:
+                host.set_scheduling(scheduling)
 
     def _fail_to_start(self, host: LockstepHost, what: str) -> NoReturn:
         host.close_log()

@@ -7,21 +7,26 @@ for the program's earliest deadline.
 from __future__ import annotations
 
 import errno
+import signal
 from collections.abc import Callable, Mapping
 from heapq import heappop, heappush
 from random import Random
 from types import MappingProxyType
 
+from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import MICROSECOND, MILLISECOND, name_of
 from harness.backends.simulator.lockstep.kernel.calls import HANDLERS, Handler
-from harness.backends.simulator.lockstep.kernel.calls.signals import deliver_signals
+from harness.backends.simulator.lockstep.kernel.calls.signals import deliver_signals, send_signal
+from harness.backends.simulator.lockstep.kernel.idle_loop import IdleLoop
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import UPTIME_NS, WAITS
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL, make_filter
 from harness.backends.simulator.lockstep.kernel.spawn import Launch, spawn
+from harness.backends.simulator.lockstep.kernel.stalls import stall
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 from harness.backends.simulator.lockstep.kernel.watchdog import Stuck
 from harness.backends.simulator.loop import Loop
+from harness.plan.scheduling import Scheduling
 
 __all__ = ["Handler", "Launch", "Program", "Stuck"]
 
@@ -70,6 +75,8 @@ class Program:
         self._lines_logged = self._logging_turns = 0
         self._tree = Tree(*spawn(launch, make_filter(self._handlers)), random)
         self._scheduler = self._tree.scheduler
+        self._stall_share = 0.0
+        self._idle_loop: IdleLoop | None = None
         try:
             self._tree.start()
         except BaseException:
@@ -79,6 +86,11 @@ class Program:
 
     def settle(self) -> None:
         """Call this after giving the program input.  It runs until all its threads wait, or its turn is over."""
+        if self._idle_loop is not None:
+            self._idle_loop.note_input()
+        self._settle()
+
+    def _settle(self) -> None:
         if self._is_dead or self._is_paused or self._is_settling:
             return
         self._is_settling = True
@@ -117,6 +129,22 @@ class Program:
         if not self._is_dead:
             self._is_dead = True
             self._tree.kill()
+
+    def terminate(self) -> None:
+        """Send SIGTERM to its processes.  A wrapper that it would kill gets none: its end would end its children."""
+        if self._is_dead:
+            return
+        for process in reversed(self._tree.processes[:]):
+            is_wrapper = process.parent is None and process.children and not procfs.takes(process.pid, signal.SIGTERM)
+            if not (process.has_ended or is_wrapper):
+                send_signal(self._tree, process, signal.SIGTERM)
+        self.settle()
+
+    def set_scheduling(self, scheduling: Scheduling) -> None:
+        self._stall_share = scheduling.stall_share
+        if scheduling.rests_idle_loops and self._idle_loop is None:
+            self._idle_loop = IdleLoop(self._scheduler, lambda: self.held_calls)
+            self._idle_loop.watch(self._handlers)
 
     def set_wall_offset(self, offset_ns: int) -> None:
         if not self._is_dead:
@@ -162,11 +190,14 @@ class Program:
 
     def _run_ready(self, turn_ends_at: int) -> None:
         tree, ready, handlers = self._tree, self._scheduler.ready, self._handlers
-        draw = tree.random.random
+        draw, stall_share = tree.random.random, self._stall_share
         while ready and self.held_calls < turn_ends_at and tree.ending is None:
             thread = ready.pop(int(draw() * len(ready)) if len(ready) > 1 else 0)
             answer = thread.answer
-            if answer is None:
+            if answer is None and stall_share and thread.deadline is None and draw() < stall_share:
+                stall(tree, thread)
+                answer = WAITS
+            elif answer is None:
                 try:
                     answer = handlers[thread.number](tree, thread)
                 except OSError as error:
@@ -198,4 +229,4 @@ class Program:
 
     def _wake(self) -> None:
         heappop(self._wakeups)
-        self.settle()
+        self._settle()

@@ -43,6 +43,8 @@ START_NS_MAX = 20 * MILLISECOND
 ATTEMPT_EVERY_NS = int(ATTEMPT_EVERY_S * SECOND)
 IMPORT_NS = SECOND // 2
 """The first call to new clients waits for a multiple of this.  So the run does not depend on Python's cached files."""
+STOP_NS = 10 * SECOND
+"""A server has so long to end after SIGTERM."""
 TellProblem = Callable[[str | None], None]
 
 
@@ -59,6 +61,7 @@ class ServerHost(LockstepHost):
         self._clients: ClientProcess | None = None
         self._problem: str | None = "it has not started"
         self._steps_are_unfinished = False
+        self._is_leaving = False
         self.disk = Directory(
             stream(self._seed, "disk", number),
             self._place.data,
@@ -103,7 +106,7 @@ class ServerHost(LockstepHost):
             commands=self._found(recipe.commands(place)),
             environment=names | recipe.environment(place),
             ids=ids,
-            on_end=self.crashed,
+            on_end=self._ended,
         )
 
     def _found(self, commands: list[list[str]]) -> list[list[str]]:
@@ -116,6 +119,37 @@ class ServerHost(LockstepHost):
         if server is not None:
             self._steps_are_unfinished = bool(server.steps)
         return super().kill(fate, spares_disk=spares_disk)
+
+    def _ended(self, how: str) -> None:
+        if self._is_leaving:
+            self.kill("keep")
+        else:
+            self.crashed(how)
+
+    def give_notice(self) -> bool:
+        """The notice begins in `shut_down`, because the client's `leave` may take long."""
+        self._is_leaving = self._server is not None and not self.paused
+        return self._is_leaving
+
+    def shut_down(self, done: Callable[[], None]) -> None:
+        """Call the client's `leave`, send SIGTERM, and wait until the server has ended, as on real nodes."""
+        server = self._server
+        if server is None or not self._is_leaving:
+            done()
+            return
+
+        def await_end(until: int) -> None:
+            if server is self._server and self._loop.now < until:
+                self._loop.at(self._loop.now + ATTEMPT_EVERY_NS, await_end, until)
+            else:
+                done()
+
+        def terminate() -> None:
+            server.terminate()
+            await_end(self._loop.now + STOP_NS)
+
+        interval_ns = self._mesh.plan.cluster.gossip_interval_ns
+        self._attempt("leave", ATTEMPT_SECONDS, lambda problem: self._loop.at(self._loop.now + interval_ns, terminate))
 
     def end_run(self) -> None:
         self._interface.has_power = False

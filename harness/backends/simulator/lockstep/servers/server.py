@@ -9,6 +9,7 @@ from collections.abc import Callable
 from functools import partial
 
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
+from harness.plan.scheduling import Scheduling
 
 SUCCESS = "exit code 0"
 
@@ -37,6 +38,8 @@ class Server:
         self._is_paused = False
         self._is_dead = False
         self._wall_offset_ns = 0
+        self._scheduling = Scheduling()
+        self._is_terminated = False
 
     @property
     def is_stuck(self) -> bool:
@@ -56,6 +59,7 @@ class Server:
         machine = self._machine
         program = NodeProgram(machine, command, self._environment, machine.place.data, on_exit=on_exit, ids=self._ids)
         program.supervised.set_wall_offset(self._wall_offset_ns)
+        program.supervised.set_scheduling(self._scheduling)
         if self._is_paused:
             program.supervised.pause()
         return program
@@ -65,7 +69,10 @@ class Server:
             return
         program.kill()
         self.programs.remove(program)
-        if self.steps and how == SUCCESS:
+        if self._is_terminated:  # an exit code after SIGTERM is no failure
+            if not self.programs:
+                self._on_end(how)
+        elif self.steps and how == SUCCESS:
             del self.steps[0]
             self.start()
         elif self.steps:
@@ -77,6 +84,17 @@ class Server:
         self._wall_offset_ns = offset_ns
         for program in self.programs:
             program.supervised.set_wall_offset(offset_ns)
+
+    def set_scheduling(self, scheduling: Scheduling) -> None:
+        self._scheduling = scheduling
+        for program in self.programs:
+            program.supervised.set_scheduling(scheduling)
+
+    def terminate(self) -> None:
+        """Send SIGTERM to all programs.  `on_end` is called when the last one has ended."""
+        self._is_terminated = True
+        for program in self.programs:
+            program.supervised.terminate()
 
     def pause(self) -> None:
         self._is_paused = True

@@ -28,6 +28,8 @@ _MEMORY_KIB = MEMORY_BYTES >> 10
 _IDLE = "0 0 0 0 0 0 0 0 0 0"
 OF_THE_MACHINE = {
     "/proc/loadavg": "0.00 0.00 0.00 1/1 1\n",
+    # Without the flag constant_tsc, a program does not take the cycle counter for a clock.
+    "/proc/cpuinfo": "processor\t: 0\nmodel name\t: virtual\ncpu MHz\t\t: 2000.000\nflags\t\t: fpu sse sse2\n\n",
     "/proc/uptime": "86400.00 86400.00\n",
     "/proc/stat": f"cpu  {_IDLE}\n" + "".join(f"cpu{number} {_IDLE}\n" for number in range(PROCESSORS)) + "btime 0\n",
     "/proc/meminfo": "".join(
