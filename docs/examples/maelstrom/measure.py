@@ -9,7 +9,6 @@ import argparse
 import json
 import multiprocessing
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
@@ -86,7 +85,7 @@ def pass_runs(program: Program, directory: Path, runs: int) -> Finding:
     sweep = start_sweep(subject, store, "2h")
     while sweep.poll() is None and runs_in(store) < runs:
         time.sleep(0.2)
-    sweep.send_signal(signal.SIGINT)
+    sweep.terminate()  # a job in the background may ignore SIGINT
     totals = totals_of(sweep)
     if totals is None or totals["passed"] < totals["seeds"] or totals["errors"] or totals["lost"]:
         return Finding(False, f"not all runs passed; see {store}.log")
