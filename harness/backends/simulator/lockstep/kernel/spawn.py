@@ -13,13 +13,15 @@ from pathlib import Path
 from typing import NamedTuple, NoReturn
 
 from harness.backends.simulator.lockstep.kernel.abi import Call, open_pidfd, system_call
-from harness.backends.simulator.lockstep.kernel.isolation import become
+from harness.backends.simulator.lockstep.kernel.isolation import DESCRIPTORS_MAX, become
 from harness.backends.simulator.lockstep.kernel.seccomp import install_filter
 
 ADDR_NO_RANDOMIZE = 0x40000
 CANNOT_RUN = 127
 """The exit code of a command that cannot be started, as in a shell.  The reason is on its standard error."""
 FD_LIMIT = 2**31 - 1
+UMASK = 0o022
+LIMITS = {resource.RLIMIT_CORE: 0, resource.RLIMIT_STACK: 8 << 20, resource.RLIMIT_NOFILE: DESCRIPTORS_MAX}
 LOOK_EVERY_S, PATIENCE_S = 0.0001, 60
 
 
@@ -87,7 +89,7 @@ def _become(launch: Launch, seccomp_filter: bytes, closing: int) -> NoReturn:
         for number in signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}:
             signal.signal(number, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
-        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+        _forget_the_shell()
         _keep_only_descriptors_of(launch, closing)
         os.chdir(launch.directory)
         if launch.ids:
@@ -101,6 +103,15 @@ def _become(launch: Launch, seccomp_filter: bytes, closing: int) -> NoReturn:
             os.write(2, f"cannot run {launch.command[0]}: {error}\n".encode(errors="replace"))
     finally:
         os._exit(CANNOT_RUN)
+
+
+def _forget_the_shell() -> None:
+    """Set what a program would inherit from the user's shell.  The limit of the stack also moves all mappings."""
+    os.umask(UMASK)
+    for limit, wanted in LIMITS.items():
+        _, most = resource.getrlimit(limit)
+        value = wanted if most == resource.RLIM_INFINITY else min(wanted, most)
+        resource.setrlimit(limit, (value, value if limit == resource.RLIMIT_NOFILE else most))  # Go takes the most
 
 
 def _keep_only_descriptors_of(launch: Launch, closing: int) -> None:
