@@ -1,3 +1,7 @@
+import select
+import shlex
+import socket
+import sys
 from random import Random
 from types import SimpleNamespace
 
@@ -43,3 +47,20 @@ def test_a_log_has_a_limit(tmp_path, monkeypatch):
     monkeypatch.setattr(pipes, "LOG_BYTES_MAX", 10)
     with pytest.raises(Stuck, match="GiB to its standard error"):
         run_script(tmp_path, "while true; do echo oops >&2; sleep 1; done")
+
+
+def test_without_namespaces_a_program_reaches_only_its_own_sockets(tmp_path, monkeypatch):
+    monkeypatch.setattr(pipes, "why_not_isolated", lambda: "unshare: Operation not permitted")
+    with socket.create_server(("127.0.0.1", 0)) as listener, socket.socket(type=socket.SOCK_DGRAM) as receiver:
+        receiver.bind(("127.0.0.1", 0))
+        source = f"""
+import errno, socket
+socket.socket(type=socket.SOCK_DGRAM).sendto(b"x", {receiver.getsockname()})
+print(errno.errorcode.get(socket.socket().connect_ex({listener.getsockname()})))
+own = socket.create_server({listener.getsockname()})
+socket.create_connection(own.getsockname()).send(b"inside")
+print(own.accept()[0].recv(9))
+"""
+        log, endings = run_script(tmp_path, shlex.join([sys.executable, "-S", "-c", source]) + " >&2")
+        assert (log, endings) == (["ECONNREFUSED", "b'inside'"], ["exit code 0"])
+        assert select.select([listener, receiver], [], [], 0)[0] == []

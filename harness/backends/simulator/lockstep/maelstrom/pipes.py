@@ -13,7 +13,9 @@ from random import Random
 from typing import Protocol
 
 from harness.backends.simulator.lockstep.environment import environment_in
+from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
 from harness.backends.simulator.lockstep.kernel.program import Launch, Program, Stuck
+from harness.backends.simulator.lockstep.maelstrom.loopback import Loopback
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.storm import KIB_BITS
 from harness.subjects.maelstrom.lines import Lines
@@ -52,6 +54,7 @@ class PipedProgram:
         self._loop = loop
         self._listener = listener
         self.lines = Lines()
+        self._loopback: Loopback | None = None
         self._flooded_turns = 0.0
         self._sent_bytes = self._log_bytes = 0
 
@@ -64,8 +67,13 @@ class PipedProgram:
         self._poller.register(self._errors, select.POLLIN)  # first, so the log has what led to a message
         self._poller.register(self._output, select.POLLIN)
         launch = Launch(command, environment_in(directory), directory, (their_input, their_output, their_errors))
+        if why_not_isolated():
+            self._loopback = Loopback(self._loop, directory, self.run)
+        calls = self._loopback.calls if self._loopback else {}
         try:
-            self.program = Program(self._loop, launch, random, on_idle=self._on_idle, on_exit=self._on_exit)
+            self.program = Program(
+                self._loop, launch, random, on_idle=self._on_idle, on_exit=self._on_exit, calls=calls
+            )
         finally:
             for descriptor in launch.stdio:
                 os.close(descriptor)
@@ -81,6 +89,8 @@ class PipedProgram:
             self.program.settle()
 
     def _on_idle(self) -> None:
+        if self._loopback is not None:
+            self._loopback.flush()
         sent_before = self._sent_bytes
         last_piece = self._take_output()
         self._fill_input()
@@ -144,3 +154,6 @@ class PipedProgram:
             program.kill()
             for descriptor in (self._input, self._output, self._errors):
                 os.close(descriptor)
+        loopback, self._loopback = self._loopback, None
+        if loopback is not None:
+            loopback.close()

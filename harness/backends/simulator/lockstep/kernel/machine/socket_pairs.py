@@ -56,6 +56,11 @@ class Pairs:
             if not pair.is_watched:
                 pair.discard()
 
+    def close(self) -> None:
+        for pair in list(self.by_inode.values()):
+            pair.discard()
+        self.wires.close()
+
 
 class Pair:
     """`user` belongs to the program that has last used the socket.  `options` has those that the endpoint does not.
