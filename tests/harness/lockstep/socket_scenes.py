@@ -275,6 +275,35 @@ def events_follow_each_state():
 
 
 @scene
+def after_a_shutdown():
+    near, far = connected()
+    near.shutdown(socket.SHUT_RDWR)
+    far.send(b"x")
+    rest()
+    yield events_of(far), outcome(far.send, b"x"), outcome(near.recv, 1)
+    near, far = connected()
+    near.shutdown(socket.SHUT_WR)
+    far.shutdown(socket.SHUT_WR)
+    rest()
+    yield outcome(near.getpeername), outcome(far.shutdown, socket.SHUT_RD)
+    end = bound_datagram_socket()
+    end.connect(end.getsockname())
+    end.shutdown(socket.SHUT_WR)
+    yield outcome(end.send, b"x")
+
+
+@scene
+def a_low_water_mark():
+    near, far = connected()
+    far.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, 3)
+    near.send(b"ab")
+    rest()
+    yield events_of(far), far.recv(1, socket.MSG_DONTWAIT)
+    later(near.send, b"cde")
+    yield far.recv(9)
+
+
+@scene
 def each_arrival_is_one_edge():
     near, far = connected()
     with select.epoll() as epoll:

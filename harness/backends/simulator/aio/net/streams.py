@@ -245,6 +245,8 @@ class StreamEndpoint(InetEndpoint):
         connection = self._connection
         if self._stack.strict and connection and (connection.error or not connection.established):
             raise os_error(errno.ENOTCONN)
+        if self._stack.supervised and connection and connection.is_finished():
+            raise os_error(errno.ENOTCONN)
         return super().getpeername()
 
     def recv(self, size: int, flags: int) -> bytes:
@@ -285,6 +287,15 @@ class StreamEndpoint(InetEndpoint):
         is_connected = connection is not None and not connection.error
         if not (self.listening or is_connected):
             raise os_error(errno.ENOTCONN)
+        if connection and self._stack.supervised:  # the traces of asyncio programs must stay as they are
+            if connection.is_finished():
+                raise os_error(errno.ENOTCONN)
+            if not connection.established:
+                connection.give_up()
+                return
+            ends_input = self._reading_ended or how != socket.SHUT_WR
+            ends_output = connection.fin_sent or how != socket.SHUT_RD
+            connection.refuses_data = ends_input and ends_output
         if connection and how != socket.SHUT_RD:
             connection.shutdown()
         if how != socket.SHUT_WR and (self._stack.strict or self.listening):

@@ -108,6 +108,8 @@ class Connection:
         self.fin_received = False
         self.is_instant = stack.is_instant(peer[0])
         self.sharing = Sharing()
+        self.refuses_data = False
+        """After a shutdown of both directions, Linux answers new data with a reset."""
         self._closed = False  # by the program
         self._closed_at = 0
         self._ends_first = False
@@ -238,6 +240,13 @@ class Connection:
     def holds_port(self) -> bool:
         return not self._closed or self._node.now < self._closed_at + FIN_WAIT_NS
 
+    def is_finished(self) -> bool:
+        return self.fin_received and self.fin_sent and not self._unacknowledged
+
+    def give_up(self) -> None:
+        """End a handshake that the program no longer wants."""
+        self._abort(errno.ECONNRESET)
+
     def vanish(self) -> None:
         """End without a word to the peer."""
         self._end(errno.ECONNABORTED)
@@ -293,6 +302,9 @@ class Connection:
         """Take a segment from the peer.  It acknowledges all numbers below `acknowledged`."""
         if kind == RESET:
             self._end(errno.ECONNRESET if self.established else errno.ECONNREFUSED)
+            return
+        if self.refuses_data and kind == DATA and number >= self._expected:
+            self._abort(errno.ECONNRESET)
             return
         now = self._heard_at = self._node.now
         self._unanswered_probes = 0

@@ -64,6 +64,7 @@ def _cost(size: int) -> int:
 class DatagramEndpoint(InetEndpoint):
     type = socket.SOCK_DGRAM
     open_to_peers = False
+    writing_ended = False
 
     def __init__(self, stack: Stack, family: int, proto: int) -> None:
         super().__init__(stack, family, proto, stack.udp, DEFAULTS)
@@ -239,6 +240,8 @@ class DatagramEndpoint(InetEndpoint):
 
     def shutdown(self, how: int) -> None:
         """Linux wakes a waiting reader even if the call fails."""
+        if how != socket.SHUT_RD:
+            self.writing_ended = True
         if how != socket.SHUT_WR:
             self._reading_ended = True
         self.wake()

@@ -112,6 +112,13 @@ class Program:
         """In `on_idle`, whether the program has stopped only because its turn is over."""
         return bool(self._scheduler.ready)
 
+    @property
+    def has_input(self) -> bool:
+        """Whether something outside the program has ended a thread's wait, so that it should be settled."""
+        if self._is_dead or self._is_paused:
+            return False
+        return any(thread.until() for thread in self._scheduler.waiting if thread.until)
+
     def note_log(self, text: str) -> None:
         """In `on_idle`, call this with what the program has written to its log."""
         self._lines_logged += text.count("\n")

@@ -104,7 +104,7 @@ class NodeProgram:
                 self._tail = (self._tail + text)[-TAIL_CHARACTERS:]
 
     def has_input(self) -> bool:
-        return self._sockets.has_input()
+        return self.supervised.has_input
 
     def catch_up(self) -> None:
         """Let the program run if one of its sockets has changed."""

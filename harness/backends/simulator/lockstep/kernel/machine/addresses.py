@@ -6,7 +6,8 @@ import errno
 import socket
 import struct
 
-from harness.backends.simulator.aio.net.addresses import Address, Shown
+from harness.backends.simulator.aio.net.addresses import MAPPED, Address, Shown
+from harness.backends.simulator.aio.net.inet import InetEndpoint
 from harness.backends.simulator.lockstep.kernel.abi import INT, as_int, failure
 from harness.backends.simulator.lockstep.kernel.memory import Memory
 
@@ -29,6 +30,15 @@ def read_address(memory: Memory, at: int, size: int, family: int) -> Address:
         raise failure(errno.EAFNOSUPPORT)
     port, ip = layout.unpack_from(raw, FAMILY.size)
     return socket.inet_ntop(family, ip), port
+
+
+def read_target(memory: Memory, at: int, size: int, endpoint: InetEndpoint) -> Address:
+    """A UDP socket of IPv6 may also be given an address of IPv4."""
+    takes_both = endpoint.family == socket.AF_INET6 and endpoint.type == socket.SOCK_DGRAM
+    if takes_both and FAMILY.unpack(memory.read(at, FAMILY.size)) == (socket.AF_INET,):
+        ip, port = read_address(memory, at, size, socket.AF_INET)
+        return MAPPED + ip, port
+    return read_address(memory, at, size, endpoint.family)
 
 
 def write_address(memory: Memory, at: int, size_at: int, address: Shown) -> None:

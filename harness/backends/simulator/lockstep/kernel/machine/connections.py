@@ -96,7 +96,7 @@ def receive(call: SocketCall) -> int:
 
 def _receive(call: SocketCall, message: Message) -> int:
     thread, endpoint = call.thread, call.pair.endpoint
-    if thread.written and endpoint.ended() and not unread_bytes(call):  # the next call gets the error
+    if thread.written and endpoint.ended() and not _unread_bytes(call):  # the next call gets the error
         return thread.written
     try:
         data = endpoint.recv(message.size - thread.written, PEEK)
@@ -107,17 +107,17 @@ def _receive(call: SocketCall, message: Message) -> int:
     if data:
         endpoint.recv(len(data), 0)  # only now, because a bad buffer must lose nothing
     thread.written += len(data)
-    if message.flags & WAIT_FOR_ALL and thread.written < message.size and not endpoint.ended():
+    if thread.written < _needed(call, message) and not endpoint.ended():
         return call.wait(endpoint.readable, RECEIVE_TIMEOUT, message.flags)
     return thread.written
 
 
 def _peek(call: SocketCall, message: Message) -> int:
     endpoint = call.pair.endpoint
-    needed = message.size if message.flags & WAIT_FOR_ALL else min(message.size, 1)
+    needed = _needed(call, message)
 
     def has_enough() -> object:
-        return endpoint.peer is None or endpoint.ended() or unread_bytes(call) >= needed
+        return endpoint.peer is None or endpoint.ended() or _unread_bytes(call) >= needed
 
     if not has_enough() and call.wait(has_enough, RECEIVE_TIMEOUT, message.flags) == WAITS:
         return WAITS
@@ -127,7 +127,12 @@ def _peek(call: SocketCall, message: Message) -> int:
     return len(data)
 
 
-def unread_bytes(call: SocketCall) -> int:
+def _needed(call: SocketCall, message: Message) -> int:
+    """Return the number of bytes that a read waits for."""
+    return message.size if message.flags & WAIT_FOR_ALL else min(message.size, call.pair.low_water())
+
+
+def _unread_bytes(call: SocketCall) -> int:
     connection = cast(StreamEndpoint, call.pair.endpoint).connection
     return len(connection.received) if connection else 0
 

@@ -6,14 +6,15 @@ import errno
 import socket
 import struct
 from collections.abc import Callable, Iterator
+from typing import cast
 
 from harness.backends.simulator.aio.net.addresses import ANY, ANY6, LOOPBACK, LOOPBACK6, MAPPED, Shown, is_loopback
 from harness.backends.simulator.aio.net.inet import Option
-from harness.backends.simulator.aio.net.udp import DATAGRAM_BYTES_MAX
+from harness.backends.simulator.aio.net.udp import DATAGRAM_BYTES_MAX, DatagramEndpoint
 from harness.backends.simulator.lockstep.kernel.abi import INT, Call, as_int, failure
 from harness.backends.simulator.lockstep.kernel.calls.streams import VECTORS_MAX
 from harness.backends.simulator.lockstep.kernel.machine import socket_table as table
-from harness.backends.simulator.lockstep.kernel.machine.addresses import read_address
+from harness.backends.simulator.lockstep.kernel.machine.addresses import read_target
 from harness.backends.simulator.lockstep.kernel.machine.messages import WITH_ROWS, Message, message_of
 from harness.backends.simulator.lockstep.kernel.machine.socket_call import SocketCall
 from harness.backends.simulator.lockstep.kernel.machine.socket_options import number_of
@@ -68,7 +69,9 @@ def _transfer_rows(call: SocketCall, transfer: Callable[[SocketCall, Message], i
 
 
 def _send_one(call: SocketCall, message: Message) -> int:
-    endpoint = call.pair.endpoint
+    endpoint = cast(DatagramEndpoint, call.pair.endpoint)
+    if endpoint.writing_ended:
+        raise failure(errno.EPIPE)
     if message.flags & table.MORE:
         raise refuse("MSG_MORE on a UDP socket")
     if message.flags & table.OUT_OF_BAND:
@@ -77,7 +80,7 @@ def _send_one(call: SocketCall, message: Message) -> int:
         raise failure(errno.EMSGSIZE)
     target = None
     if message.address_at:
-        target = read_address(message.memory, message.address_at, message.address_size, endpoint.family)
+        target = read_target(message.memory, message.address_at, message.address_size, endpoint)
         if not target[1]:
             raise failure(errno.EINVAL)
     for data in _segments(call, message):

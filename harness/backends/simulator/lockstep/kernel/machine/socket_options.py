@@ -54,6 +54,8 @@ def set_option(call: SocketCall) -> int:
     if row.decision.fate is Fate.EMULATED:
         call.pair.endpoint.setsockopt(*option, value)
     call.pair.options[option] = INT.pack(value) if isinstance(value, int) else value
+    if option == table.LOW_WATER:
+        call.pair.follow()
     return 0
 
 
@@ -63,6 +65,8 @@ def _number(option: Option, row: OptionRow, raw: bytes) -> int:
     elif raw and option[0] == table.IP:  # these may be one byte
         number = raw[0]
     else:
+        raise failure(errno.EINVAL)
+    if option == table.USER_TIMEOUT and number < 0:
         raise failure(errno.EINVAL)
     return int(bool(number)) if row.form is Form.FLAG else number
 

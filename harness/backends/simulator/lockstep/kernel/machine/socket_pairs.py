@@ -27,6 +27,7 @@ from contextlib import suppress
 from harness.backends.simulator.aio.net.inet import InetEndpoint, Option
 from harness.backends.simulator.aio.net.stack import Stack
 from harness.backends.simulator.aio.net.streams import StreamEndpoint
+from harness.backends.simulator.lockstep.kernel.machine.socket_table import LOW_WATER
 from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
 
 OUR_BUFFER_BYTES, THEIR_BUFFER_BYTES = 104 * 1024, 16 * 1024
@@ -95,6 +96,16 @@ class Pair:
     def machine_ip(self) -> str:
         return self._pairs.stack.ip
 
+    def low_water(self) -> int:
+        """Return the number of bytes that a read of TCP waits for."""
+        return max(1, int.from_bytes(self.options.get(LOW_WATER, b""), "little", signed=True))
+
+    def _is_readable(self) -> object:
+        endpoint = self.endpoint
+        if LOW_WATER in self.options and isinstance(endpoint, StreamEndpoint) and endpoint.connection:
+            return endpoint.ended() or len(endpoint.connection.received) >= self.low_water()
+        return endpoint.readable()
+
     def is_writable(self) -> object:
         """Whether a write would not wait, also because it would fail."""
         endpoint = self.endpoint
@@ -110,6 +121,8 @@ class Pair:
             return
         endpoint = self.endpoint
         if endpoint.readable():
+            self.user.has_news = True  # a read that waits takes the bytes below the low-water mark, too
+        if self._is_readable():
             arrivals = endpoint.arrivals()
             if arrivals != self._arrivals or not self._bells:
                 self._arrivals = arrivals
@@ -122,7 +135,6 @@ class Pair:
             self._show_end()
 
     def _ring(self) -> None:
-        self.user.has_news = True
         with suppress(BlockingIOError, ConnectionError):  # hundreds of bells are unread, or the pair is shut down
             self._bells += self._ours.send(BYTE, socket.MSG_NOSIGNAL)
 
@@ -149,7 +161,7 @@ class Pair:
                 copy.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if not self.is_watched or self._has_hung_up:
             return
-        needed_bells = 1 if endpoint.readable() else 0
+        needed_bells = 1 if self._is_readable() else 0
         if self._bells > needed_bells:
             self._bells -= len(os.read(theirs, self._bells - needed_bells))
         if not self.is_writable():

@@ -126,12 +126,12 @@ class OptionRow(NamedTuple):
 
 SOCKET, IP, TCP, UDP, IPV6 = 1, 0, 6, 17, 41
 FLAG, NUMBER, STRUCTURE, FACT = Form
-ERROR, LINGER, PROTOCOL = (SOCKET, 4), (SOCKET, 13), (SOCKET, 38)
+ERROR, LINGER, LOW_WATER, PROTOCOL = (SOCKET, 4), (SOCKET, 13), (SOCKET, 18), (SOCKET, 38)
 RECEIVE_TIMEOUT, SEND_TIMEOUT = (SOCKET, 20), (SOCKET, 21)
 TOS, TTL, PACKET_INFO, WANTS_TTL, WANTS_TOS = (IP, 1), (IP, 2), (IP, 8), (IP, 12), (IP, 13)
 WANTS_PACKET_INFO6, PACKET_INFO6, WANTS_HOP_LIMIT, HOP_LIMIT = (IPV6, 49), (IPV6, 50), (IPV6, 51), (IPV6, 52)
 WANTS_TRAFFIC_CLASS, TRAFFIC_CLASS = (IPV6, 66), (IPV6, 67)
-TCP_INFO, SEGMENT = (TCP, 11), (UDP, 103)
+TCP_INFO, USER_TIMEOUT, SEGMENT = (TCP, 11), (TCP, 18), (UDP, 103)
 ONE_SOURCE = no_effect("a node has one address for its peers, and the source of a datagram follows from its target")
 
 OPTIONS: dict[Option, OptionRow] = {
@@ -150,7 +150,7 @@ OPTIONS: dict[Option, OptionRow] = {
     LINGER: OptionRow("SO_LINGER", STRUCTURE, EMULATED, bytes(8)),  # but `close` never waits
     (SOCKET, 15): OptionRow("SO_REUSEPORT", FLAG, EMULATED),
     (SOCKET, 17): OptionRow("SO_PEERCRED", FACT, EMULATED, struct.pack("<iii", 0, -1, -1)),
-    (SOCKET, 18): OptionRow("SO_RCVLOWAT", FACT, EMULATED, 1),  # to set it is absent, as before Linux 2.4
+    LOW_WATER: OptionRow("SO_RCVLOWAT", NUMBER, EMULATED, 1),
     (SOCKET, 19): OptionRow("SO_SNDLOWAT", FACT, EMULATED, 1),
     RECEIVE_TIMEOUT: OptionRow("SO_RCVTIMEO", STRUCTURE, EMULATED, bytes(16)),
     SEND_TIMEOUT: OptionRow("SO_SNDTIMEO", STRUCTURE, EMULATED, bytes(16)),
@@ -183,7 +183,7 @@ OPTIONS: dict[Option, OptionRow] = {
     (TCP, 13): OptionRow("TCP_CONGESTION", STRUCTURE, ONLY_TIMING, b"cubic".ljust(16, b"\0")),
     (TCP, 14): OptionRow("TCP_MD5SIG", STRUCTURE, absent("simulated segments are not signed")),
     (TCP, 16): OptionRow("TCP_THIN_LINEAR_TIMEOUTS", FLAG, ONLY_TIMING),
-    (TCP, 18): OptionRow("TCP_USER_TIMEOUT", NUMBER, EMULATED),
+    USER_TIMEOUT: OptionRow("TCP_USER_TIMEOUT", NUMBER, EMULATED),
     (TCP, 23): OptionRow("TCP_FASTOPEN", NUMBER, no_effect("no client can use it")),
     (TCP, 25): OptionRow("TCP_NOTSENT_LOWAT", NUMBER, ONLY_TIMING),
     (TCP, 30): OptionRow("TCP_FASTOPEN_CONNECT", FLAG, absent("as with net.ipv4.tcp_fastopen = 0")),
@@ -197,8 +197,8 @@ OPTIONS: dict[Option, OptionRow] = {
     PACKET_INFO: OptionRow("IP_PKTINFO", FLAG, EMULATED),  # but a multicast shows the node's address as its target
     (IP, 10): OptionRow("IP_MTU_DISCOVER", NUMBER, NO_FRAGMENTS, 1),
     (IP, 11): OptionRow("IP_RECVERR", FLAG, NO_ERROR_QUEUE),
-    WANTS_TTL: OptionRow("IP_RECVTTL", FLAG, EMULATED),
-    WANTS_TOS: OptionRow("IP_RECVTOS", FLAG, EMULATED),
+    WANTS_TTL: OptionRow("IP_RECVTTL", FLAG, EMULATED),  # it is always 64, as is the hop limit of IPv6
+    WANTS_TOS: OptionRow("IP_RECVTOS", FLAG, EMULATED),  # it is always 0, as is the traffic class of IPv6
     (IP, 14): OptionRow("IP_MTU", FACT, EMULATED, 1500),
     (IP, 15): OptionRow("IP_FREEBIND", FLAG, no_effect("a node has its address from the start, and never another")),
     (IP, 24): OptionRow("IP_BIND_ADDRESS_NO_PORT", FLAG, no_effect("the socket only gets its port earlier")),

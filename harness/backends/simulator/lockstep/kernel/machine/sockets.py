@@ -22,13 +22,18 @@ from harness.backends.simulator.lockstep.kernel.abi import Call, as_int
 from harness.backends.simulator.lockstep.kernel.calls import HANDLERS, Handler
 from harness.backends.simulator.lockstep.kernel.machine import connections, datagrams, socket_options
 from harness.backends.simulator.lockstep.kernel.machine import socket_table as table
-from harness.backends.simulator.lockstep.kernel.machine.addresses import is_unspecified, read_address, write_address
+from harness.backends.simulator.lockstep.kernel.machine.addresses import (
+    is_unspecified,
+    read_address,
+    read_target,
+    write_address,
+)
 from harness.backends.simulator.lockstep.kernel.machine.messages import RECEIVES, SENDS
 from harness.backends.simulator.lockstep.kernel.machine.socket_call import SocketCall, SocketHandler
 from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pair, Pairs
 from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
 from harness.backends.simulator.lockstep.kernel.process import Kind, Thread
-from harness.backends.simulator.lockstep.kernel.scheduler import WAITS, Scheduler
+from harness.backends.simulator.lockstep.kernel.scheduler import WAITS
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 from harness.backends.simulator.lockstep.kernel.watchdog import refuse
@@ -49,7 +54,6 @@ class Sockets:
         self._pairs = pairs
         self._wires = wires
         self._unpushed: dict[Connection, None] = {}
-        self._scheduler: Scheduler | None = None  # known from the program's first read or write
 
     def calls(self, others: Mapping[int, Handler]) -> dict[int, Handler]:
         """Return the handlers for the `Program`.  Those of `others` get each call that is not on one of our sockets."""
@@ -88,13 +92,7 @@ class Sockets:
         self._unpushed.clear()
         self._pairs.collect()
 
-    def has_input(self) -> bool:
-        """Whether a thread waits for a descriptor that is ready now."""
-        waiting = self._scheduler.waiting if self._scheduler else ()
-        return any(thread.until() for thread in waiting if thread.until)
-
     def _dispatch(self, route: Route, otherwise: Handler, tree: Tree, thread: Thread) -> int:
-        self._scheduler = tree.scheduler
         number = as_int(thread.arguments[route.argument])
         descriptor = thread.process.descriptor(number)
         pair = self._pairs.by_inode.get(os.fstat(descriptor.fd).st_ino) if descriptor.kind is Kind.SOCKET else None
@@ -187,7 +185,7 @@ class Sockets:
         if _needs_new_pair(call.pair):
             return self._with_new_pair(call)
         try:
-            endpoint.connect(read_address(memory, address_at, size, endpoint.family))
+            endpoint.connect(read_target(memory, address_at, size, endpoint))
         except BlockingIOError as error:
             has_waited = call.thread.deadline is not None
             error_number = errno.EINPROGRESS if has_waited else error.errno or errno.EIO
