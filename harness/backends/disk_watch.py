@@ -26,6 +26,11 @@ class DiskWatch:
         self._when_ready: dict[str, tuple[int, int]] | None = None
 
     @property
+    def is_installed(self) -> bool:
+        """Whether the node has been ready since its disk was empty."""
+        return self._installed
+
+    @property
     def awaits_ready(self) -> bool:
         """Whether `ready` has work to do in this life of the node."""
         return self._when_ready is None and not (self._installed and self._written)
@@ -36,6 +41,10 @@ class DiskWatch:
             listing = _listing(self._directory)
             self._flush()
             self._installed, self._when_ready = True, listing
+
+    def note_write(self) -> None:
+        """For a disk that sees each write.  One through a memory map may leave the file's size and time alone."""
+        self._written |= self._when_ready is not None
 
     def written(self) -> bool:
         """Return whether the node has ever changed the directory while it was ready."""

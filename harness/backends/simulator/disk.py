@@ -12,6 +12,8 @@ A record is stored as length, checksum and bytes, as in a real journal.  So read
 
 from __future__ import annotations
 
+import errno
+import os
 from collections import Counter
 from copy import deepcopy
 from random import Random
@@ -58,9 +60,11 @@ class Disk:
         self.delays_ns: dict[str, int] = {}  # by fault in force
         self.delayed: Counter[str] = Counter()  # by fault
 
-    def sync_ns(self) -> int:
-        """Draw how long the next sync takes."""
-        range_ns = min(self._sync_ns_range, SYNC_NS_MAX - SYNC_NS_MIN) if self.is_quick else self._sync_ns_range
+    def sync_ns(self, *, is_quick: bool = False) -> int:
+        """Draw how long the next sync takes.  `is_quick` does for this sync what the attribute does for all."""
+        range_ns = self._sync_ns_range
+        if is_quick or self.is_quick:
+            range_ns = min(range_ns, SYNC_NS_MAX - SYNC_NS_MIN)
         span = SYNC_NS_MIN + int(self._random.random() * range_ns)
         if self.delays_ns:
             self.delayed.update(self.delays_ns.keys())
@@ -80,6 +84,19 @@ class Disk:
         ]
         self.failures.update(faults)
         return bool(faults)
+
+    def may_fail(self, *, syncs: bool) -> None:
+        """Raise the OSError of a program's call, if `fails` decides so."""
+        if self.errors and self.fails(syncs=syncs):
+            code = errno.ENOSPC if "full" in self.errors.values() else errno.EIO
+            raise OSError(code, os.strerror(code))
+
+    def finds_no_space_later(self, random: Random) -> bool:
+        """NFS and thin volumes notice a full disk only in the sync.  The first write under a fault always fails."""
+        if not self.errors:
+            return False
+        is_full = all(error == "full" and self.failures[fault] for fault, error in self.errors.items())
+        return is_full and random.random() < 0.5
 
     def uncontrolled(self) -> str:
         """Return why this disk can neither lose unsynced writes nor fail; empty if it can."""

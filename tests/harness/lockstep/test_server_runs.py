@@ -71,10 +71,9 @@ def test_a_power_loss_takes_what_was_not_synced_and_the_run_repeats(tmp_path):
     assert any(message.label.startswith("UDP") for message in read_messages(run.path).messages)
 
 
-def test_a_power_loss_says_so_if_it_cannot_tell_what_is_synced(tmp_path):
+def test_a_power_loss_leaves_what_was_written_with_o_sync(tmp_path):
     run = run_tiny(tmp_path, "o-sync", POWER_LOSS)
-    assert not anomalies_of(run)
-    assert "a kill instead of a power loss: the server uses O_SYNC" in str(run.history.events)
+    assert run.verdict.validity == "valid"
 
 
 def test_a_server_that_ends_at_its_start_is_bad_input_with_its_last_words(tmp_path):
@@ -83,8 +82,8 @@ def test_a_server_that_ends_at_its_start_is_bad_input_with_its_last_words(tmp_pa
 
 
 def test_a_fault_that_is_missing_here_is_refused_with_the_reason(tmp_path):
-    with pytest.raises((BadInput, knhk.Unsupported), match="gets no disk faults; use --backend local"):
-        run_tiny(tmp_path, "correct", '{ fault = "disk", nodes = [0], error = "io", start_s = 0, duration_s = 1 }')
+    with pytest.raises((BadInput, knhk.Unsupported), match=r"gets no .*; use --backend local"):
+        run_tiny(tmp_path, "correct", '{ fault = "twins", nodes = [0], start_s = 0, duration_s = 1 }')
 
 
 def test_real_nodes_stay_the_default(tmp_path):

@@ -6,7 +6,6 @@ file's undo log, `unsynced.Unsynced`.  A sync only marks the entries of that log
 
 from __future__ import annotations
 
-import errno
 import fcntl
 import os
 import posix  # has the functions of `os` without the patches
@@ -18,12 +17,10 @@ from harness.backends.simulator.aio import fence, running
 from harness.backends.simulator.aio.disk import file_fence
 from harness.backends.simulator.aio.disk.files import BYTES_MAX
 from harness.backends.simulator.aio.disk.handles import descriptors
-from harness.backends.simulator.aio.disk.unsynced import Change, Unsynced
+from harness.backends.simulator.aio.disk.unsynced import LOST_WITH_FAILED_SYNC, Change, Unsynced
 from harness.backends.simulator.aio.node import AsyncioNode
 from harness.backends.simulator.aio.patching import outside
 
-LOST_WITH_FAILED_SYNC = 0.75
-"""The probability that a failed sync loses the writes."""
 _SYNCS_EACH_WRITE = os.O_SYNC | os.O_DSYNC
 _WRITABLE = os.O_WRONLY | os.O_RDWR
 
@@ -137,17 +134,13 @@ class Descriptor:
             fence.end_run(f"{fence.place()} makes {Path(self.path).name} larger than 1 GiB, the simulator's limit")
 
     def _finds_no_space_later(self) -> bool:
-        """NFS and thin volumes notice a full disk only in the sync.  The first write under a fault always fails."""
-        disk = self.disk
-        if not (disk.strict and disk.errors) or self.flags & _SYNCS_EACH_WRITE:
+        if not self.disk.strict or self.flags & _SYNCS_EACH_WRITE:
             return False
-        is_full = all(error == "full" and disk.failures[fault] for fault, error in disk.errors.items())
-        return is_full and disk.strict.random() < 0.5
+        return self.disk.finds_no_space_later(self.disk.strict)
 
     def _may_fail(self, *, syncs: bool) -> None:
-        if self.disk.errors and not self.disk.native and self.disk.fails(syncs=syncs):
-            code = errno.ENOSPC if "full" in self.disk.errors.values() else errno.EIO
-            raise OSError(code, os.strerror(code))
+        if not self.disk.native:
+            self.disk.may_fail(syncs=syncs)
 
     def _changed(self, number: int, before: os.stat_result, change: Change) -> None:
         unsynced = self.disk.unsynced(self.path, before)

@@ -6,6 +6,9 @@ POSIX makes a name durable only when its directory is synced.  Linux promises mo
 - On ext4, XFS and Btrfs, the sync of a file also saves the name that the file was created with or renamed to.
 - On Btrfs, the sync of one file does not save the names of others.
 - Each of the three commits by itself within 30 s.
+
+A commit of ext4's journal has all names, and also each size that was set by a truncation.  So the sync of one file can
+leave another empty, if that was opened with O_TRUNC and its new content is not synced yet.
 """
 
 from __future__ import annotations
@@ -54,6 +57,7 @@ class Names:
         self._changes: deque[NameChange] = deque()
         self._old_bytes = 0
         self._attempt: tuple[NameChange, int | None] | None = None
+        self._resized: dict[Unsynced, None] = {}  # the files whose size no commit has begun to save
 
     def will_change(self, path: Path, now: int, *, source: Path | None = None) -> None:
         """Call this before the system call.  The next use of this object sees whether the call has succeeded."""
@@ -114,15 +118,32 @@ class Names:
             if found:
                 change.safe_at = done_at
 
+    def has_unsafe(self, now: int, inode: int | None = None) -> bool:
+        """Return whether a name of this file is not safe.  Without `inode`, whether any name or size is not."""
+        self.forget_safe(now)
+        if inode is None:
+            return bool(self._changes or self._resized)
+        return any(inode in change.inodes for change in self._changes)
+
+    def note_resize(self, record: Unsynced) -> None:
+        self._resized[record] = None
+
+    def sync_sizes(self, done_at: int) -> None:
+        for record in self._resized:
+            record.sync_size(done_at)
+        self._resized.clear()
+
     def clear(self) -> None:
         self._changes.clear()
         self._old_bytes = 0
         self._attempt = None
 
-    def lose(self, now: int, files: Callable[[], list[tuple[Path, Unsynced]]]) -> int:
+    def lose(self, now: int, files: Callable[[], list[tuple[Path, Unsynced]]], *, keeps_some: bool = True) -> int:
         """Undo the last few changes, and return their number.  `files` lists the regular files of the disk."""
         self.forget_safe(now)
-        lost = self._random.randint(0, len(self._changes))
+        lost = len(self._changes)
+        if keeps_some:
+            lost = self._random.randint(0, lost)
         for _ in range(lost):
             change = self._changes.pop()
             with suppress(OSError):  # native code has changed the name since

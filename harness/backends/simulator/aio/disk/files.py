@@ -141,7 +141,7 @@ class Files(Disk):
 
     def damage(self, how: str, plan: Plan, fault: str, node: int) -> str:
         for unsynced in self.inodes.values():  # a later power loss could not undo writes to a changed file
-            unsynced.changes.clear()
+            unsynced.clear()
         self.names.clear()
         return damage(self.path, how, plan, fault, node)
 

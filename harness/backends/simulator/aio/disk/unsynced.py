@@ -3,6 +3,9 @@
 A change is dirty until a sync begins.  It then gets the time at which that sync ends, and is safe from that time on.
 So the safe changes are always the first ones of the log, and the dirty ones the last.  Changes are undone from the end,
 because each has the bytes that the one before it has left.
+
+Two things can be saved ahead of earlier changes: a new size, by the file system's journal, and a range of pages, as by
+a write with O_DSYNC.  A power loss undoes these with the others, and then makes them again.
 """
 
 from __future__ import annotations
@@ -16,6 +19,9 @@ from random import Random
 
 CHANGES_MAX, OLD_BYTES_MAX = 100_000, 64 << 20
 """Beyond these, the oldest changes are safe, as after a kernel's write-back."""
+LOST_WITH_FAILED_SYNC = 0.75
+"""The probability that a failed sync loses the writes."""
+PAGE_BYTES = 4096
 
 
 @dataclass(slots=True)
@@ -28,14 +34,24 @@ class Change:
     old: bytes
     size: int
     safe_at: float = inf
+    saved_ahead_at: float = inf
+    """From this time on, the change is safe even if earlier ones are not.  Its `old` bytes are also its new ones."""
 
     def undo(self, descriptor: int, *, keep: int = 0) -> None:
         """Undo all but the first `keep` bytes."""
         size = self.size
         if keep:
-            size = max(size, self.offset + keep)
+            written_to = min(self.offset + keep, posix.fstat(descriptor).st_size)  # the write may have been short
+            size = max(size, written_to)
         posix.ftruncate(descriptor, size)
         posix.pwrite(descriptor, self.old[keep:], self.offset + keep)
+
+    def redo(self, descriptor: int) -> None:
+        """Only for a change that was saved ahead."""
+        if self.length:
+            posix.pwrite(descriptor, self.old, self.offset)
+        else:
+            posix.ftruncate(descriptor, self.offset)
 
 
 class Unsynced:
@@ -47,6 +63,7 @@ class Unsynced:
         self.error: OSError | None = None
         """That of the latest sync that has failed."""
         self._old_bytes = 0
+        self._resizes: deque[Change] = deque()  # those of `changes` without a length
 
     @property
     def dirty(self) -> bool:
@@ -54,12 +71,22 @@ class Unsynced:
         return bool(self.changes) and self.changes[-1].safe_at == inf
 
     def drop_dirty(self, descriptor: int) -> None:
+        saved_ahead = []
         while self.dirty:
-            self._old_bytes -= len(self.changes[-1].old)
-            self.changes.pop().undo(descriptor)
+            change = self.changes.pop()
+            self._old_bytes -= len(change.old)
+            if not change.length:
+                self._resizes.pop()
+            change.undo(descriptor)
+            if change.saved_ahead_at != inf:
+                saved_ahead.append(change)
+        for change in reversed(saved_ahead):
+            change.redo(descriptor)
 
     def add(self, change: Change) -> None:
         self.changes.append(change)
+        if not change.length:
+            self._resizes.append(change)
         self._old_bytes += len(change.old)
 
     def forget_safe(self, now: int) -> None:
@@ -68,7 +95,15 @@ class Unsynced:
             is_too_large = len(changes) > CHANGES_MAX or self._old_bytes > OLD_BYTES_MAX
             if changes[0].safe_at > now and not is_too_large:
                 return
-            self._old_bytes -= len(changes.popleft().old)
+            change = changes.popleft()
+            self._old_bytes -= len(change.old)
+            if not change.length:
+                self._resizes.popleft()
+
+    def clear(self) -> None:
+        self.changes.clear()
+        self._resizes.clear()
+        self._old_bytes = 0
 
     def sync(self, done_at: int) -> None:
         for change in reversed(self.changes):
@@ -76,21 +111,50 @@ class Unsynced:
                 break
             change.safe_at = done_at
 
-    def lose(self, descriptor: int, now: int, tear: Random | None) -> int:
-        """Undo the changes, and return their number.  With `tear`, the first ones stay, and a part of the next."""
+    def sync_size(self, done_at: int) -> None:
+        """Save each truncation and extension, but no write."""
+        for change in reversed(self._resizes):
+            if change.saved_ahead_at <= done_at:
+                break
+            change.saved_ahead_at = done_at
+
+    def sync_range(self, descriptor: int, start: int, end: int, now: int, done_at: int) -> None:
+        """Save the size, and the pages that have these bytes.  `descriptor` must be readable."""
+        start -= start % PAGE_BYTES
+        end += -end % PAGE_BYTES
+        writes = (change for change in self.changes if change.length)
+        if all(start <= write.offset and write.offset + write.length <= end for write in writes):
+            self.sync(done_at)
+            return
+        self.sync_size(done_at)
+        size = posix.fstat(descriptor).st_size
+        if start < size:
+            pages = posix.pread(descriptor, min(end, size) - start, start)
+            self.add(Change(now, start, len(pages), pages, size, saved_ahead_at=done_at))
+
+    def lose(self, descriptor: int, now: int, tear: Random | None, *, sector_bytes: int = 1) -> int:
+        """Undo the changes, and return their number.  With `tear`, the first ones stay, and a part of the next.
+
+        That part ends between two sectors, or else is the new end of the file.
+        """
         changes = list(self.changes)
         begun = sum(change.at <= now for change in changes)  # the node has made the others ahead of the time
         first_lost = kept_bytes = 0
         if tear and begun:
             first_lost = tear.randrange(begun)
-            length = changes[first_lost].length
-            if length > 1:
-                kept_bytes = tear.randrange(1, length)
+            torn = changes[first_lost]
+            if torn.length > 1:
+                cut = torn.offset + tear.randrange(1, torn.length)
+                if cut < torn.size:
+                    cut -= cut % sector_bytes
+                kept_bytes = max(0, cut - torn.offset)
 
         for change in reversed(changes[first_lost + 1 :]):
             change.undo(descriptor)
         changes[first_lost].undo(descriptor, keep=kept_bytes)
+        for change in changes[first_lost:]:
+            if change.saved_ahead_at <= now:
+                change.redo(descriptor)
         os.utime(descriptor, ns=(self.modified, self.modified))
-        self.changes.clear()
-        self._old_bytes = 0
+        self.clear()
         return len(changes) - first_lost

@@ -104,6 +104,8 @@ def _cover_directory(needed: Iterable[Path]) -> None:
     covered = os.open(COVERED, os.O_PATH)
     _mount("tmpfs", COVERED, MS_NOSUID | MS_NODEV, f"size={DIRECTORY_BYTES_MAX}")
     DIRECTORY.mkdir()
+    # A device of its own, because MariaDB takes a file on that of /dev/shm for persistent memory, and never syncs it.
+    _mount("tmpfs", DIRECTORY, MS_NOSUID | MS_NODEV, f"size={DIRECTORY_BYTES_MAX}")
     for name in sorted(names):
         original = Path(f"/proc/self/fd/{covered}", name)
         if original.is_dir():

@@ -14,8 +14,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
+from faults.kinds.custom import Custom
+from faults.kinds.disk import Disk
 from faults.kinds.join import Join
 from faults.kinds.kill import POWER_LOSSES, Kill
+from faults.kinds.slow_disk import SlowDisk
 from faults.streams import stream
 from harness.backends import adapter_calls
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S, ATTEMPT_SECONDS, HARNESS, NOT_RUNNING, Call
@@ -65,8 +68,9 @@ class ServerHost(LockstepHost):
         self.disk = Directory(
             stream(self._seed, "disk", number),
             self._place.data,
+            self._loop,
             sync_ns_max=machine["sync_ns_max"],
-            can_lose_power=mesh.can_lose_power,
+            can_lose_power=mesh.follows_changes,
         )
         self._interface = Interface(
             self._loop,
@@ -89,7 +93,7 @@ class ServerHost(LockstepHost):
         if has_client and self._clients is None:
             self._clients = ClientProcess(self._machine, self._subject.adapter_file)
         self.tell("started", {})
-        if self._mesh.is_in_set_up or (self._mesh.can_lose_power and self.disk.watch.awaits_ready):
+        if self._mesh.is_in_set_up or (self.disk.follows_changes and self.disk.watch.awaits_ready):
             self._look_after(IMPORT_NS if self._mesh.is_in_set_up else ATTEMPT_EVERY_NS, server)
 
     def _make_server(self, recipe: Recipe) -> Server:
@@ -98,7 +102,7 @@ class ServerHost(LockstepHost):
             self.disk.crash("wipe")
         is_empty = not any(place.data.iterdir())
         steps = recipe.init_commands(place) if is_empty else []
-        self.disk.install(partial(recipe.write_files, place, place.data))
+        recipe.write_files(place, place.data)  # the disk does not see these writes, so no power loss takes them
         ids, names = identity_of(self._subject.user, place.data)
         return Server(
             self._machine,
@@ -157,6 +161,13 @@ class ServerHost(LockstepHost):
         if self._clients is not None:
             self._clients.program.kill()
 
+    def crashed(self, why: str) -> None:
+        if self.disk.errors:  # a supervisor restarts a server that its disk has ended
+            self.kill("keep")
+            self.on_disk_exit()
+        else:
+            super().crashed(why)
+
     def deliver(self, sender: bytes, frame: bytes) -> None:
         self.deferred += self.paused
         self._interface.receive(sender, frame)
@@ -186,7 +197,7 @@ class ServerHost(LockstepHost):
 
     def _answered(self, op: Op, done: Callable[[Answer], None], answer: Answer) -> None:
         has_written = answer.outcome == "ok" and op.action != "read" and op.object
-        if has_written and self._server is not None and self._mesh.can_lose_power:
+        if has_written and self._server is not None and self.disk.follows_changes:
             self.disk.watch.ready()  # the node serves, whatever `ready` says
         done(adapter_calls.checked_answer(op, answer, self._place, self._subject.adapter_file))
 
@@ -263,7 +274,7 @@ class ServerMesh(LockstepMesh):
         self.lan = Lan(strict=True)
         self.reads = adapter_calls.ready_reads(plan, subject)
         self.idle = adapter_calls.idle_nodes(plan)
-        self.can_lose_power = _can_lose_power(plan)
+        self.follows_changes = _needs_followed_disks(plan)
         self.is_in_set_up = True
         present = [node for node in nodes if node not in nodes_under(Join, plan.faults)]
         self.to_set_up = adapter_calls.nodes_to_set_up(present, self.idle, self.subjects)
@@ -289,7 +300,9 @@ class ServerMesh(LockstepMesh):
         self.is_in_set_up = False
 
 
-def _can_lose_power(plan: Plan) -> bool:
-    """A script may inject any fault."""
-    kills = (planned.fault for planned in plan.faults if isinstance(planned.fault, Kill))
-    return plan.is_open or any(kill.disk in POWER_LOSSES for kill in kills)
+def _needs_followed_disks(plan: Plan) -> bool:
+    """Faults of the disk need it, and so does each later start of a node, whose syncs of unchanged files must be fast.
+
+    A script and a user's own fault may inject any fault.
+    """
+    return plan.is_open or any(isinstance(one.fault, Kill | Disk | SlowDisk | Join | Custom) for one in plan.faults)

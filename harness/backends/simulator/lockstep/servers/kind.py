@@ -14,10 +14,11 @@ from harness.subjects.subject import Subject
 
 CAPABILITIES = (
     "cut", "filter", "disconnect", "latency", "jitter", "loss", "duplicate", "reorder", "rate", "late", "small-frames",
-    "pause", "pause-holder", "kill-keep", "kill-lose-unsynced", "kill-wipe", *DAMAGE, "slow-disk",
+    "pause", "pause-holder", "kill-keep", "kill-lose-unsynced", "kill-torn", "kill-wipe", *DAMAGE,
+    "disk-full", "disk-io", "disk-sync", "slow-disk",
     "skew-offset", "skew-step", "skew-strobe", "join", "leave",
 )  # fmt: skip
-ONLY_REAL = ("upgrade", "member", "restore", "stranger", "twins", "toxic", "disk")
+ONLY_REAL = ("upgrade", "member", "restore", "stranger", "twins", "toxic")
 
 
 def _make(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:

@@ -12,8 +12,8 @@ from typing import NamedTuple
 from harness.backends.lookups import search_path
 from harness.backends.simulator.lockstep.environment import environment_in
 from harness.backends.simulator.lockstep.kernel.machine.facts import Facts
+from harness.backends.simulator.lockstep.kernel.machine.files import with_disk
 from harness.backends.simulator.lockstep.kernel.machine.sockets import Sockets
-from harness.backends.simulator.lockstep.kernel.machine.syncs import Syncs
 from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
 from harness.backends.simulator.lockstep.kernel.program import Launch, Program
 from harness.backends.simulator.lockstep.servers.disk import Directory
@@ -57,8 +57,7 @@ class NodeProgram:
         self._machine = machine
         self._is_dead = False
         self._sockets = Sockets(machine.network.pairs, self.wires)
-        syncs = Syncs(machine.disk, self._after)
-        facts = Facts(machine.place.name, syncs.note_open)
+        facts = Facts(machine.place.name)
         self._output, their_output = os.pipe()
         os.set_blocking(self._output, False)
         self.wires.watch(self._output, self._log_output)
@@ -78,7 +77,7 @@ class NodeProgram:
                 Random(machine.random.getrandbits(64)),
                 on_idle=self._collect,
                 on_exit=on_exit,
-                calls=self._sockets.calls(syncs.calls | facts.calls),
+                calls=self._sockets.calls(with_disk(facts.calls, machine.disk, self._after)),
             )
         finally:
             os.close(nothing)

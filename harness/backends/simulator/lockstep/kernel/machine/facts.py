@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 
 from harness.backends.simulator.lockstep.kernel import isolation
@@ -57,11 +57,8 @@ def name_hosts(directory: Path, addresses: Mapping[str, str]) -> None:
 
 
 class Facts:
-    """`on_open` gets the flags of each file that the program opens."""
-
-    def __init__(self, host_name: str, on_open: Callable[[int], None]) -> None:
+    def __init__(self, host_name: str) -> None:
         self._host_name = host_name
-        self._on_open = on_open
         self.calls: dict[int, Handler] = {Call.UNAME: self._uname, Call.OPEN: self._open, Call.OPENAT: self._open}
 
     def _uname(self, tree: Tree, thread: Thread) -> int:
@@ -73,7 +70,6 @@ class Facts:
 
     def _open(self, tree: Tree, thread: Thread) -> int:
         path_at, flags = thread.arguments[1:3] if thread.number == Call.OPENAT else thread.arguments[:2]
-        self._on_open(flags)
         start = thread.process.memory.read(path_at, min(PATH_BYTES_MAX, PAGE_BYTES - path_at % PAGE_BYTES))
         if not start.startswith(b"/proc/") or flags & os.O_ACCMODE != os.O_RDONLY:
             return KERNEL

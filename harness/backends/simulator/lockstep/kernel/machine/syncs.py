@@ -1,81 +1,115 @@
-"""The calls that make a file durable.  Each takes virtual time, and tells the machine's disk.
+"""The calls that make files durable.  Each tells the machine's disk, and takes virtual time.
 
-The files lie in memory, so the kernel has nothing to sync.  There are two ways to durability whose writes we do not
-see: a file opened with O_SYNC, and `msync`.  The disk learns of these, and then loses nothing.
+`writes.py` has the writes that sync by themselves.  `sync_file_range` is not held, because it promises nothing.
 """
 
 from __future__ import annotations
 
 import os
+import stat
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
-from typing import Protocol
 
+from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import Call, as_int
 from harness.backends.simulator.lockstep.kernel.calls import Handler
-from harness.backends.simulator.lockstep.kernel.process import Kind, Thread
+from harness.backends.simulator.lockstep.kernel.machine.storage import OpenFile, Storage, answer_of
+from harness.backends.simulator.lockstep.kernel.process import Descriptor, Thread
+from harness.backends.simulator.lockstep.kernel.scheduler import WAITS
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
+from harness.backends.vdso import PAGE_BYTES
 
-MS_SYNC = 4
-
-
-class SyncedDisk(Protocol):
-    def begin_sync(self, file: Path | None) -> tuple[int, Callable[[], None]]: ...
-    def cannot_follow(self, what: str) -> None: ...
+MS_ASYNC, MS_SYNC = 1, 4
+ELSEWHERE_NS = 300_000
+"""The time of a sync outside the disk, as in /tmp.  No fault touches such a file."""
 
 
 class Syncs:
     """`after(ns, call)` makes the call later unless the program has ended, and then lets the program run."""
 
-    def __init__(self, disk: SyncedDisk, after: Callable[[int, Callable[[], None]], None]) -> None:
+    def __init__(self, disk: Storage, after: Callable[[int, Callable[[], None]], None]) -> None:
         self._disk = disk
         self._after = after
-        self._has_ended: dict[Thread, bool] = {}  # for each thread that is in a sync
+        self._unreported: dict[Descriptor, int] = {}  # the answer of its next sync, after another one has failed
         self.calls: dict[int, Handler] = {
-            **dict.fromkeys((Call.FSYNC, Call.FDATASYNC, Call.SYNC, Call.SYNCFS), self._sync),
+            Call.FSYNC: self._fsync,
+            Call.FDATASYNC: self._fsync,
+            Call.SYNC: self._sync,
+            Call.SYNCFS: self._syncfs,
             Call.MSYNC: self._msync,
-            Call.FALLOCATE: _fallocate,
         }
 
-    def _sync(self, tree: Tree, thread: Thread) -> int:
-        """The wait has no deadline, because a signal would then end it with EINTR, which no real sync does."""
-        if thread not in self._has_ended:
-            self._begin(thread)
-        if self._has_ended[thread]:
-            del self._has_ended[thread]
-            return 0
-        return tree.scheduler.wait(thread, until=lambda: self._has_ended[thread])
-
-    def _begin(self, thread: Thread) -> None:
-        file = None
-        if thread.number in (Call.FSYNC, Call.FDATASYNC):
-            file = Path(f"/proc/self/fd/{thread.process.descriptor(as_int(thread.arguments[0])).fd}")
-        span_ns, make_durable = self._disk.begin_sync(file)
+    def answer_after(self, tree: Tree, thread: Thread, span_ns: int, answer: int = 0) -> int:
+        """Return WAITS.  The thread is not among those that wait, because a signal would wake it there."""
 
         def end() -> None:
-            make_durable()
-            self._has_ended[thread] = True
+            if tree.threads.get(thread.tid) is thread:
+                thread.answer = answer
+                tree.scheduler.ready.append(thread)
 
-        self._has_ended[thread] = False
         self._after(span_ns, end)
+        return WAITS
+
+    def _fsync(self, tree: Tree, thread: Thread) -> int:
+        descriptor = thread.process.descriptor(as_int(thread.arguments[0]))
+        file = self._disk.find(descriptor.fd)
+        if file is None:
+            mode = os.fstat(descriptor.fd).st_mode
+            if stat.S_ISREG(mode) or stat.S_ISDIR(mode):
+                return self.answer_after(tree, thread, ELSEWHERE_NS)
+            return KERNEL  # which refuses it
+        self._try_writes(tree, file)
+        if descriptor in self._unreported:
+            return self._unreported.pop(descriptor)
+        return self.answer_after(tree, thread, self._disk.sync(file, data_only=thread.number == Call.FDATASYNC))
+
+    def _try_writes(self, tree: Tree, file: OpenFile) -> int:
+        """Return 0, or the answer of a failure.  Each descriptor that is open at a failure reports it once."""
+        try:
+            self._disk.may_fail_to_sync(file)
+        except OSError as error:
+            self._unreported |= dict.fromkeys(_descriptors_of(tree, file), answer_of(error))
+            return answer_of(error)
+        return 0
+
+    def _sync(self, tree: Tree, thread: Thread) -> int:
+        return self.answer_after(tree, thread, self._disk.sync_all())
+
+    def _syncfs(self, tree: Tree, thread: Thread) -> int:
+        descriptor = thread.process.descriptor(as_int(thread.arguments[0]))
+        if self._disk.find(descriptor.fd) is None:
+            return self.answer_after(tree, thread, ELSEWHERE_NS)
+        return self._sync(tree, thread)
 
     def _msync(self, tree: Tree, thread: Thread) -> int:
-        if thread.arguments[2] & MS_SYNC:
-            self._disk.cannot_follow("msync")
-        return KERNEL
+        address, length, flags = thread.arguments[:3]
+        if flags & (MS_SYNC | MS_ASYNC) != MS_SYNC or address % PAGE_BYTES:
+            return KERNEL
+        spans_ns = []
+        for area in procfs.areas_of(thread.process.pid):
+            start, end = max(address, area.start), min(address + length, area.end)
+            if start >= end or not area.is_shared or not self._disk.has(area.name) or not Path(area.name).is_file():
+                continue
+            with Path(area.name).open("rb", buffering=0) as opened:
+                file = OpenFile(opened.fileno(), area.name, os.fstat(opened.fileno()))
+                if failure := self._try_writes(tree, file):
+                    return failure
+                shift = area.offset - area.start
+                spans_ns.append(self._disk.sync(file, data_only=True, start=start + shift, end=end + shift))
+        if not spans_ns:
+            return KERNEL
+        return self.answer_after(tree, thread, max(spans_ns))
 
-    def note_open(self, flags: int) -> None:
-        if flags & os.O_DSYNC and flags & os.O_ACCMODE != os.O_RDONLY:  # O_SYNC includes this flag
-            self._disk.cannot_follow("O_SYNC")
 
-
-def _fallocate(tree: Tree, thread: Thread) -> int:
-    """Only set the size.  Logs of 64 MiB are common, and would take real memory and time."""
-    number, mode, offset, length = thread.arguments[:4]
-    descriptor = thread.process.descriptor(as_int(number))
-    if as_int(mode) != 0 or descriptor.kind is not Kind.FILE or not 0 < length <= offset + length < 1 << 62:
-        return KERNEL
-    if offset + length > os.fstat(descriptor.fd).st_size:
-        os.ftruncate(descriptor.fd, offset + length)
-    return 0
+def _descriptors_of(tree: Tree, file: OpenFile) -> list[Descriptor]:
+    found = []
+    for process in tree.processes:
+        if process.has_ended:
+            continue
+        for link in Path(f"/proc/{process.pid}/fd").iterdir():
+            with suppress(OSError):
+                if os.path.samestat(link.stat(), file.status):
+                    found.append(process.descriptor(int(link.name)))
+    return found

@@ -1,0 +1,139 @@
+"""The calls that create, truncate, rename or remove a file by its name.  Each tells the machine's disk, and goes on."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from harness.backends.simulator.lockstep.kernel.abi import LONG, Call, as_int
+from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, Storage
+from harness.backends.simulator.lockstep.kernel.machine.writes import Watcher
+from harness.backends.simulator.lockstep.kernel.process import Thread
+from harness.backends.simulator.lockstep.kernel.tree import Tree
+from harness.backends.vdso import PAGE_BYTES
+
+AT_FDCWD = -100
+RENAME_EXCHANGE = 2
+PATH_BYTES_MAX = 4096
+
+
+class PathArgument(NamedTuple):
+    """Which argument of a call has a path, and which has the directory that a relative path starts from."""
+
+    path: int
+    directory: int | None = None
+
+
+FIRST, SECOND, AT = PathArgument(0), PathArgument(1), PathArgument(1, 0)
+OPENS: dict[int, PathArgument] = {Call.OPEN: FIRST, Call.CREAT: FIRST, Call.OPENAT: AT, Call.OPENAT2: AT}
+CREATES: dict[int, PathArgument] = {
+    Call.MKDIR: FIRST,
+    Call.MKDIRAT: AT,
+    Call.LINK: SECOND,
+    Call.LINKAT: PathArgument(3, 2),
+    Call.SYMLINK: SECOND,
+    Call.SYMLINKAT: PathArgument(2, 1),
+}
+REMOVES: dict[int, PathArgument] = {Call.UNLINK: FIRST, Call.RMDIR: FIRST, Call.UNLINKAT: AT}
+RENAMES: dict[int, tuple[PathArgument, PathArgument]] = {
+    Call.RENAME: (FIRST, SECOND),
+    Call.RENAMEAT: (AT, PathArgument(3, 2)),
+    Call.RENAMEAT2: (AT, PathArgument(3, 2)),
+}
+
+
+class FileNames:
+    def __init__(self, disk: Storage) -> None:
+        self._disk = disk
+        self.watchers: dict[int, Watcher] = {}
+        if disk.follows_changes:
+            self.watchers = {
+                **dict.fromkeys(OPENS, self._open),
+                **dict.fromkeys(CREATES, self._create),
+                **dict.fromkeys(REMOVES, self._remove),
+                **dict.fromkeys(RENAMES, self._rename),
+                Call.TRUNCATE: self._truncate,
+            }
+
+    def _open(self, tree: Tree, thread: Thread) -> None:
+        flags = _flags_of_open(thread)
+        if not flags & (os.O_CREAT | os.O_TRUNC) or flags & os.O_PATH:
+            return
+        is_exclusive = flags & os.O_CREAT and flags & os.O_EXCL
+        path = _path_of(thread, OPENS[thread.number], follows=not (is_exclusive or flags & os.O_NOFOLLOW))
+        if not self._disk.has(path):
+            return
+        if not os.path.lexists(path):
+            if flags & os.O_CREAT:
+                self._disk.will_create(path)
+        elif flags & os.O_TRUNC and not is_exclusive:
+            self._will_resize(path, 0)
+
+    def _truncate(self, tree: Tree, thread: Thread) -> None:
+        path, size = _path_of(thread, FIRST, follows=True), thread.arguments[1]
+        if self._disk.has(path) and size < ALL_BYTES:
+            self._will_resize(path, size)
+
+    def _will_resize(self, path: str, size: int) -> None:
+        if Path(path).is_symlink() or not Path(path).is_file():
+            return
+        with Path(path).open("rb", buffering=0) as opened:
+            status = os.fstat(opened.fileno())
+            if size != status.st_size:
+                self._disk.will_resize(OpenFile(opened.fileno(), path, status), size)
+
+    def _create(self, tree: Tree, thread: Thread) -> None:
+        path = _path_of(thread, CREATES[thread.number])
+        if self._disk.has(path) and not os.path.lexists(path):
+            self._disk.will_create(path)
+
+    def _remove(self, tree: Tree, thread: Thread) -> None:
+        path = _path_of(thread, REMOVES[thread.number])
+        if self._disk.has(path) and os.path.lexists(path):
+            self._disk.will_remove(path)
+
+    def _rename(self, tree: Tree, thread: Thread) -> None:
+        source, target = (_path_of(thread, argument) for argument in RENAMES[thread.number])
+        if target and os.path.lexists(source) and (self._disk.has(source) or self._disk.has(target)):
+            swaps = thread.number == Call.RENAMEAT2 and bool(thread.arguments[4] & RENAME_EXCHANGE)
+            self._disk.will_rename(source, target, swaps=swaps)
+
+
+def _flags_of_open(thread: Thread) -> int:
+    if thread.number == Call.CREAT:
+        return os.O_CREAT | os.O_WRONLY | os.O_TRUNC
+    flags = thread.arguments[OPENS[thread.number].path + 1]
+    if thread.number == Call.OPENAT2:  # the argument is the address of a structure that begins with the flags
+        (flags,) = LONG.unpack(thread.process.memory.read(flags, LONG.size))
+    return flags
+
+
+def _path_of(thread: Thread, argument: PathArgument, *, follows: bool = False) -> str:
+    """Return the absolute path without symbolic links, or "" if the call will fail.  The last name may stay a link."""
+    path = _read_string(thread, thread.arguments[argument.path])
+    if not path:
+        return ""
+    own = f"/proc/{thread.process.pid}"
+    if path.startswith("/proc/self/"):
+        path = own + path.removeprefix("/proc/self")
+    directory = AT_FDCWD if argument.directory is None else as_int(thread.arguments[argument.directory])
+    whole = Path(f"{own}/cwd" if directory == AT_FDCWD else f"{own}/fd/{directory}", path)
+    with suppress(OSError):
+        if follows or whole.name == "..":
+            return os.path.realpath(whole)
+        return f"{os.path.realpath(whole.parent, strict=True)}/{whole.name}"
+    return ""
+
+
+def _read_string(thread: Thread, address: int) -> str:
+    """Read page by page, because the next one may not exist.  The result is empty if the string is too long."""
+    content = b""
+    while len(content) < PATH_BYTES_MAX:
+        at = address + len(content)
+        piece, end, _ = thread.process.memory.read(at, PAGE_BYTES - at % PAGE_BYTES).partition(b"\0")
+        content += piece
+        if end:
+            return os.fsdecode(content)
+    return ""

@@ -1,0 +1,33 @@
+"""Joins a program's calls on files to the disk of its machine."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+
+from harness.backends.simulator.lockstep.kernel.calls import HANDLERS, Handler
+from harness.backends.simulator.lockstep.kernel.machine.file_names import FileNames
+from harness.backends.simulator.lockstep.kernel.machine.storage import Storage
+from harness.backends.simulator.lockstep.kernel.machine.syncs import Syncs
+from harness.backends.simulator.lockstep.kernel.machine.writes import Watcher, Writes
+from harness.backends.simulator.lockstep.kernel.process import Thread
+from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
+from harness.backends.simulator.lockstep.kernel.tree import Tree
+
+
+def with_disk(
+    calls: Mapping[int, Handler], disk: Storage, after: Callable[[int, Callable[[], None]], None]
+) -> dict[int, Handler]:
+    """Return `calls` and the handlers of the disk, which sees a call first.  `Syncs` explains `after`."""
+    syncs = Syncs(disk, after)
+    watchers = Writes(disk, syncs).watchers | FileNames(disk).watchers
+    usual = {**HANDLERS, **calls}
+    watched = {number: partial(_watch, watcher, usual.get(number)) for number, watcher in watchers.items()}
+    return {**calls, **watched, **syncs.calls}
+
+
+def _watch(watcher: Watcher, usual: Handler | None, tree: Tree, thread: Thread) -> int:
+    answer = watcher(tree, thread)
+    if answer is not None:
+        return answer
+    return usual(tree, thread) if usual else KERNEL

@@ -1,0 +1,66 @@
+"""What the calls on files need of a machine's disk.  The files lie in memory, so the kernel has nothing to sync."""
+
+from __future__ import annotations
+
+import os
+import stat
+from typing import NamedTuple, Protocol
+
+from harness.backends.simulator.lockstep.kernel.abi import as_int
+from harness.backends.simulator.lockstep.kernel.process import Kind, Thread
+
+ALL_BYTES = 1 << 62
+"""An offset beyond the end of each file."""
+
+
+class OpenFile(NamedTuple):
+    """A regular file or a directory on the disk.  `descriptor` is ours, and may share its position with a program's."""
+
+    descriptor: int
+    path: str
+    status: os.stat_result
+
+    @property
+    def is_directory(self) -> bool:
+        return stat.S_ISDIR(self.status.st_mode)
+
+    @property
+    def link(self) -> str:
+        """A path that opens the file anew, even if it has no name."""
+        return f"/proc/self/fd/{self.descriptor}"
+
+
+class Storage(Protocol):
+    """The disk learns of each change before the kernel makes it.  A sync returns how long it takes.
+
+    Paths are absolute, without symbolic links.  Under a fault, `will_write` and the two `may_fail` raise OSError.
+    """
+
+    follows_changes: bool
+
+    def has(self, path: str) -> bool: ...
+    def find(self, descriptor: int) -> OpenFile | None: ...
+    def will_create(self, path: str) -> None: ...
+    def will_remove(self, path: str) -> None: ...
+    def will_rename(self, source: str, target: str, *, swaps: bool) -> None: ...
+    def will_write(self, file: OpenFile, offset: int, length: int, *, syncs: bool) -> None: ...
+    def will_resize(self, file: OpenFile, size: int) -> None: ...
+    def will_map(self, file: OpenFile) -> None: ...
+    def may_fail(self, *, syncs: bool) -> None: ...
+    def may_fail_to_sync(self, file: OpenFile) -> None: ...
+    def sync(self, file: OpenFile, *, data_only: bool, start: int = 0, end: int = ALL_BYTES) -> int: ...
+    def save_at_once(self, file: OpenFile) -> None: ...
+    def sync_all(self) -> int: ...
+
+
+def file_behind(disk: Storage, thread: Thread, number: int) -> OpenFile | None:
+    """Return the file of the thread's descriptor, if it lies on the disk.  Raises OSError with EBADF."""
+    descriptor = thread.process.descriptor(as_int(number))
+    if descriptor.kind in (Kind.SOCKET, Kind.PIPE):
+        return None
+    return disk.find(descriptor.fd)
+
+
+def answer_of(error: OSError) -> int:
+    assert error.errno is not None
+    return -error.errno

@@ -1,0 +1,198 @@
+"""The calls that change the content or the size of a file.  Each tells the machine's disk, and goes on as usual.
+
+Whether a write syncs is read from its open file.  So it does not matter how the descriptor was opened or passed on.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import mmap
+import os
+from collections.abc import Callable
+from typing import NamedTuple
+
+from harness.backends.simulator.lockstep.kernel.abi import LONG, Call, as_int
+from harness.backends.simulator.lockstep.kernel.calls.streams import IO_VECTOR, VECTORS_MAX
+from harness.backends.simulator.lockstep.kernel.machine.storage import (
+    ALL_BYTES,
+    OpenFile,
+    Storage,
+    answer_of,
+    file_behind,
+)
+from harness.backends.simulator.lockstep.kernel.machine.syncs import Syncs
+from harness.backends.simulator.lockstep.kernel.process import Kind, Thread
+from harness.backends.simulator.lockstep.kernel.tree import Tree
+
+Watcher = Callable[[Tree, Thread], int | None]
+"""A handler that returns None if the call shall go on as usual."""
+
+AT_POSITION = (1 << 64) - 1
+"""The offset -1 of `pwritev2`."""
+RWF_DSYNC, RWF_SYNC, RWF_APPEND, RWF_NOAPPEND = 2, 4, 0x10, 0x20
+KEEP_SIZE, PUNCH_HOLE = 1, 2
+MAP_SYNC = 0x80000
+"""Only persistent memory has it, so such a map fails."""
+WRITE_BYTES_MAX = 0x7FFFF000
+
+
+class Copy(NamedTuple):
+    """Which arguments of a call that copies have the target's descriptor, the address of its offset, and the count."""
+
+    target: int
+    offset_at: int | None
+    count: int
+
+
+COPIES: dict[int, Copy] = {
+    Call.SENDFILE: Copy(0, None, 3),
+    Call.SPLICE: Copy(2, 3, 4),
+    Call.COPY_FILE_RANGE: Copy(2, 3, 4),
+}
+
+
+class Writes:
+    def __init__(self, disk: Storage, syncs: Syncs) -> None:
+        self._disk = disk
+        self._syncs = syncs
+        self.watchers: dict[int, Watcher] = {Call.FALLOCATE: self._fallocate}
+        if disk.follows_changes:
+            self.watchers |= {
+                **dict.fromkeys((Call.WRITE, Call.WRITEV, Call.PWRITE64, Call.PWRITEV, Call.PWRITEV2), self._write),
+                **dict.fromkeys(COPIES, self._copy),
+                Call.FTRUNCATE: self._ftruncate,
+                Call.MMAP: self._mmap,
+            }
+
+    def _writable(self, thread: Thread, number: int) -> OpenFile | None:
+        file = file_behind(self._disk, thread, number)
+        if file is None or _flags_of(file.descriptor) & os.O_ACCMODE == os.O_RDONLY:
+            return None
+        return file
+
+    def _write(self, tree: Tree, thread: Thread) -> int | None:
+        file = self._writable(thread, thread.arguments[0])
+        if file is None:
+            return None
+        flags = _flags_of_write(thread, file)
+        buffers = _buffers(thread)
+        length = sum(size for _, size in buffers)
+        is_at_position = thread.number in (Call.WRITE, Call.WRITEV)
+        is_at_position |= thread.number == Call.PWRITEV2 and thread.arguments[3] == AT_POSITION
+        offset = os.lseek(file.descriptor, 0, os.SEEK_CUR) if is_at_position else thread.arguments[3]
+        if not 0 < length <= WRITE_BYTES_MAX or offset >= ALL_BYTES:
+            return None
+        if flags & os.O_APPEND:  # on Linux, even `pwrite` then appends
+            offset = file.status.st_size
+        try:
+            self._disk.will_write(file, offset, length, syncs=bool(flags & os.O_DSYNC))
+            if not flags & os.O_DSYNC:  # O_SYNC includes this flag
+                return None
+            written = _write_for(thread, file, buffers, offset)
+        except OSError as error:
+            return answer_of(error)
+        if is_at_position:
+            os.lseek(file.descriptor, offset + written, os.SEEK_SET)
+        file = file._replace(status=os.fstat(file.descriptor))
+        data_only = flags & os.O_SYNC != os.O_SYNC
+        span_ns = self._disk.sync(file, data_only=data_only, start=offset, end=offset + written)
+        return self._syncs.answer_after(tree, thread, span_ns, written)
+
+    def _copy(self, tree: Tree, thread: Thread) -> int | None:
+        """Only the kernel knows how many bytes there are, so a copy that syncs cannot wait.  It is durable at once."""
+        copy = COPIES[thread.number]
+        file = self._writable(thread, thread.arguments[copy.target])
+        if file is None:
+            return None
+        if copy.offset_at is not None and thread.arguments[copy.offset_at]:
+            (offset,) = LONG.unpack(thread.process.memory.read(thread.arguments[copy.offset_at], LONG.size))
+        else:
+            offset = os.lseek(file.descriptor, 0, os.SEEK_CUR)
+        length = min(thread.arguments[copy.count], WRITE_BYTES_MAX)
+        if not length or not 0 <= offset < ALL_BYTES:
+            return None
+        syncs = bool(_flags_of(file.descriptor) & os.O_DSYNC)
+        try:
+            self._disk.will_write(file, offset, length, syncs=syncs)
+        except OSError as error:
+            return answer_of(error)
+        if syncs:
+            self._disk.save_at_once(file)
+        return None
+
+    def _ftruncate(self, tree: Tree, thread: Thread) -> None:
+        number, size = thread.arguments[:2]
+        file = self._writable(thread, number)
+        if file is not None and size != file.status.st_size and size < ALL_BYTES:
+            self._disk.will_resize(file, size)
+
+    def _fallocate(self, tree: Tree, thread: Thread) -> int | None:
+        """Only set the size.  Logs of 64 MiB are common, and would take real memory and time."""
+        number, mode, offset, length = thread.arguments[:4]
+        mode = as_int(mode)
+        descriptor = thread.process.descriptor(as_int(number))
+        is_writable = descriptor.kind is Kind.FILE and _flags_of(descriptor.fd) & os.O_ACCMODE != os.O_RDONLY
+        if not is_writable or not 0 < length <= offset + length < ALL_BYTES:
+            return None
+        file = self._disk.find(descriptor.fd) if self._disk.follows_changes else None
+        try:
+            if file is not None and mode == PUNCH_HOLE | KEEP_SIZE:
+                self._disk.will_write(file, offset, length, syncs=False)
+            elif file is not None:
+                self._disk.may_fail(syncs=False)
+        except OSError as error:
+            return answer_of(error)
+        if mode not in (0, KEEP_SIZE):
+            return None
+        if mode == 0 and offset + length > os.fstat(descriptor.fd).st_size:
+            if file is not None:
+                self._disk.will_resize(file, offset + length)
+            os.ftruncate(descriptor.fd, offset + length)
+        return 0
+
+    def _mmap(self, tree: Tree, thread: Thread) -> None:
+        """The filter holds only shared maps."""
+        _, _, rights, flags, number = thread.arguments[:5]
+        if not rights & mmap.PROT_WRITE or not flags & mmap.MAP_SHARED or flags & (mmap.MAP_ANONYMOUS | MAP_SYNC):
+            return
+        file = self._writable(thread, number)
+        if file is not None:
+            self._disk.will_map(file)
+
+
+def _flags_of(descriptor: int) -> int:
+    return fcntl.fcntl(descriptor, fcntl.F_GETFL)
+
+
+def _flags_of_write(thread: Thread, file: OpenFile) -> int:
+    """Return the flags of the open file, with those that `pwritev2` sets for one write."""
+    flags = _flags_of(file.descriptor)
+    if thread.number != Call.PWRITEV2:
+        return flags
+    own_flags = thread.arguments[5]
+    for own_flag, flag in ((RWF_DSYNC, os.O_DSYNC), (RWF_SYNC, os.O_SYNC), (RWF_APPEND, os.O_APPEND)):
+        if own_flags & own_flag:
+            flags |= flag
+    if own_flags & RWF_NOAPPEND:
+        flags &= ~os.O_APPEND
+    return flags
+
+
+def _buffers(thread: Thread) -> list[tuple[int, int]]:
+    """Return the address and the length of each buffer.  There are none if the kernel will refuse their number."""
+    _, address, count = thread.arguments[:3]
+    if thread.number in (Call.WRITE, Call.PWRITE64):
+        return [(address, count)]
+    if not 0 < as_int(count) <= VECTORS_MAX:
+        return []
+    return list(IO_VECTOR.iter_unpack(thread.process.memory.read(address, as_int(count) * IO_VECTOR.size)))
+
+
+def _write_for(thread: Thread, file: OpenFile, buffers: list[tuple[int, int]], offset: int) -> int:
+    """The thread must wait after its write, which it could not if the kernel did the call."""
+    content = b"".join(thread.process.memory.read(address, size) for address, size in buffers if size)
+    descriptor = os.open(file.link, os.O_WRONLY)  # without the program's O_APPEND and O_DIRECT
+    try:
+        return os.pwrite(descriptor, content, offset)
+    finally:
+        os.close(descriptor)
