@@ -83,7 +83,7 @@ def test_a_server_that_ends_at_its_start_is_bad_input_with_its_last_words(tmp_pa
 
 def test_a_fault_that_is_missing_here_is_refused_with_the_reason(tmp_path):
     with pytest.raises((BadInput, knhk.Unsupported), match=r"gets no .*; use --backend local"):
-        run_tiny(tmp_path, "correct", '{ fault = "twins", nodes = [0], start_s = 0, duration_s = 1 }')
+        run_tiny(tmp_path, "correct", '{ fault = "restore", nodes = [0], start_s = 0, duration_s = 1 }')
 
 
 def test_real_nodes_stay_the_default(tmp_path):
