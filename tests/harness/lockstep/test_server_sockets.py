@@ -48,7 +48,7 @@ class TwoMachines:
         for number in range(2):
             place = cluster_of(2, (), directory, None, {})[number]
             network = Interface(self.loop, place, lan, Random(number), transmit=partial(self._transmit, number))
-            disk = Directory(Random(0), place.data, sync_ns_max=0, can_lose_power=False)
+            disk = Directory(Random(0), place.data, self.loop, sync_ns_max=0, follows_changes=False)
             self.machines.append(Machine(self.loop, place, network, disk, log, Random(0)))
 
     def _transmit(self, sender, agent, frame):

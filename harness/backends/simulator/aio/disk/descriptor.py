@@ -39,9 +39,13 @@ class Descriptor:
         """The latest failure of a sync that this descriptor has reported, or that came before it was opened."""
 
     def write(self, number: int, data: Any, offset: int | None = None) -> int:
+        return len(self._write(number, data, offset))
+
+    def _write(self, number: int, data: Any, offset: int | None) -> range:
+        """Return the offsets of the written bytes."""
         size = memoryview(data).nbytes
         if not size:
-            return 0
+            return range(0)
         if not self._finds_no_space_later():
             self._may_fail(syncs=bool(self.flags & _SYNCS_EACH_WRITE))
 
@@ -60,13 +64,13 @@ class Descriptor:
         else:
             length = posix.pwrite(number, data, offset)
         self._changed(number, status, Change(self.node.now, start, length, old, status.st_size))
-        return length
+        return range(start, start + length)
 
     def write_many(self, number: int, buffers: Any, offset: int | None = None, flags: int = 0) -> int:
-        length = self.write(number, b"".join(buffers), offset)
+        written = self._write(number, b"".join(buffers), offset)
         if flags and flags & (os.RWF_SYNC | os.RWF_DSYNC):
-            self.sync(number)
-        return length
+            self.sync(number, data_only=not flags & os.RWF_SYNC, written=written)
+        return len(written)
 
     def truncate(self, number: int, size: int) -> None:
         status = posix.fstat(number)
@@ -80,7 +84,10 @@ class Descriptor:
         self._may_fail(syncs=False)
         self.truncate(number, max(offset + length, posix.fstat(number).st_size))
 
-    def fsync(self, number: int) -> None:
+    def fdatasync(self, number: int) -> None:
+        self.fsync(number, data_only=True)
+
+    def fsync(self, number: int, *, data_only: bool = False) -> None:
         """After a failure, Linux does not try the writes again.  So the next sync may succeed without them.
 
         Each descriptor that was open at the failure gets the error once.
@@ -97,7 +104,7 @@ class Descriptor:
         if unsynced.error is not None and unsynced.error is not self.known_error:
             self.known_error = unsynced.error
             raise OSError(*unsynced.error.args)
-        self.sync(number)
+        self.sync(number, data_only=data_only)
 
     def _drop(self, number: int, unsynced: Unsynced) -> None:
         """Return to the content on the disk at once, as Btrfs does.  The position in the file stays."""
@@ -107,12 +114,19 @@ class Descriptor:
         fcntl.fcntl(number, fcntl.F_SETFL, flags)
         self.stamp(number, unsynced)
 
-    def sync(self, number: int, *, whole_node: bool = False) -> None:
-        """What another thread writes during the sync is not saved by it."""
+    def sync(self, number: int, *, data_only: bool, written: range | None = None, whole_node: bool = False) -> None:
+        """What another thread writes during the sync is not saved by it.  With `written`, only those pages are."""
         span = self.disk.sync_ns()
         status = posix.fstat(number)
         done_at = self.node.now + span
-        self.disk.unsynced(self.path, status).sync(done_at)
+        unsynced = self.disk.unsynced(self.path, status)
+        if unsynced.dirty and (not data_only or unsynced.has_new_size(status.st_size)):
+            self.disk.names.sync_sizes(done_at)
+        if written is None:
+            unsynced.sync(done_at)
+        else:
+            unsynced.forget_safe(self.disk.now())
+            unsynced.sync_range(number, written.start, written.stop, self.node.now, done_at)
         self.disk.names.sync(done_at, status.st_ino)
         self.node.block(span, whole_node=whole_node)
         self.node.host.simulator.note(b"node %d syncs a file: " % self.node.place.number)
@@ -120,6 +134,7 @@ class Descriptor:
     def sync_directory(self, number: int) -> None:
         span = self.disk.sync_ns()
         self.disk.names.sync(self.node.now + span, posix.fstat(number).st_ino)
+        self.disk.names.sync_sizes(self.node.now + span)
         self.node.block(span)
         self.node.host.simulator.note(b"node %d syncs a directory: " % self.node.place.number)
 
@@ -146,10 +161,15 @@ class Descriptor:
         unsynced = self.disk.unsynced(self.path, before)
         unsynced.forget_safe(self.disk.now())
         unsynced.add(change)
+        if self.disk.strict and change.is_journaled:
+            self.disk.names.note_resize(unsynced)
         self.stamp(number, unsynced)
         persisted(self.node, "changes a file")
         if self.flags & _SYNCS_EACH_WRITE:
-            self.sync(number, whole_node=True)  # a buffered file holds its native lock here
+            written = range(change.offset, change.offset + change.length)
+            data_only = self.flags & os.O_SYNC != os.O_SYNC
+            # A buffered file holds its native lock here, so the whole node waits.
+            self.sync(number, data_only=data_only, written=written, whole_node=True)
 
 
 def persisted(node: AsyncioNode, what: str) -> None:

@@ -234,8 +234,8 @@ def install() -> None:
         _patch_by_number(name, on_disk=Descriptor.write)
     for name in ("writev", "pwritev"):
         _patch_by_number(name, on_disk=Descriptor.write_many)
-    for name in ("fsync", "fdatasync"):
-        _patch_by_number(name, on_disk=Descriptor.fsync, otherwise=_sync_other)
+    _patch_by_number("fsync", on_disk=Descriptor.fsync, otherwise=_sync_other)
+    _patch_by_number("fdatasync", on_disk=Descriptor.fdatasync, otherwise=_sync_other)
     for name in ("dup", "dup2"):
         _patch_by_number(name, otherwise=partial(_duplicate, getattr(os, name)))
     _patch_by_number("ftruncate", on_disk=Descriptor.truncate)

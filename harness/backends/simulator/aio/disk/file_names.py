@@ -7,8 +7,8 @@ POSIX makes a name durable only when its directory is synced.  Linux promises mo
 - On Btrfs, the sync of one file does not save the names of others.
 - Each of the three commits by itself within 30 s.
 
-A commit of ext4's journal has all names, and also each size that was set by a truncation.  So the sync of one file can
-leave another empty, if that was opened with O_TRUNC and its new content is not synced yet.
+A commit of ext4's journal also saves sizes without their bytes.  So the sync of one file can leave another empty after
+O_TRUNC, or with zeros in place of a short append.
 """
 
 from __future__ import annotations

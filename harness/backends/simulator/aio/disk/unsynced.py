@@ -14,6 +14,7 @@ import os
 import posix  # has the functions of `os` without the patches
 from collections import deque
 from dataclasses import dataclass
+from itertools import takewhile
 from math import inf
 from random import Random
 
@@ -35,23 +36,30 @@ class Change:
     size: int
     safe_at: float = inf
     saved_ahead_at: float = inf
-    """From this time on, the change is safe even if earlier ones are not.  Its `old` bytes are also its new ones."""
+    """From this time on, `redo` has what is safe of the change, even if earlier changes are not safe."""
+    is_journaled: bool = False
+    """Whether a commit of the journal saves the size that the change has left."""
 
     def undo(self, descriptor: int, *, keep: int = 0) -> None:
         """Undo all but the first `keep` bytes."""
+        # A server's change is logged before its call, which may then have failed or written less.
+        size_now = posix.fstat(descriptor).st_size
+        if self.is_journaled and size_now != self.offset + self.length:
+            self.saved_ahead_at = inf
         size = self.size
         if keep:
-            written_to = min(self.offset + keep, posix.fstat(descriptor).st_size)  # the write may have been short
-            size = max(size, written_to)
+            size = max(size, min(self.offset + keep, size_now))
         posix.ftruncate(descriptor, size)
         posix.pwrite(descriptor, self.old[keep:], self.offset + keep)
 
     def redo(self, descriptor: int) -> None:
-        """Only for a change that was saved ahead."""
-        if self.length:
-            posix.pwrite(descriptor, self.old, self.offset)
-        else:
+        """Set the size of a truncation or an append.  Any other change is a copy of pages from `sync_range`."""
+        if not self.length:
             posix.ftruncate(descriptor, self.offset)
+        elif self.is_journaled:
+            posix.ftruncate(descriptor, max(self.offset + self.length, posix.fstat(descriptor).st_size))
+        else:
+            posix.pwrite(descriptor, self.old, self.offset)
 
 
 class Unsynced:
@@ -63,19 +71,24 @@ class Unsynced:
         self.error: OSError | None = None
         """That of the latest sync that has failed."""
         self._old_bytes = 0
-        self._resizes: deque[Change] = deque()  # those of `changes` without a length
+        self._resizes: deque[Change] = deque()  # the journaled ones of `changes`
 
     @property
     def dirty(self) -> bool:
         """Whether there is a change that no sync has begun to save."""
         return bool(self.changes) and self.changes[-1].safe_at == inf
 
+    def has_new_size(self, size: int) -> bool:
+        """Return whether the file had another size before one of its dirty changes."""
+        dirty = takewhile(lambda change: change.safe_at == inf, reversed(self.changes))
+        return any(change.size != size for change in dirty)
+
     def drop_dirty(self, descriptor: int) -> None:
         saved_ahead = []
         while self.dirty:
             change = self.changes.pop()
             self._old_bytes -= len(change.old)
-            if not change.length:
+            if change.is_journaled:
                 self._resizes.pop()
             change.undo(descriptor)
             if change.saved_ahead_at != inf:
@@ -84,10 +97,17 @@ class Unsynced:
             change.redo(descriptor)
 
     def add(self, change: Change) -> None:
+        change.is_journaled = not change.length or self._fills_last_page(change)
         self.changes.append(change)
-        if not change.length:
+        if change.is_journaled:
             self._resizes.append(change)
         self._old_bytes += len(change.old)
+
+    def _fills_last_page(self, change: Change) -> bool:
+        """Return whether a write appends within a page that is on the disk.  ext4 notes such a size at once."""
+        if not change.size < change.offset + change.length <= change.size + -change.size % PAGE_BYTES:
+            return False
+        return not self.dirty or (self.changes[-1].is_journaled and self.changes[-1].length > 0)
 
     def forget_safe(self, now: int) -> None:
         changes = self.changes
@@ -97,7 +117,7 @@ class Unsynced:
                 return
             change = changes.popleft()
             self._old_bytes -= len(change.old)
-            if not change.length:
+            if change.is_journaled:
                 self._resizes.popleft()
 
     def clear(self) -> None:
@@ -112,11 +132,12 @@ class Unsynced:
             change.safe_at = done_at
 
     def sync_size(self, done_at: int) -> None:
-        """Save each truncation and extension, but no write."""
+        """Save the journaled sizes, but no bytes.  An append whose own sync has begun is left to that sync."""
         for change in reversed(self._resizes):
             if change.saved_ahead_at <= done_at:
                 break
-            change.saved_ahead_at = done_at
+            if not change.length or change.safe_at == inf:
+                change.saved_ahead_at = done_at
 
     def sync_range(self, descriptor: int, start: int, end: int, now: int, done_at: int) -> None:
         """Save the size, and the pages that have these bytes.  `descriptor` must be readable."""

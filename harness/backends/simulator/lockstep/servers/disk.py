@@ -7,7 +7,7 @@ it blames nobody.
 
 Where file systems differ, this disk does as ext4 does, so that a verdict agrees with that of real nodes:
 
-- One commit of the journal saves all names and truncations so far, whichever file's sync has caused it.
+- One commit of the journal saves all names and the sizes that `Names` tells of, whichever file's sync has caused it.
 - The sync of a directory commits.  That of a file commits if the file has a new name, or has been written.
   But `fdatasync` and O_DSYNC need no commit for a write over blocks that the file already had.
 - A power loss undoes all that is not safe.  With a torn write, the first few changes stay.
@@ -51,17 +51,15 @@ class FileEvent(Enum):
 
 
 class Directory(Disk):
-    """Without `can_lose_power`, writes are not held.  The disk then cannot fail either, and no sync is clean."""
+    """Without `follows_changes`, writes are not held.  The disk then loses nothing, and no sync is clean."""
 
-    def __init__(
-        self, random: Random, path: Path, loop: Loop | None = None, *, sync_ns_max: int, can_lose_power: bool
-    ) -> None:
+    def __init__(self, random: Random, path: Path, loop: Loop, *, sync_ns_max: int, follows_changes: bool) -> None:
         super().__init__(random, sync_ns_max=sync_ns_max)
         path.mkdir(mode=0o700, parents=True)
         self.path = path
-        self.follows_changes = can_lose_power
+        self.follows_changes = follows_changes
         self.watch = DiskWatch(path, self._flush)
-        self._loop = loop or Loop()
+        self._loop = loop
         self._prefix = f"{path.resolve()}/"
         self._device = path.stat().st_dev
         # All by inode.  A file system in memory never gives a number to a second file.
@@ -118,7 +116,6 @@ class Directory(Disk):
     def will_resize(self, file: OpenFile, size: int) -> None:
         self._will(FileEvent.TRUNCATE, file.path)
         self._log(file, size, 0, ALL_BYTES)
-        self._names.note_resize(self._records[file.status.st_ino])
 
     def _log(self, file: OpenFile, offset: int, length: int, end: int) -> None:
         """The change replaces the bytes from `offset` to `end`."""
@@ -131,7 +128,10 @@ class Directory(Disk):
         if old_bytes > 0:
             with _opened(file.link, os.O_RDONLY) as readable:
                 old = os.pread(readable, old_bytes, offset)
-        record.add(Change(self._loop.now, offset, length, old, file.status.st_size))
+        change = Change(self._loop.now, offset, length, old, file.status.st_size)
+        record.add(change)
+        if change.is_journaled:
+            self._names.note_resize(record)
 
     def will_map(self, file: OpenFile) -> None:
         if file.status.st_ino not in self._mapped:
@@ -145,7 +145,7 @@ class Directory(Disk):
             if len(self._records) >= self._records_max:
                 self._forget_removed_files()
             self._records[inode] = Unsynced(status.st_mtime_ns)
-            self._extents[inode] = status.st_size, status.st_blocks
+        self._extents.setdefault(inode, (status.st_size, status.st_blocks))
         record = self._records[inode]
         record.modified = status.st_mtime_ns
         if inode in self._mapped:
@@ -240,6 +240,7 @@ class Directory(Disk):
             record.sync(done_at)
             record.forget_safe(self._loop.now)
         self._commit(done_at)
+        self._extents.clear()
 
     def _flush(self) -> None:
         self._save_all(self._loop.now)
@@ -272,7 +273,6 @@ class Directory(Disk):
                     lost += record.lose(writable, now, tear, sector_bytes=SECTOR_BYTES)
         self._flush()
         self._records.clear()
-        self._extents.clear()
         return lost
 
     def _files(self) -> list[tuple[Path, Unsynced]]:

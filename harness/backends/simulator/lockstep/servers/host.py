@@ -70,7 +70,7 @@ class ServerHost(LockstepHost):
             self._place.data,
             self._loop,
             sync_ns_max=machine["sync_ns_max"],
-            can_lose_power=mesh.follows_changes,
+            follows_changes=mesh.follows_changes,
         )
         self._interface = Interface(
             self._loop,

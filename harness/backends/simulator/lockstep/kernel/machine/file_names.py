@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -17,6 +18,8 @@ from harness.backends.vdso import PAGE_BYTES
 AT_FDCWD = -100
 RENAME_EXCHANGE = 2
 PATH_BYTES_MAX = 4096
+OWN_PROCESS = re.compile(r"^(/proc/self/|/proc/thread-self/|/dev/(?=fd/))")
+"""Such a path would lead us to our own descriptors."""
 
 
 class PathArgument(NamedTuple):
@@ -116,8 +119,7 @@ def _path_of(thread: Thread, argument: PathArgument, *, follows: bool = False) -
     if not path:
         return ""
     own = f"/proc/{thread.process.pid}"
-    if path.startswith("/proc/self/"):
-        path = own + path.removeprefix("/proc/self")
+    path = OWN_PROCESS.sub(f"{own}/", path)
     directory = AT_FDCWD if argument.directory is None else as_int(thread.arguments[argument.directory])
     whole = Path(f"{own}/cwd" if directory == AT_FDCWD else f"{own}/fd/{directory}", path)
     with suppress(OSError):
