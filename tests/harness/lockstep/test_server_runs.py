@@ -28,6 +28,11 @@ workloads = [{ type = "gset", objects = 1, clients = 2, rate = 20 }]
 POWER_LOSS = '{ fault = "kill", nodes = [0, 1], disk = "lose-unsynced", start_s = 1, duration_s = 0.1 }'
 
 
+class PowerLoss(knhk.Fault):
+    async def start(self, nemesis):
+        await nemesis.inject("kill", nodes=[0, 1], disk="lose-unsynced")
+
+
 def tiny_subject(directory, way, **keys):
     keys |= {"name": "tiny", "types": ["gset"], "adapter": str(ADAPTER), "options.way": way}
     file = directory / "tiny.toml"
@@ -74,6 +79,20 @@ def test_a_power_loss_takes_what_was_not_synced_and_the_run_repeats(tmp_path):
 def test_a_power_loss_leaves_what_was_written_with_o_sync(tmp_path):
     run = run_tiny(tmp_path, "o-sync", POWER_LOSS)
     assert run.verdict.validity == "valid"
+
+
+@pytest.mark.parametrize(("way", "is_lost"), [("correct", False), ("syncs-again", True)])
+def test_a_server_must_not_trust_a_sync_after_a_failed_one(tmp_path, way, is_lost):
+    failed_syncs = '{ fault = "disk", nodes = [0, 1], error = "sync", start_s = 0.2, duration_s = 0.8 }'
+    run = run_tiny(tmp_path, way, failed_syncs)
+    assert ("lost-write" in anomalies_of(run)) == is_lost
+    assert run.verdict.validity == ("invalid" if is_lost else "valid")
+
+
+@pytest.mark.parametrize(("way", "validity"), [("correct", "valid"), ("unsynced", "invalid")])
+def test_a_users_own_fault_can_take_the_power(tmp_path, way, validity):
+    own_fault = f'{{ fault = "{__name__}:PowerLoss", start_s = 1, duration_s = 0.1 }}'
+    assert run_tiny(tmp_path, way, own_fault).verdict.validity == validity
 
 
 def test_a_server_that_ends_at_its_start_is_bad_input_with_its_last_words(tmp_path):

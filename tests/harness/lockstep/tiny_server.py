@@ -1,6 +1,7 @@
 """A replicated set.  Clients speak lines over TCP, and nodes repeat all their elements to each other over UDP.
 
 It runs as `tiny_server.py WAY PEER...`.  The way "unsynced" never syncs its journal, and "alone" tells no peer.
+"syncs-again" repeats a sync that has failed, and believes its success.
 """
 
 import json
@@ -18,10 +19,19 @@ udp = socket.socket(type=socket.SOCK_DGRAM)
 udp.bind(("", 7001))
 
 
+def sync():
+    try:
+        os.fdatasync(journal)
+    except OSError:
+        if way != "syncs-again":
+            os._exit(1)
+        sync()
+
+
 def add(element):
     os.write(journal, f"{element}\n".encode())
     if way not in ("unsynced", "o-sync"):
-        os.fdatasync(journal)
+        sync()
     if way == "logs":
         print("x" * 2_000_000, file=sys.stderr)
     elements.add(element)

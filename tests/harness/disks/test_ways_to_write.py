@@ -1,0 +1,70 @@
+"""One suite of ways to write, against ext4 and both simulated disks."""
+
+import subprocess
+import sys
+
+import pytest
+
+from harness.backends.local import mounts
+from harness.backends.local.disk_image import DiskImage, disk_images
+from harness.backends.local.leftovers import make_run_directory, remove_run_directory
+from tests.harness.disks import ways_to_write
+from tests.harness.disks.nodes import a_server, an_asyncio_program, needs_servers
+from tests.harness.disks.ways_to_write import WAYS
+
+TRIES_MAX = 40
+ON_SIMULATED_DISKS = [
+    *(pytest.param("server", name, marks=needs_servers) for name in WAYS),
+    *(pytest.param("program", name) for name, way in WAYS.items() if not way.is_native),
+]
+
+
+@pytest.fixture(scope="module")
+def image():
+    directory = make_run_directory()
+    try:
+        mounts.share(directory)
+        made = DiskImage(directory / "disk", directory / "data")
+        made.format()
+        yield made
+    finally:
+        remove_run_directory(directory)
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    with a_server(tmp_path_factory.mktemp("server")) as node:
+        yield node
+
+
+@pytest.fixture(scope="module")
+def program(tmp_path_factory):
+    with an_asyncio_program(tmp_path_factory.mktemp("program")) as node:
+        yield node
+
+
+@pytest.mark.real_nodes(problem=None if disk_images().ok else disk_images().seen)
+@pytest.mark.parametrize("name", WAYS)
+def test_ext4_leaves_what_the_suite_says(image, name):
+    command = [sys.executable, "-S", ways_to_write.__file__, name]
+    before = subprocess.run(command, cwd=image.data, capture_output=True, text=True, check=True, timeout=60).stdout
+    assert image.lose_power()
+    assert ways_to_write.show(image.data / "top") == WAYS[name].left
+    assert (before.strip() == WAYS[name].left) == WAYS[name].is_promised
+
+
+@pytest.mark.parametrize(("kind", "name"), ON_SIMULATED_DISKS)
+def test_a_simulated_disk_keeps_what_is_promised_and_loses_what_ext4_loses(request, kind, name):
+    node, way = request.getfixturevalue(kind), WAYS[name]
+
+    def left_after(fate):
+        assert node.run(f"begin({name!r})") == "None"
+        node.restart(fate)
+        return node.run("show()")
+
+    if kind == "server":  # its disk draws only a torn write
+        assert left_after("lose-unsynced") == way.left
+    else:
+        assert way.left in (left_after("lose-unsynced") for _ in range(1 if way.is_promised else TRIES_MAX))
+    if way.is_promised:
+        assert left_after("torn") == way.left
