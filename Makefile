@@ -21,7 +21,7 @@ INSTALLED := $(VENV)/.installed
 MISSING := $(shell test -x $(VENV_PYTHON) || echo environment)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup campaign simulated handful mutants local quorum nightly examples images order containers toxiproxy test test-all test-times check lint types layers branches format docs clean environment
+.PHONY: help setup campaign simulated handful mutants local quorum nightly examples suites images order containers toxiproxy test test-all test-times check lint types layers branches format docs clean environment
 
 help: ## this list
 	@echo "make [target] [PYTHON=python3.12] [ARGS='options for pytest']"
@@ -76,6 +76,9 @@ nightly: $(INSTALLED)-test ## search for failures for a time, and compare with e
 
 examples: $(INSTALLED)-parallel ## fetch unmodified servers, and check their verdicts (ARGS="etcd serf --seed 2")
 	@$(VENV_PYTHON) docs/examples/run_servers.py $(ARGS)
+
+suites: $(INSTALLED)-run ## run tests of CPython and Go on Linux and in virtual time, and compare them (ARGS="go-net -k Timeout")
+	@$(VENV_PYTHON) -u tests/suites/compare.py $(ARGS)
 
 mutants: $(INSTALLED)-run ## hunt every planted bug in the simulator (ARGS="--jobs 4", or the names of some)
 	$(VENV_PYTHON) -m harness mutants $(ARGS)

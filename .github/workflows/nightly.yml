@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 120
     strategy:
       fail-fast: false
-      matrix: { stages: [containers, examples, nightly, seeds, local] }
+      matrix: { stages: [containers, examples, nightly, seeds, local, suites] }
     steps:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/machine
