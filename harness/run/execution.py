@@ -230,6 +230,9 @@ def _execute(
         raise BadInput(plan.campaign, "", str(error)) from None
     except HostError as error:
         blame_spares(cluster)
+        if directory is not None:
+            recorder.flush()
+            directory.write_log(log_lines(recorder.history))
         error.args = (names_in(header).in_error(str(error)),)
         raise error.as_bad_input(plan.campaign, backend) from None
     finally:

@@ -9,6 +9,7 @@ from typing import Any, Protocol
 from harness.backends.backend import Answer, Op
 from harness.backends.simulator.backend import SimulatorBackend
 from harness.backends.simulator.host import WALL_START_NS, Host, MakeNode, Mesh
+from harness.backends.simulator.lockstep.kernel.account import Account, joined
 from harness.backends.simulator.messages import text_label
 from harness.plan.plan import Plan
 from harness.plan.scheduling import Scheduling
@@ -22,6 +23,7 @@ class Supervised(Protocol):
 
     @property
     def is_stuck(self) -> bool: ...
+    def account(self) -> Account: ...
     def pause(self) -> None: ...
     def resume(self) -> None: ...
     def kill(self) -> None: ...
@@ -40,6 +42,7 @@ class LockstepHost(Host):
         self.crash: str | None = None
         """Why the node has ended by itself, if it has."""
         self.program: Supervised | None = None
+        self._account_at_crash = joined([])
         self._scheduling = Scheduling()
 
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
@@ -96,11 +99,20 @@ class LockstepHost(Host):
         if self.program is not None:
             self.program.resume()
 
+    def account(self) -> Account:
+        """Return what its programs are doing, or what they were doing when the node crashed."""
+        return self._account_at_crash if self.program is None else self.program.account()
+
+    def log_account(self) -> None:
+        for line in self.account().lines():
+            self._tell_at("log", self._loop.now, {"level": "harness", "text": line})
+
     def close_log(self) -> None:
         self.log.close()
 
     def crashed(self, why: str) -> None:
         """The node has ended by itself, or has broken its protocol.  It stays dead."""
+        self._account_at_crash = self.account()
         self.kill("keep")
         self.killed = False
         self.crash = why

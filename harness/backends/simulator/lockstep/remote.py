@@ -49,13 +49,17 @@ class LockstepRemote(Remote):
         log = self._log_of_set_up(host.number)
         if log and log[-1] == host.crash:
             log.pop()
-        self._fail(NotReady(f"node {host.number} {what}", log[-LOG_LINES_SHOWN:]))
+        host.log_account()
+        message = "; ".join([f"node {host.number} {what}", *host.account().clauses()])
+        self._fail(NotReady(message, log[-LOG_LINES_SHOWN:]))
 
     def _fail(self, error: Exception) -> NoReturn:
         if isinstance(error, Stuck):
             self._close_logs()
-            stuck = [host.number for host in self._hosts if host.program is not None and host.program.is_stuck]
-            place = f"on node {stuck[0]}, " if stuck else ""
+            stuck = [host for host in self._hosts if host.program is not None and host.program.is_stuck]
+            for host in stuck:
+                host.log_account()
+            place = f"on node {stuck[0].number}, " if stuck else ""
             error = CannotFollow(f"{place}{error}; use --backend local")
         elif isinstance(error, HostError) and not isinstance(error, NotReady):  # such as a wrong adapter
             error = NotReady(str(error))

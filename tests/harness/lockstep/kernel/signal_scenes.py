@@ -5,17 +5,22 @@ Each scene runs in a process of its own.  No result depends on how long a real m
 
 import ctypes
 import errno
+import fcntl
 import mmap
 import os
 import select
 import signal
+import socket
 import struct
+import tempfile
 import threading
 import time
+import warnings
 
 libc = ctypes.CDLL(None, use_errno=True)
 A_WHILE = 0.01
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
+SYS_FUTEX, SYS_PIDFD_OPEN, P_PIDFD = 202, 434, 3
 
 
 def mask_of(*numbers):
@@ -184,6 +189,63 @@ def lock_after(start_holder):
     return result
 
 
+def a_ready_descriptor_signals_its_owner():
+    near, far = socket.socketpair()
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGIO])
+    fcntl.fcntl(near, fcntl.F_SETOWN, os.getpid())
+    fcntl.fcntl(near, fcntl.F_SETFL, os.O_ASYNC)
+    done, tell = os.pipe()
+    in_child(rest, lambda: far.send(b"x"), lambda: os.read(done, 1))
+    yield signal.sigwait([signal.SIGIO]).name
+    os.write(tell, b"x")
+
+
+def the_end_of_its_holder_frees_the_lock_of_a_file():
+    for operation in (fcntl.F_SETLKW, fcntl.F_OFD_SETLKW):
+        yield read_under_a_lock(operation)
+
+
+def read_under_a_lock(operation):
+    locked, tell = os.pipe()
+    with tempfile.NamedTemporaryFile() as file:
+
+        def lock():
+            fd = os.open(file.name, os.O_RDWR)
+            for _ in range(2):  # its own lock is not in the way
+                fcntl.fcntl(fd, operation, struct.pack("h30x", fcntl.F_WRLCK))
+
+        in_child(lock, lambda: os.write(tell, b"x"), rest, lambda: os.pwrite(file.fileno(), b"last words", 0))
+        os.read(locked, 1)
+        lock()
+        return file.read()
+
+
+def one_futex_call_changes_a_second_word_and_wakes_its_waiter():
+    first, second = ctypes.c_int(0), ctypes.c_int(5)
+    wait, wake_op, add_minus_two_if_five = 128, 128 | 5, 1 << 28 | 0xFFE << 12 | 5
+    waiter = threading.Thread(target=libc.syscall, args=(SYS_FUTEX, ctypes.byref(second), wait, 5, None))
+    waiter.start()
+    rest()
+    libc.syscall(SYS_FUTEX, ctypes.byref(first), wake_op, 1, 1, ctypes.byref(second), add_minus_two_if_five)
+    waiter.join()
+    yield second.value
+
+
+def a_wait_for_any_child_ends_with_one_that_began_later():
+    first = in_child(signal.pause)
+    threading.Timer(A_WHILE, in_child).start()
+    yield os.wait()[0] != first
+    yield outcome(os.waitid, P_PIDFD, libc.syscall(SYS_PIDFD_OPEN, first, os.O_NONBLOCK), os.WEXITED)
+    os.kill(first, signal.SIGKILL)
+
+
+def outcome(call, *arguments):
+    try:
+        return call(*arguments)
+    except OSError as error:
+        return errno.errorcode[error.errno]
+
+
 def show(scene):
     try:
         print(scene.__name__, list(scene()), flush=True)
@@ -201,6 +263,11 @@ SCENES = (
     a_child_gets_the_signal_that_it_wants_at_its_parents_end,
     a_subreaper_waits_for_an_orphan,
     the_end_of_its_holder_frees_a_robust_mutex,
+    a_ready_descriptor_signals_its_owner,
+    the_end_of_its_holder_frees_the_lock_of_a_file,
+    one_futex_call_changes_a_second_word_and_wakes_its_waiter,
+    a_wait_for_any_child_ends_with_one_that_began_later,
 )
+warnings.simplefilter("ignore", DeprecationWarning)  # of a fork beside a thread
 for scene in SCENES:
     os.waitpid(in_child(lambda scene=scene: show(scene)), 0)

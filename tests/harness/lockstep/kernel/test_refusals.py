@@ -26,6 +26,8 @@ X32_GETPID = 0x40000000 + 39
         ("os.splice(0, os.pipe()[1], 1)", "blocks in the system call splice"),
         ("import ctypes; ctypes.CDLL(None).syscall(209, 0, 0, 0)", "uses Linux's native AIO"),
         (START_TIMER.format(clock="time.CLOCK_PROCESS_CPUTIME_ID"), "POSIX timer with a clock of processor time"),
+        ("import ctypes; ctypes.CDLL(None).syscall(202, 0, 6)", "uses a futex with priority inheritance"),
+        ("import ctypes; ctypes.CDLL(None).syscall(56, 0x8000, 0)", "uses clone for a sibling"),
         ("os.kill(os.getpid(), 19)", "uses the signal SIGSTOP"),
         (f"import ctypes; ctypes.CDLL(None).syscall({X32_GETPID})", "32-bit"),
     ],

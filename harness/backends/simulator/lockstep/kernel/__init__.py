@@ -3,7 +3,10 @@
     program.py     the entrance: runs one program until all its threads wait
     tree.py        its processes: lets one thread go, and notices its next call, a fork, an exec or an end
     scheduler.py   its time, and which threads are ready or wait
+    decisions/     which calls and flags are held, pass, are absent or are refused
     calls/         what each held call does
+    account.py     what its threads wait for, and which calls it has made
 
-To hold another call, add its number to `abi.Call`, and a function with `@handles` to a module of `calls/`.
+To hold another call, move its name to a held row of `decisions/by_call.py`, and add a function with `@handles` to a
+module of `calls/`.
 """

@@ -15,12 +15,15 @@ from types import MappingProxyType
 
 from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import MICROSECOND, MILLISECOND, name_of
-from harness.backends.simulator.lockstep.kernel.calls import HANDLERS, Handler
+from harness.backends.simulator.lockstep.kernel.account import Account, account_of
+from harness.backends.simulator.lockstep.kernel.calls import Handler
+from harness.backends.simulator.lockstep.kernel.calls.gate import all_handlers
 from harness.backends.simulator.lockstep.kernel.calls.signals import deliver_signals, send_signal
+from harness.backends.simulator.lockstep.kernel.filter import make_filter
 from harness.backends.simulator.lockstep.kernel.idle_loop import IdleLoop
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import UPTIME_NS, WAITS
-from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL, make_filter
+from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.spawn import Launch, spawn
 from harness.backends.simulator.lockstep.kernel.stalls import stall
 from harness.backends.simulator.lockstep.kernel.tree import Tree
@@ -68,12 +71,12 @@ class Program:
         self.held_calls = 0
         self.is_stuck = False
         self._loop, self._on_idle, self._on_exit = loop, on_idle, on_exit
-        self._handlers = {int(number): handler for number, handler in {**HANDLERS, **calls}.items()}
+        self._handlers = all_handlers(calls)
         self._is_paused = self._is_settling = self._is_dead = False
         self._wakeups: list[int] = []  # a heap with the times of our events in the loop
         self._rest_ns = REST_MIN_NS
         self._lines_logged = self._logging_turns = 0
-        self._tree = Tree(*spawn(launch, make_filter(self._handlers)), random)
+        self._tree = Tree(*spawn(launch, make_filter(frozenset(calls))), random)
         self._scheduler = self._tree.scheduler
         self._stall_share = 0.0
         self._idle_loop: IdleLoop | None = None
@@ -118,6 +121,10 @@ class Program:
         if self._is_dead or self._is_paused:
             return False
         return any(thread.until() for thread in self._scheduler.waiting if thread.until)
+
+    def account(self) -> Account:
+        """It also works after the program's end."""
+        return account_of(self._tree)
 
     def note_log(self, text: str) -> None:
         """In `on_idle`, call this with what the program has written to its log."""

@@ -1,47 +1,19 @@
-"""The filter that holds a program's calls, and the listener through which we answer them (seccomp_unotify(2))."""
+"""Installs the filter that holds a program's calls, and answers them through its listener (seccomp_unotify(2))."""
 
 from __future__ import annotations
 
 import ctypes
-import errno
 import os
 import struct
-from collections.abc import Iterable
 from contextlib import suppress
 from fcntl import ioctl
 
 from harness.backends.simulator.lockstep.kernel.abi import Call, system_call
+from harness.backends.simulator.lockstep.kernel.filter import AUDIT_ARCH_X86_64, FIRST_X32_CALL, INSTRUCTION
 from harness.backends.simulator.lockstep.kernel.watchdog import refuse
 
 KERNEL = -(1 << 20)
 """The answer that lets the kernel do the call.  Any other answer is the call's result, or minus its errno."""
-
-ABSENT = (Call.RSEQ, Call.IO_SETUP, Call.IO_URING_SETUP, Call.CLONE3, Call.FUTEX_WAITV)
-"""These fail as on an older kernel.  Libraries then use calls that we can follow."""
-
-AUDIT_ARCH_X86_64 = 0xC000003E
-FIRST_X32_CALL = 0x40000000
-
-# Classic BPF.  A jump says how many instructions to skip if its test is true, and how many if not.
-INSTRUCTION = struct.Struct("<HBBI")
-LOAD, JUMP_IF_EQUAL, JUMP_IF_AT_LEAST, RETURN = 0x20, 0x15, 0x35, 0x06
-NUMBER_AT, ARCHITECTURE_AT, THIRD_ARGUMENT_AT, FOURTH_ARGUMENT_AT = 0, 4, 32, 40
-ALLOW, HOLD, FAIL = 0x7FFF0000, 0x7FC00000, 0x00050000
-
-GO_NETPOLL_EVENTS = 128
-PASS_GO_NETPOLL = (
-    (JUMP_IF_EQUAL, 0, 6, Call.EPOLL_PWAIT),
-    (LOAD, 0, 0, THIRD_ARGUMENT_AT),
-    (JUMP_IF_EQUAL, 0, 3, GO_NETPOLL_EVENTS),
-    (LOAD, 0, 0, FOURTH_ARGUMENT_AT),
-    (JUMP_IF_EQUAL, 0, 1, 0),
-    (RETURN, 0, 0, ALLOW),
-    (RETURN, 0, 0, HOLD),
-)
-"""Go polls with the timeout 0 before each wait.  That cannot block, and is not held, for speed.
-
-Other event loops may spin on such a poll.  Their calls are held, so that time passes meanwhile.
-"""
 
 PR_SET_NO_NEW_PRIVS = 38
 SET_MODE_FILTER = 1
@@ -56,24 +28,6 @@ NEW_FD = struct.Struct("<QIIII")  # id, flags, our descriptor, theirs, its flags
 ID = struct.Struct("<Q")
 CONTINUE = SET_FD = SYNC_WAKE_UP = 1
 EMPTY_NOTICE = bytes(NOTICE.size)
-
-
-def make_filter(held: Iterable[int]) -> bytes:
-    """Calls of another architecture have other numbers.  They are all held, so that they can be refused."""
-    rows = [
-        (LOAD, 0, 0, ARCHITECTURE_AT),
-        (JUMP_IF_EQUAL, 1, 0, AUDIT_ARCH_X86_64),
-        (RETURN, 0, 0, HOLD),
-        (LOAD, 0, 0, NUMBER_AT),
-        (JUMP_IF_AT_LEAST, 0, 1, FIRST_X32_CALL),
-        (RETURN, 0, 0, HOLD),
-        *PASS_GO_NETPOLL,
-    ]
-    actions = dict.fromkeys(sorted(held), HOLD) | dict.fromkeys(ABSENT, FAIL | errno.ENOSYS)
-    for number, action in actions.items():
-        rows += [(JUMP_IF_EQUAL, 0, 1, number), (RETURN, 0, 0, action)]
-    rows.append((RETURN, 0, 0, ALLOW))
-    return b"".join(INSTRUCTION.pack(*row) for row in rows)
 
 
 def install_filter(code: bytes) -> int:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 import select
 import signal
+from collections import deque
 from contextlib import suppress
 from random import Random
 
@@ -23,12 +24,14 @@ from harness.backends.simulator.lockstep.kernel.watchdog import LOOK_EVERY_MS, S
 
 CLONE_VFORK, CLONE_THREAD = 0x4000, 0x10000
 THREADS_MAX, PROCESSES_MAX = 2000, 128
+LAST_CALLS_MAX = 50
 
 
 class Tree:
     """`ending` says how the first process has ended.  `signalled` has the processes that may have a new signal.
 
-    `signalfd_signals` is the union of the masks of all signalfds that the program has made.
+    `signalfd_signals` is the union of the masks of all signalfds that the program has made.  `has_io_signals` says
+    whether it has asked for signals such as SIGIO.  `absent_calls` and `last_calls` are for `account.py`.
     """
 
     def __init__(self, pid: int, listener: int, random: Random) -> None:
@@ -39,6 +42,9 @@ class Tree:
         self.threads: dict[int, Thread] = {}
         self.signalled: dict[Process, None] = {}
         self.signalfd_signals = 0
+        self.has_io_signals = False
+        self.absent_calls: dict[str, None] = {}
+        self.last_calls: deque[tuple[int, int, tuple[int, ...], int]] = deque(maxlen=LAST_CALLS_MAX)
         self.ending: str | None = None
         self._first_pid = pid
         self._poller = select.poll()
@@ -164,6 +170,7 @@ class Tree:
         thread.on_wall_clock = False
         thread.masked_signals = 0
         thread.process.held_calls += 1
+        self.last_calls.append((thread.tid, thread.number, thread.arguments, answer))
         self.scheduler.show_time_in(thread.process.memory)
         self.listener.answer(notice, answer)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
+from harness.backends.simulator.lockstep.kernel.account import Account, joined
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
 from harness.plan.scheduling import Scheduling
 
@@ -35,6 +36,7 @@ class Server:
         self._environment = environment
         self._ids = ids
         self._on_end = on_end
+        self._of_ended_programs: list[Account] = []
         self._is_paused = False
         self._is_dead = False
         self._wall_offset_ns = 0
@@ -44,6 +46,9 @@ class Server:
     @property
     def is_stuck(self) -> bool:
         return any(program.supervised.is_stuck for program in self.programs)
+
+    def account(self) -> Account:
+        return joined([*self._of_ended_programs, *(program.supervised.account() for program in self.programs)])
 
     def start(self) -> None:
         """Start the next step, or else the commands."""
@@ -69,6 +74,7 @@ class Server:
             return
         program.kill()
         self.programs.remove(program)
+        self._of_ended_programs.append(program.supervised.account())
         if self._is_terminated:  # an exit code after SIGTERM is no failure
             if not self.programs:
                 self._on_end(how)

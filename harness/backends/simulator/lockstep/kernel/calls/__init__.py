@@ -3,6 +3,7 @@
 from harness.backends.simulator.lockstep.kernel.calls import (
     facts,
     futexes,
+    locks,
     polls,
     posix_timers,
     processes,
@@ -19,6 +20,7 @@ __all__ = [
     "Handler",
     "facts",
     "futexes",
+    "locks",
     "polls",
     "posix_timers",
     "processes",

@@ -6,6 +6,7 @@ import errno
 import struct
 
 from harness.backends.simulator.lockstep.kernel.abi import (
+    INT,
     LONG,
     MICROSECOND,
     MILLISECOND,
@@ -106,6 +107,13 @@ def sched_getaffinity(tree: Tree, thread: Thread) -> int:
         return -errno.EINVAL
     thread.process.memory.write(mask_at, LONG.pack((1 << PROCESSORS) - 1))
     return LONG.size
+
+
+@handles(Call.GETCPU)
+def getcpu(tree: Tree, thread: Thread) -> int:
+    for address in filter(None, thread.arguments[:2]):  # of the processor's number, and of its NUMA node's
+        thread.process.memory.write(address, INT.pack(0))
+    return 0
 
 
 @handles(Call.SCHED_SETAFFINITY)

@@ -8,6 +8,7 @@ we end the wait for that.  Its thread cannot tell this from a wait that came too
 from __future__ import annotations
 
 import errno
+import operator
 from collections.abc import Hashable
 from functools import partial
 from typing import NamedTuple
@@ -17,18 +18,21 @@ from harness.backends.simulator.lockstep.kernel.abi import (
     INT,
     Call,
     as_int,
+    failure,
 )
 from harness.backends.simulator.lockstep.kernel.calls.table import handles
 from harness.backends.simulator.lockstep.kernel.process import Process, Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import SLACK_NS
 from harness.backends.simulator.lockstep.kernel.tree import Tree
-from harness.backends.simulator.lockstep.kernel.watchdog import refuse
 
 WAIT, WAKE, REQUEUE, CMP_REQUEUE, WAIT_BITSET, WAKE_BITSET = 0, 1, 3, 4, 9, 10
 PRIVATE, ON_WALL_CLOCK = 128, 256
 OPERATION_BITS = PRIVATE - 1
 ANY_BIT = -1
 WAKE_OP = 5
+CHANGES = (lambda old, operand: operand, operator.add, operator.or_, lambda old, operand: old & ~operand, operator.xor)
+COMPARISONS = (operator.eq, operator.ne, operator.lt, operator.le, operator.gt, operator.ge)
+"""Both are in the order of their numbers in FUTEX_WAKE_OP."""
 
 
 class SharedWord(NamedTuple):
@@ -68,13 +72,30 @@ def futex(tree: Tree, thread: Thread) -> int:
         if operation == CMP_REQUEUE and not _holds(process, address, third_value):
             return -errno.EAGAIN
         woken = waiters[:]  # in place of moving them: each waiter must expect a wake without a reason
-    elif operation == WAKE_OP:
-        raise refuse("the futex operation FUTEX_WAKE_OP")
     else:
-        raise refuse("a futex with priority inheritance")
+        second_waiters = _change_second_word(tree, thread)
+        woken = waiters[: max(as_int(value), 1)]
+        woken += [waiter for waiter in second_waiters if waiter not in woken][: max(as_int(timeout_at), 1)]
     for waiter in woken:
         scheduler.wake(waiter, 0)
     return len(woken)
+
+
+def _change_second_word(tree: Tree, thread: Thread) -> list[Thread]:
+    """Do the arithmetic of FUTEX_WAKE_OP.  Return the waiters of that word, if its old value passes the comparison."""
+    _, flags, _, _, address, code = thread.arguments
+    shifts, change, comparison = code >> 31 & 1, code >> 28 & 7, code >> 24 & 15
+    operand, compared = (as_int(code << unused) >> 20 for unused in (8, 20))  # twelve bits each, with a sign
+    if change >= len(CHANGES) or comparison >= len(COMPARISONS):
+        raise failure(errno.EINVAL)
+    if shifts:
+        operand = 1 << (operand & 31)
+    process = thread.process
+    (old,) = INT.unpack(process.memory.read(address, INT.size))
+    process.memory.write(address, INT.pack(as_int(CHANGES[change](old, operand))))
+    if not COMPARISONS[comparison](old, compared):
+        return []
+    return tree.scheduler.futexes.get((process, address) if flags & PRIVATE else _shared_key(process, address), [])
 
 
 def wake_joiners(tree: Tree, process: Process) -> None:

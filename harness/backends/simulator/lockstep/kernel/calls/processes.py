@@ -14,7 +14,7 @@ from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import CLONE_THREAD, CLONE_VFORK, Tree
 from harness.backends.simulator.lockstep.kernel.watchdog import refuse
 
-CLONE_FILES, CLONE_PARENT, CLONE_NEWPID = 0x400, 0x8000, 0x20000000
+CLONE_VM, CLONE_FILES = 0x100, 0x400
 
 
 @handles(Call.ARCH_PRCTL, Call.GETTID, Call.RT_SIGPROCMASK, Call.SET_ROBUST_LIST)
@@ -30,9 +30,13 @@ def clone(tree: Tree, thread: Thread) -> int:
         flags = thread.arguments[0]
     elif thread.number == Call.VFORK:
         flags = CLONE_VFORK
-    shares_descriptors, is_thread = bool(flags & CLONE_FILES), bool(flags & CLONE_THREAD)
-    if flags & (CLONE_PARENT | CLONE_NEWPID) or shares_descriptors != is_thread:
-        raise refuse(f"clone with the flags {flags:#x}")
+    is_thread = bool(flags & CLONE_THREAD)
+    if is_thread and not flags & CLONE_FILES:
+        raise refuse("clone for a thread with descriptors of its own")
+    if not is_thread and flags & CLONE_FILES:
+        raise refuse("clone for a process that shares its parent's descriptors")
+    if not is_thread and flags & CLONE_VM and not flags & CLONE_VFORK:
+        raise refuse("clone for a process that shares its parent's memory")
     tree.run_clone(thread, flags)
     return WAITS
 
@@ -75,6 +79,8 @@ def wait4(tree: Tree, thread: Thread) -> int:
 def waitid(tree: Tree, thread: Thread) -> int:
     kind, which, _, options = map(as_int, thread.arguments[:4])
     if kind == P_PIDFD:
+        if not os.get_blocking(thread.process.descriptor(which).fd):
+            return KERNEL
         kind, which = os.P_PID, procfs.pid_behind(thread.process.pid, which)
     return _wait_for_child(tree, thread, kind, which, options)
 
@@ -94,14 +100,6 @@ def _wait_for_child(tree: Tree, thread: Thread, kind: int, which: int, options: 
 
     if not children or one_has_ended():
         return KERNEL
-    return tree.scheduler.wait(thread, until=one_has_ended)
-
-
-@handles(Call.IO_SUBMIT)
-def io_submit(tree: Tree, thread: Thread) -> int:
-    raise refuse("Linux's native AIO (io_submit) without a fallback")
-
-
-@handles(Call.PTRACE)
-def ptrace(tree: Tree, thread: Thread) -> int:
-    raise refuse("ptrace")
+    family = thread.process.children
+    youngest = family[-1]  # another thread may start a child, and a subreaper may adopt one
+    return tree.scheduler.wait(thread, until=lambda: one_has_ended() or family[-1:] != [youngest])

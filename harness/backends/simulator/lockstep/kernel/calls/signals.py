@@ -19,7 +19,7 @@ from harness.backends.simulator.lockstep.kernel.abi import (
     Call,
     as_int,
 )
-from harness.backends.simulator.lockstep.kernel.calls.table import handles, never_restarted
+from harness.backends.simulator.lockstep.kernel.calls.table import handles, handles_operations, never_restarted
 from harness.backends.simulator.lockstep.kernel.process import Process, Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import WAITS
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
@@ -40,6 +40,8 @@ def deliver_signals(tree: Tree) -> None:
         del tree.signalled[process]
         if _deliver_to(tree, process):
             staying[process] = None
+    if tree.has_io_signals:
+        staying |= {process: None for process in tree.processes if not process.has_ended}
     tree.signalled = staying
 
 
@@ -145,6 +147,15 @@ def tgkill(tree: Tree, thread: Thread) -> int:
     if target is None:
         return -errno.ESRCH
     tree.signalled[target.process] = None
+    return KERNEL
+
+
+@handles(Call.MQ_NOTIFY)
+@handles_operations("F_SETOWN", "F_SETOWN_EX", "F_SETLEASE", "F_NOTIFY", "FIOSETOWN", "SIOCSPGRP")
+def ask_for_io_signals(tree: Tree, thread: Thread) -> int:
+    """The kernel sends a signal such as SIGIO without any call that we see.  So from now on we always look."""
+    tree.has_io_signals = True
+    tree.signalled[thread.process] = None
     return KERNEL
 
 

@@ -1,4 +1,4 @@
-"""The table of the held calls.
+"""The handlers of the held calls.
 
 A handler gets a thread that stands in its call, and returns one of these:
 
@@ -21,11 +21,21 @@ from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 Handler = Callable[[Tree, Thread], int]
 HANDLERS: dict[int, Handler] = {}
+OPERATION_HANDLERS: dict[str, Handler] = {}
+"""For the held operations of calls that otherwise pass, by their names in `decisions.by_flag`."""
 
 
 def handles(*calls: Call) -> Callable[[Handler], Handler]:
     def register(handler: Handler) -> Handler:
         HANDLERS.update(dict.fromkeys(calls, handler))
+        return handler
+
+    return register
+
+
+def handles_operations(*names: str) -> Callable[[Handler], Handler]:
+    def register(handler: Handler) -> Handler:
+        OPERATION_HANDLERS.update(dict.fromkeys(names, handler))
         return handler
 
     return register

@@ -1,0 +1,64 @@
+"""Carries out the tables of `decisions/` for a held call, before its handler sees it."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping
+from functools import partial
+
+from harness.backends.simulator.lockstep.kernel.abi import name_of
+from harness.backends.simulator.lockstep.kernel.calls.table import HANDLERS, OPERATION_HANDLERS, Handler
+from harness.backends.simulator.lockstep.kernel.decisions.by_call import BY_CALL, UNKNOWN
+from harness.backends.simulator.lockstep.kernel.decisions.by_flag import BY_FLAG
+from harness.backends.simulator.lockstep.kernel.decisions.rows import Flags, Operations, Row, Way
+from harness.backends.simulator.lockstep.kernel.process import Thread
+from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
+from harness.backends.simulator.lockstep.kernel.tree import Tree
+from harness.backends.simulator.lockstep.kernel.watchdog import refuse
+
+ABSENT_CALLS_MAX = 100
+
+
+def all_handlers(of_the_machine: Mapping[int, Handler]) -> dict[int, Handler]:
+    """Return a handler for each number.  Those of the machine replace ours."""
+    handlers: dict[int, Handler] = defaultdict(lambda: _without_handler)
+    for number, handler in {**HANDLERS, **of_the_machine}.items():
+        handlers[int(number)] = handler
+    for number, table in BY_FLAG.items():
+        handler = handlers.get(number, _let_pass)
+        if isinstance(table, Flags):
+            handlers[int(number)] = partial(_check_flags, table, handler)
+        else:
+            handlers[int(number)] = partial(_check_operation, table, handler)
+    return handlers
+
+
+def _let_pass(tree: Tree, thread: Thread) -> int:
+    return KERNEL
+
+
+def _without_handler(tree: Tree, thread: Thread) -> int:
+    return _turn_down(tree, BY_CALL.get(thread.number, UNKNOWN), name_of(thread.number))
+
+
+def _check_flags(table: Flags, handler: Handler, tree: Tree, thread: Thread) -> int:
+    flag = table.obstacle_in(thread.arguments)
+    if flag is None:
+        return handler(tree, thread)
+    return _turn_down(tree, flag.row, f"{name_of(thread.number)}({flag.name})")
+
+
+def _check_operation(table: Operations, handler: Handler, tree: Tree, thread: Thread) -> int:
+    name, row = table.choice_in(thread.arguments)
+    if row.is_obstacle:
+        return _turn_down(tree, row, f"{name_of(thread.number)}({name})")
+    return OPERATION_HANDLERS.get(name, handler)(tree, thread)
+
+
+def _turn_down(tree: Tree, row: Row, name: str) -> int:
+    if row.way is Way.REFUSED:
+        raise refuse(row.why)
+    assert row.way is Way.ABSENT, f"{name} has no handler"
+    if len(tree.absent_calls) < ABSENT_CALLS_MAX:
+        tree.absent_calls[name] = None
+    return -row.error
