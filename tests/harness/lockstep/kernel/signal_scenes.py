@@ -8,6 +8,7 @@ import errno
 import fcntl
 import mmap
 import os
+import resource
 import select
 import signal
 import socket
@@ -150,6 +151,8 @@ def last_words_of_an_orphan(number):
 
     def orphan():
         signal.signal(signal.SIGUSR1, lambda *_: (os.write(say, b"told"), os._exit(0)))
+        signal.signal(signal.SIGQUIT, signal.SIG_DFL)  # a shell ignores it for a job in the background
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         libc.prctl(PR_SET_PDEATHSIG, number)
         os.write(tell, b"x")
         time.sleep(30)
