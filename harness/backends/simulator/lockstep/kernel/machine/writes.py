@@ -27,6 +27,7 @@ from harness.backends.simulator.lockstep.kernel.tree import Tree
 Watcher = Callable[[Tree, Thread], int | None]
 """A handler that returns None if the call shall go on as usual."""
 
+WRITES: tuple[int, ...] = (Call.WRITE, Call.WRITEV, Call.PWRITE64, Call.PWRITEV, Call.PWRITEV2)
 AT_POSITION = (1 << 64) - 1
 """The offset -1 of `pwritev2`."""
 RWF_DSYNC, RWF_SYNC, RWF_APPEND, RWF_NOAPPEND = 2, 4, 0x10, 0x20
@@ -37,11 +38,11 @@ WRITE_BYTES_MAX = 0x7FFFF000
 
 
 class Copy(NamedTuple):
-    """Which arguments of a call that copies have the target's descriptor, the address of its offset, and the count."""
+    """Which arguments of a call that copies have the target's descriptor, the address of its offset, and the length."""
 
     target: int
     offset_at: int | None
-    count: int
+    length: int
 
 
 COPIES: dict[int, Copy] = {
@@ -57,12 +58,10 @@ class Writes:
         self._syncs = syncs
         self.watchers: dict[int, Watcher] = {Call.FALLOCATE: self._fallocate}
         if disk.follows_changes:
-            self.watchers |= {
-                **dict.fromkeys((Call.WRITE, Call.WRITEV, Call.PWRITE64, Call.PWRITEV, Call.PWRITEV2), self._write),
-                **dict.fromkeys(COPIES, self._copy),
-                Call.FTRUNCATE: self._ftruncate,
-                Call.MMAP: self._mmap,
-            }
+            self.watchers.update(dict.fromkeys(WRITES, self._write))
+            self.watchers.update(dict.fromkeys(COPIES, self._copy))
+            self.watchers[Call.FTRUNCATE] = self._ftruncate
+            self.watchers[Call.MMAP] = self._mmap
 
     def _writable(self, thread: Thread, number: int) -> OpenFile | None:
         file = file_behind(self._disk, thread, number)
@@ -108,7 +107,7 @@ class Writes:
             (offset,) = LONG.unpack(thread.process.memory.read(thread.arguments[copy.offset_at], LONG.size))
         else:
             offset = os.lseek(file.descriptor, 0, os.SEEK_CUR)
-        length = min(thread.arguments[copy.count], WRITE_BYTES_MAX)
+        length = min(thread.arguments[copy.length], WRITE_BYTES_MAX)
         if not length or not 0 <= offset < ALL_BYTES:
             return None
         syncs = bool(_flags_of(file.descriptor) & os.O_DSYNC)
