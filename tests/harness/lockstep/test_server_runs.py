@@ -95,6 +95,11 @@ def test_a_users_own_fault_can_take_the_power(tmp_path, way, validity):
     assert run_tiny(tmp_path, way, own_fault).verdict.validity == validity
 
 
+def test_a_late_server_that_is_in_a_sync_waits_for_the_disk(tmp_path):
+    with pytest.raises(BadInput, match=r"waiting for the disk \(fdatasync\)"):
+        run_tiny(tmp_path, "only-syncs", start_s=1)
+
+
 def test_a_server_that_ends_at_its_start_is_bad_input_with_its_last_words(tmp_path):
     with pytest.raises(BadInput, match="does not start: exit code 1: the port is on fire"):
         run_tiny(tmp_path, "ends")

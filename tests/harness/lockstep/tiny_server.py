@@ -59,6 +59,8 @@ def hear():
                 add(element)
 
 
+while way == "only-syncs":
+    sync()
 if way == "ends":
     sys.exit("the port is on fire")
 seen = {"name": socket.gethostname(), "user": os.getuid(), "stat": Path("/proc/self/stat").read_text()}

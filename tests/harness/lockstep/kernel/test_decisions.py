@@ -1,5 +1,6 @@
 """The tables of calls and flags, compared with the handlers, with the filter, and with what a program sees."""
 
+import mmap
 import re
 from pathlib import Path
 
@@ -64,6 +65,14 @@ def test_exactly_the_held_calls_and_operations_have_handlers():
     of_passing_calls = [table for number, table in BY_FLAG.items() if BY_CALL[number].way in PASSING]
     held = {name for table in of_passing_calls for name, row in table.choices.values() if row.way is Way.HELD}
     assert OPERATION_HANDLERS.keys() == held
+
+
+def test_a_disk_holds_only_shared_maps():
+    code = bpf.make_filter(frozenset({Call.MMAP}))
+    actions = [
+        action_of(code, Call.MMAP, (0, 4096, 3, flags, 3, 0))[0] for flags in (mmap.MAP_SHARED, mmap.MAP_PRIVATE)
+    ]
+    assert actions == [bpf.HOLD, bpf.ALLOW]
 
 
 def test_the_filter_does_what_the_table_of_calls_says_in_few_steps():

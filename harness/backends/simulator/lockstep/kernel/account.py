@@ -27,7 +27,6 @@ CALLS_BY_GOAL = {
     "a child": (Call.WAIT4, Call.WAITID),
     "a signal": (Call.PAUSE, Call.RT_SIGSUSPEND, Call.RT_SIGTIMEDWAIT),
     "the lock of a file": (Call.FLOCK, Call.FCNTL),
-    "the disk": (Call.FSYNC, Call.FDATASYNC, Call.SYNC, Call.SYNCFS, Call.MSYNC),
 }  # fmt: skip
 GOALS: dict[int, str] = {call: goal for goal, calls in CALLS_BY_GOAL.items() for call in calls}
 KINDS = {Kind.PIPE: "a pipe", Kind.SOCKET: "a socket"}
@@ -99,6 +98,8 @@ def _doing(tree: Tree, thread: Thread) -> str:
         return "waiting for a child (vfork)"
     if thread.number == Call.TUXCALL:
         return "busy reading the clock"
+    if thread.is_in_sync:
+        return f"waiting for the disk ({name_of(thread.number)})"
     if thread not in tree.scheduler.waiting:
         return "busy"
     kind = thread.watched[0].kind if thread.watched else Kind.OTHER

@@ -7,6 +7,7 @@ An absent or refused call is held too, so that we learn of it.
 from __future__ import annotations
 
 import errno
+import mmap
 import struct
 from collections.abc import Mapping
 from functools import cache
@@ -51,6 +52,8 @@ def make_filter(of_the_machine: frozenset[int]) -> bytes:
     """
     by_number = {number: _code_for(number) for number in BY_CALL} | dict.fromkeys(of_the_machine, HOLD)
     by_number[Call.EPOLL_PWAIT] = _pass_go_netpoll()
+    if Call.MMAP in of_the_machine:
+        by_number[Call.MMAP] = _hold_shared_maps()
     search = (Instruction(LOAD, NUMBER_AT), *_switch(by_number))
     code = (Instruction(LOAD, ARCHITECTURE_AT), *_branch(JUMP_IF_EQUAL, AUDIT_ARCH_X86_64, search, HOLD))
     return b"".join(INSTRUCTION.pack(operation, true, false, operand) for operation, operand, true, false in code)
@@ -77,6 +80,11 @@ def _pass_go_netpoll() -> Code:
     """
     by_timeout = (_load(3), *_branch(JUMP_IF_EQUAL, 0, ALLOW, HOLD))
     return (_load(2), *_branch(JUMP_IF_EQUAL, GO_NETPOLL_EVENTS, by_timeout, HOLD))
+
+
+def _hold_shared_maps() -> Code:
+    """Only a shared map can change a file.  Allocators make many private ones."""
+    return (_load(3), *_branch(JUMP_IF_ANY_BIT, mmap.MAP_SHARED, HOLD, _code_for(Call.MMAP)))
 
 
 def _load(place: int) -> Instruction:

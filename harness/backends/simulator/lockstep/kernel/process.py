@@ -139,6 +139,7 @@ class Thread:
         "deadline",
         "futex",
         "interrupted",
+        "is_in_sync",
         "masked_signals",
         "notice",
         "number",
@@ -163,6 +164,7 @@ class Thread:
         self.timed_out: int | None = None
         self.until: Condition | None = None
         self.interrupted: Callable[[], int] | None = None
+        self.is_in_sync = False  # it is then neither ready nor among those that wait
         self.watched: tuple[Descriptor, ...] = ()
         self.awaited_signals = 0
         self.masked_signals = 0  # by the mask of its call, which the kernel does not know while the call is held

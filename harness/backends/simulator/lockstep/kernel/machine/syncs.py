@@ -46,9 +46,10 @@ class Syncs:
 
         def end() -> None:
             if tree.threads.get(thread.tid) is thread:
-                thread.answer = answer
+                thread.answer, thread.is_in_sync = answer, False
                 tree.scheduler.ready.append(thread)
 
+        thread.is_in_sync = True
         self._after(span_ns, end)
         return WAITS
 
