@@ -116,6 +116,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
         "log_groups",
         "spares_disks",
         "quick_set_up",
+        "scheduling",
         "kill_loses",
         "may_fill_machine",
         "takes",

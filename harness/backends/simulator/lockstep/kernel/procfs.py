@@ -64,12 +64,6 @@ def status_of(pid: int, tid: int) -> Status:
     return Status(state, for_thread | for_process, blocked, caught, int(parent))
 
 
-def takes(pid: int, number: int) -> bool:
-    """Whether the process has a handler for the signal, or has blocked it to wait for it."""
-    masks = re.findall(r"^Sig(?:Blk|Cgt):\s+(\w+)", _read(f"/proc/{pid}/status"), re.MULTILINE)
-    return any(int(mask, 16) & signal_bit(number) for mask in masks)
-
-
 def await_state(pid: int, tid: int, states: tuple[str, ...]) -> Status:
     """Wait while the kernel does a short piece of work for a thread, such as its exit.  Raises TimeoutError."""
     for look in range(int(PATIENCE_S / LOOK_EVERY_S)):

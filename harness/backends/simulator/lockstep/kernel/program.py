@@ -149,7 +149,9 @@ class Program:
         if self._is_dead:
             return
         for process in reversed(self._tree.processes[:]):
-            is_wrapper = process.parent is None and process.children and not procfs.takes(process.pid, signal.SIGTERM)
+            status = procfs.status_of(process.pid, process.pid)
+            takes_it = (status.blocked | status.caught) & procfs.signal_bit(signal.SIGTERM)
+            is_wrapper = process.parent is None and process.children and not takes_it
             if not (process.has_ended or is_wrapper):
                 send_signal(self._tree, process, signal.SIGTERM)
         self.settle()

@@ -29,6 +29,7 @@ from harness.backends.simulator.host import Host, MakeNode, SansIO
 from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
 from harness.backends.simulator.lockstep.kernel.isolation import allow_descriptors
 from harness.backends.simulator.lockstep.kernel.machine.facts import name_hosts
+from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTimes
 from harness.backends.simulator.lockstep.servers.clients import ClientProcess
 from harness.backends.simulator.lockstep.servers.disk import Directory
 from harness.backends.simulator.lockstep.servers.network import Interface
@@ -79,7 +80,8 @@ class ServerHost(LockstepHost):
             stream(self._seed, "network stack", number),
             transmit=partial(self._transmit, number),
         )
-        self._machine = Machine(self._loop, self._place, self._interface, self.disk, self.log, self._random)
+        file_times = FileTimes(self._place.data)
+        self._machine = Machine(self._loop, self._place, self._interface, self.disk, file_times, self.log, self._random)
 
     def boot(self) -> None:
         self.paused = self.killed = False

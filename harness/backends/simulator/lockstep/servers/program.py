@@ -12,6 +12,7 @@ from typing import NamedTuple
 from harness.backends.lookups import search_path
 from harness.backends.simulator.lockstep.environment import environment_in
 from harness.backends.simulator.lockstep.kernel.machine.facts import Facts
+from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileFacts, FileTimes
 from harness.backends.simulator.lockstep.kernel.machine.files import with_disk
 from harness.backends.simulator.lockstep.kernel.machine.sockets import Sockets
 from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
@@ -34,12 +35,13 @@ class Machine(NamedTuple):
     place: Host
     network: Interface
     disk: Directory
+    file_times: FileTimes
     log: Log
     random: Random
 
 
 class NodeProgram:
-    """`channel` is a descriptor that the program inherits.  `ids` are its user and group."""
+    """`channel` is the descriptor that a process of clients inherits.  `ids` are its user and group."""
 
     def __init__(
         self,
@@ -57,7 +59,9 @@ class NodeProgram:
         self._machine = machine
         self._is_dead = False
         self._sockets = Sockets(machine.network.pairs, self.wires)
-        facts = Facts(machine.place.name)
+        facts = Facts(machine.place.name).calls
+        if channel is None:  # clients keep no files, and Python's imports would make thousands of these calls
+            facts |= FileFacts(machine.file_times, ids).calls
         self._output, their_output = os.pipe()
         os.set_blocking(self._output, False)
         self.wires.watch(self._output, self._log_output)
@@ -77,7 +81,7 @@ class NodeProgram:
                 Random(machine.random.getrandbits(64)),
                 on_idle=self._collect,
                 on_exit=on_exit,
-                calls=self._sockets.calls(with_disk(facts.calls, machine.disk, self._after)),
+                calls=self._sockets.calls(with_disk(facts, machine.disk, self._after)),
             )
         finally:
             os.close(nothing)

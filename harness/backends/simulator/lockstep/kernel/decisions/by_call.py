@@ -97,7 +97,7 @@ ROWS = (
     on_a_machine("They may concern a simulated socket.", "ioctl preadv2"),
     # Files
     on_a_machine("They make data durable, or would take real memory.", "fsync fdatasync sync syncfs msync fallocate"),
-    on_a_machine("Some files of /proc are made up, and the disk notes a new name.", "open openat"),
+    on_a_machine("Some files of /proc and /sys are made up, and the disk notes a new name.", "open openat"),
     on_a_machine(
         "If the run can lose power, the disk notes each change of a content.  Some also serve sockets.",
         "pwrite64 pwritev pwritev2 sendfile splice copy_file_range truncate ftruncate mmap",
@@ -107,10 +107,13 @@ ROWS = (
         """creat openat2 mkdir mkdirat rmdir link linkat symlink symlinkat unlink unlinkat rename renameat
         renameat2""",
     ),
+    on_a_machine(
+        "A server gets no real times, devices or free space.", "stat fstat lstat newfstatat statx statfs fstatfs"
+    ),
     passes(
         "They only look, and a file never blocks for long.",
-        """pread64 preadv lseek stat fstat lstat newfstatat statx statfs fstatfs access faccessat faccessat2 getdents
-        getdents64 readlink readlinkat getxattr lgetxattr fgetxattr listxattr llistxattr flistxattr""",
+        """pread64 preadv lseek access faccessat faccessat2 getdents getdents64 readlink readlinkat
+        getxattr lgetxattr fgetxattr listxattr llistxattr flistxattr""",
     ),
     passes("It promises nothing durable.", "sync_file_range"),
     passes("They serve to make FIFOs and devices, which hold no data.", "mknod mknodat"),

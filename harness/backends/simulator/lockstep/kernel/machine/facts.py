@@ -1,20 +1,23 @@
 """What a server asks about its machine and itself: names, and figures of memory and processor time.
 
 Servers put such figures into their answers, as Redis does in INFO.  Real ones differ in each run, and so would the
-lengths of those answers.  So a program that opens such a file of /proc gets a copy with fixed figures.
+lengths of those answers.  So a program that opens such a file of /proc or /sys gets a copy with fixed figures.
 """
 
 from __future__ import annotations
 
+import errno
 import os
 import re
 from collections.abc import Mapping
 from pathlib import Path
+from uuid import UUID
 
 from harness.backends.simulator.lockstep.kernel import isolation
 from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.calls import Handler
 from harness.backends.simulator.lockstep.kernel.calls.facts import MEMORY_BYTES, PROCESSORS
+from harness.backends.simulator.lockstep.kernel.machine.file_facts import DEVICE_MINOR
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
@@ -26,10 +29,18 @@ PATH_BYTES_MAX = 64
 RESIDENT_PAGES = 8192
 _MEMORY_KIB = MEMORY_BYTES >> 10
 _IDLE = "0 0 0 0 0 0 0 0 0 0"
+MOUNTS = f"/dev/root / ext4 rw 0 0\ntmpfs {isolation.DIRECTORY} tmpfs rw 0 0\n"
+MOUNT_INFO = f"1 1 0:1 / / rw - ext4 /dev/root rw\n2 1 0:{DEVICE_MINOR} / {isolation.DIRECTORY} rw - tmpfs tmpfs rw\n"
+IO_COUNTS = ("rchar", "wchar", "syscr", "syscw", "read_bytes", "write_bytes", "cancelled_write_bytes")
 OF_THE_MACHINE = {
     "/proc/loadavg": "0.00 0.00 0.00 1/1 1\n",
     # Without the flag constant_tsc, a program does not take the cycle counter for a clock.
     "/proc/cpuinfo": "processor\t: 0\nmodel name\t: virtual\ncpu MHz\t\t: 2000.000\nflags\t\t: fpu sse sse2\n\n",
+    **{f"/sys/devices/system/cpu/{name}": f"0-{PROCESSORS - 1}\n" for name in ("online", "possible", "present")},
+    "/proc/sys/kernel/random/boot_id": f"{UUID(int=0)}\n",
+    "/proc/mounts": MOUNTS,
+    "/proc/diskstats": "",
+    "/proc/vmstat": "",
     "/proc/uptime": "86400.00 86400.00\n",
     "/proc/stat": f"cpu  {_IDLE}\n" + "".join(f"cpu{number} {_IDLE}\n" for number in range(PROCESSORS)) + "btime 0\n",
     "/proc/meminfo": "".join(
@@ -42,7 +53,20 @@ OF_THE_MACHINE = {
         for name in names
     ),
 }
-OF_A_PROCESS = re.compile(r"/proc/(self|\d+)/(stat|statm|status|smaps|smaps_rollup)")
+OF_EACH_PROCESS = {
+    "statm": f"{RESIDENT_PAGES} {RESIDENT_PAGES} 0 0 0 0 0\n",
+    "smaps": "",
+    "smaps_rollup": "",
+    "schedstat": "0 0 0\n",
+    "io": "".join(f"{name}: 0\n" for name in IO_COUNTS),
+    # Runtimes read these to find their limits.  They change with each shell, and with each container on the machine.
+    "cgroup": "0::/\n",
+    "mounts": MOUNTS,
+    "mountinfo": MOUNT_INFO,
+}
+OF_A_PROCESS = re.compile(r"/proc/(self|\d+)((?:/task/\d+)?)/(\w+)")
+NEW_UUID = "/proc/sys/kernel/random/uuid"
+MISSING = ("/sys/fs/cgroup/", "/proc/pressure/")
 STAT_FIGURES = dict.fromkeys((*range(10, 18), 22, 39, 42), 0) | {24: RESIDENT_PAGES}
 """By the numbers in proc(5): page faults, processor times, the start time, the last processor, delays, and the size."""
 FIRST_AFTER_NAME = 3
@@ -71,9 +95,15 @@ class Facts:
     def _open(self, tree: Tree, thread: Thread) -> int:
         path_at, flags = thread.arguments[1:3] if thread.number == Call.OPENAT else thread.arguments[:2]
         start = thread.process.memory.read(path_at, min(PATH_BYTES_MAX, PAGE_BYTES - path_at % PAGE_BYTES))
-        if not start.startswith(b"/proc/") or flags & os.O_ACCMODE != os.O_RDONLY:
+        if not start.startswith((b"/proc/", b"/sys/")) or flags & os.O_ACCMODE != os.O_RDONLY:
             return KERNEL
-        content = _fixed_content(start.partition(b"\0")[0].decode(errors="replace"), thread.process.pid)
+        path = start.partition(b"\0")[0].decode(errors="replace")
+        if path.startswith(MISSING):
+            return -errno.ENOENT
+        if path == NEW_UUID:
+            content: str | None = f"{UUID(int=tree.random.getrandbits(128), version=4)}\n"
+        else:
+            content = _fixed_content(path, thread.process.pid)
         if content is None:
             return KERNEL
         copy = os.memfd_create("proc")
@@ -88,13 +118,11 @@ def _fixed_content(path: str, caller: int) -> str | None:
     found = OF_A_PROCESS.fullmatch(path)
     if found is None:
         return OF_THE_MACHINE.get(path)
-    process, name = found.groups()
-    if name == "statm":
-        return f"{RESIDENT_PAGES} {RESIDENT_PAGES} 0 0 0 0 0\n"
-    if name.startswith("smaps"):
-        return ""
+    process, task, name = found.groups()
+    if name not in ("stat", "status"):
+        return OF_EACH_PROCESS.get(name)
     try:
-        real = Path("/proc", str(caller) if process == "self" else process, name).read_text(errors="replace")
+        real = Path(f"/proc/{caller if process == 'self' else process}{task}/{name}").read_text(errors="replace")
     except OSError:
         return None
     if name == "status":

@@ -3,33 +3,19 @@
 from __future__ import annotations
 
 import os
-import re
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
 
-from harness.backends.simulator.lockstep.kernel.abi import LONG, Call, as_int
+from harness.backends.simulator.lockstep.kernel.abi import LONG, Call
+from harness.backends.simulator.lockstep.kernel.machine.paths import AT, FIRST, SECOND, PathArgument, reach
 from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, Storage
 from harness.backends.simulator.lockstep.kernel.machine.writes import Watcher
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.tree import Tree
-from harness.backends.vdso import PAGE_BYTES
 
-AT_FDCWD = -100
 RENAME_EXCHANGE = 2
-PATH_BYTES_MAX = 4096
-OWN_PROCESS = re.compile(r"^(/proc/self/|/proc/thread-self/|/dev/(?=fd/))")
-"""Such a path would lead us to our own descriptors."""
 
 
-class PathArgument(NamedTuple):
-    """Which argument of a call has a path, and which has the directory that a relative path starts from."""
-
-    path: int
-    directory: int | None = None
-
-
-FIRST, SECOND, AT = PathArgument(0), PathArgument(1), PathArgument(1, 0)
 OPENS: dict[int, PathArgument] = {Call.OPEN: FIRST, Call.CREAT: FIRST, Call.OPENAT: AT, Call.OPENAT2: AT}
 CREATES: dict[int, PathArgument] = {
     Call.MKDIR: FIRST,
@@ -115,27 +101,12 @@ def _flags_of_open(thread: Thread) -> int:
 
 def _path_of(thread: Thread, argument: PathArgument, *, follows: bool = False) -> str:
     """Return the absolute path without symbolic links, or "" if the call will fail.  The last name may stay a link."""
-    path = _read_string(thread, thread.arguments[argument.path])
+    path = reach(thread, argument)
     if not path:
         return ""
-    own = f"/proc/{thread.process.pid}"
-    path = OWN_PROCESS.sub(f"{own}/", path)
-    directory = AT_FDCWD if argument.directory is None else as_int(thread.arguments[argument.directory])
-    whole = Path(f"{own}/cwd" if directory == AT_FDCWD else f"{own}/fd/{directory}", path)
+    whole = Path(path)
     with suppress(OSError):
         if follows or whole.name == "..":
             return os.path.realpath(whole)
         return f"{os.path.realpath(whole.parent, strict=True)}/{whole.name}"
-    return ""
-
-
-def _read_string(thread: Thread, address: int) -> str:
-    """Read page by page, because the next one may not exist.  The result is empty if the string is too long."""
-    content = b""
-    while len(content) < PATH_BYTES_MAX:
-        at = address + len(content)
-        piece, end, _ = thread.process.memory.read(at, PAGE_BYTES - at % PAGE_BYTES).partition(b"\0")
-        content += piece
-        if end:
-            return os.fsdecode(content)
     return ""
