@@ -10,6 +10,7 @@ from textwrap import dedent
 import pytest
 
 from harness.backends.simulator.aio.net.stack import Lan
+from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTimes
 from harness.backends.simulator.lockstep.kernel.program import Stuck
 from harness.backends.simulator.lockstep.servers.disk import Directory
 from harness.backends.simulator.lockstep.servers.network import Interface
@@ -49,7 +50,7 @@ class TwoMachines:
             place = cluster_of(2, (), directory, None, {})[number]
             network = Interface(self.loop, place, lan, Random(number), transmit=partial(self._transmit, number))
             disk = Directory(Random(0), place.data, self.loop, sync_ns_max=0, follows_changes=False)
-            self.machines.append(Machine(self.loop, place, network, disk, log, Random(0)))
+            self.machines.append(Machine(self.loop, place, network, disk, FileTimes(place.data), log, Random(0)))
 
     def _transmit(self, sender, agent, frame):
         name = self.machines[sender].place.name.encode()
