@@ -19,7 +19,7 @@ class Scheduling(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     stall_share: Annotated[float, msgspec.Meta(ge=0, le=0.5)] = 0.0
     """A thread stands still before this share of its held calls."""
     rests_idle_loops: bool = False
-    """Whether a loop that polls and finds nothing must rest, longer and longer."""
+    """Whether a loop that polls and finds nothing must rest, longer and longer.  So must the monitor of Go."""
 
 
 def drawn_scheduling(seed: int, *, has_races: bool, judges_latency: bool) -> Scheduling:

@@ -1,5 +1,8 @@
 """Stalls of threads, the rests of an idle loop, and SIGTERM."""
 
+import shutil
+import subprocess
+
 import pytest
 
 from harness.plan.scheduling import STALL_SHARES, Scheduling, drawn_scheduling
@@ -101,6 +104,39 @@ def test_input_ends_the_rest(sleeps):
         supervised.run()
     delays = [answered / SECOND - asked for (answered, _), asked in zip(supervised.pieces, times, strict=True)]
     assert max(delays) < 0.0012
+
+
+TICKING_IN_GO = """
+package main
+
+import (
+    "syscall"
+    "time"
+)
+
+func main() {
+    for i := 0; i < 200; i++ {
+        time.Sleep(5 * time.Millisecond)
+    }
+    start := time.Now()
+    go syscall.Nanosleep(&syscall.Timespec{Sec: 10}, nil) // keeps the only processor, until the monitor takes it
+    time.Sleep(time.Millisecond)
+    println(time.Since(start) < 20*time.Millisecond)
+}
+"""
+
+
+@pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
+def test_the_monitor_of_go_rests_only_while_it_has_no_work(tmp_path):
+    (tmp_path / "ticking.go").write_text(TICKING_IN_GO)
+    subprocess.run(["go", "build", "ticking.go"], cwd=tmp_path, check=True)
+    calls = {}
+    for rests in (False, True):
+        with Supervised([str(tmp_path / "ticking")]) as supervised:
+            supervised.program.set_scheduling(Scheduling(rests_idle_loops=rests))
+            assert supervised.run() == ["true"]
+        calls[rests] = supervised.program.held_calls
+    assert calls[True] < calls[False] * 2 / 3
 
 
 ENDS_IN_ORDER = """

@@ -34,6 +34,7 @@ class Memory:
         self._counter_at: int = parent._counter_at if parent else 0
         self._data_at: int = parent._data_at if parent else 0
         self._wall_offset: int | None = None
+        self.is_go = False
 
     def close(self) -> None:
         os.close(self._fd)
@@ -103,6 +104,7 @@ class Memory:
         offset = _find_go_cputicks(executable)
         if offset is None:
             return
+        self.is_go = True
         name = str(executable.readlink())
         for area in areas:
             if area.name == name and 0 <= offset - area.offset < area.end - area.start:

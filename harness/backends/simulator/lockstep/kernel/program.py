@@ -20,6 +20,7 @@ from harness.backends.simulator.lockstep.kernel.calls import Handler
 from harness.backends.simulator.lockstep.kernel.calls.gate import all_handlers
 from harness.backends.simulator.lockstep.kernel.calls.signals import deliver_signals, send_signal
 from harness.backends.simulator.lockstep.kernel.filter import make_filter
+from harness.backends.simulator.lockstep.kernel.go_monitor import GoMonitors
 from harness.backends.simulator.lockstep.kernel.idle_loop import IdleLoop
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import UPTIME_NS, WAITS
@@ -80,6 +81,7 @@ class Program:
         self._scheduler = self._tree.scheduler
         self._stall_share = 0.0
         self._idle_loop: IdleLoop | None = None
+        self._go_monitors = GoMonitors(self._scheduler)
         try:
             self._tree.start()
         except BaseException:
@@ -161,6 +163,7 @@ class Program:
         if scheduling.rests_idle_loops and self._idle_loop is None:
             self._idle_loop = IdleLoop(self._scheduler, lambda: self.held_calls)
             self._idle_loop.watch(self._handlers)
+            self._go_monitors.watch(self._handlers)
 
     def set_wall_offset(self, offset_ns: int) -> None:
         if not self._is_dead:
@@ -193,6 +196,7 @@ class Program:
             if not scheduler.ready:
                 self._rest_ns, self._logging_turns = REST_MIN_NS, 0
                 break
+        self._go_monitors.end_turn()
         deadline = scheduler.next_deadline()
         if deadline is not None:
             self._wake_at(deadline)
