@@ -1,13 +1,16 @@
 """The environment of a supervised program.
 
 A program can read any variable, and the size of the environment moves its stack.  So it gets none of the user's, except
-for those by which it finds its own code.  A failure then repeats in another terminal, and for another user.
+for those by which it finds its own code.  PATH differs between almost any two shells, so it is padded to one length.
+A failure then repeats in another terminal, and for another user.
 """
 
 from __future__ import annotations
 
 import os
 from pathlib import Path
+
+from harness.backends.lookups import search_path
 
 FIXED = {
     "LANG": "C.UTF-8",
@@ -19,12 +22,19 @@ FIXED = {
     "ASYNC_STD_THREAD_COUNT": "4",
 }
 SEARCH_PATHS = (
-    "PATH", "LD_LIBRARY_PATH", "PYTHONPATH", "PYTHONUSERBASE", "NODE_PATH", "RUBYLIB", "GEM_HOME", "GEM_PATH",
-    "PERL5LIB", "JAVA_HOME", "CLASSPATH", "DOTNET_ROOT", "ERL_LIBS",
+    "LD_LIBRARY_PATH", "PYTHONPATH", "PYTHONUSERBASE", "NODE_PATH", "RUBYLIB", "GEM_HOME", "GEM_PATH", "PERL5LIB",
+    "JAVA_HOME", "CLASSPATH", "DOTNET_ROOT", "ERL_LIBS",
 )  # fmt: skip
+PATH_BYTES = 3000
+NO_DIRECTORY = b":/nonexistent"
 
 
 def environment_in(directory: Path) -> dict[str, str]:
     """Return the environment of a program that works in `directory`.  It is also the home, so no run leaves a file."""
     search_paths = {name: os.environ[name] for name in SEARCH_PATHS if name in os.environ}
-    return search_paths | FIXED | {"HOME": str(directory), "TMPDIR": str(directory)}
+    return search_paths | FIXED | {"PATH": _padded(search_path()), "HOME": str(directory), "TMPDIR": str(directory)}
+
+
+def _padded(path: str) -> str:
+    """Add a directory that does not exist, with as many slashes behind its name as it takes."""
+    return os.fsdecode((os.fsencode(path) + NO_DIRECTORY).ljust(PATH_BYTES, b"/"))

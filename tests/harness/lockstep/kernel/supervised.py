@@ -29,14 +29,14 @@ def python(source):
 
 
 class Supervised:
-    def __init__(self, command, *, seed=0, directory="/", calls=None):
+    def __init__(self, command, *, seed=0, directory="/", calls=None, environment=None):
         self.loop = Loop()
         self.pieces = []
         self.ending = None
         stdin, self.input = os.pipe()
         self._output, stdout = os.pipe()
         os.set_blocking(self._output, False)
-        environment = {"PATH": f"{Path(sys.executable).parent}:{os.defpath}"}
+        environment = environment or {"PATH": f"{Path(sys.executable).parent}:{os.defpath}"}
         launch = Launch(command, environment, Path(directory), (stdin, stdout, stdout))
         self.program = Program(
             self.loop, launch, Random(seed), on_idle=self._read, on_exit=self._note_end, calls=calls or {}

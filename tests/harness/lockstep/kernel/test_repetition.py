@@ -1,3 +1,8 @@
+import os
+
+from harness.backends.simulator.lockstep.environment import environment_in
+from harness.backends.simulator.lockstep.kernel.abi import Call
+from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from tests.harness.lockstep.kernel.supervised import Supervised, needs_virtual_time, python
 
 pytestmark = needs_virtual_time
@@ -48,3 +53,21 @@ def test_a_pipeline_of_processes_repeats():
             return supervised.pieces
 
     assert pieces() == pieces() == pieces()
+
+
+def test_the_directories_of_path_do_not_change_the_run(tmp_path, monkeypatch):
+    source = """
+        os.system("env true")
+        print(time.process_time_ns(), sum(map(len, os.environ.values())), flush=True)
+        os.execvp("sh", ["sh", "-c", "env date +%N; times"])
+    """
+
+    def trace_with(path):
+        monkeypatch.setenv("PATH", path)
+        environment = environment_in(tmp_path)
+        with Supervised(python(source), environment=environment, calls={Call.NEWFSTATAT: lambda *_: KERNEL}) as run:
+            run.run()
+        assert run.ending == "exit code 0", run.lines
+        return run.pieces, run.program.held_calls
+
+    assert trace_with(os.defpath) == trace_with("".join(f"/missing/{number}/:" for number in range(150)) + os.defpath)

@@ -6,6 +6,8 @@
     decisions/     which calls and flags are held, pass, are absent or are refused
     calls/         what each held call does
     account.py     what its threads wait for, and which calls it has made
+    stalls.py      lets a thread stand still, so that races show
+    idle_loop.py   lets a loop that polls rest, and go_monitor.py does so for Go's runtime
 
 To hold another call, move its name to a held row of `decisions/by_call.py`, and add a function with `@handles` to a
 module of `calls/`.

@@ -22,6 +22,7 @@ from harness.backends.simulator.lockstep.kernel.calls.signals import deliver_sig
 from harness.backends.simulator.lockstep.kernel.filter import make_filter
 from harness.backends.simulator.lockstep.kernel.go_monitor import GoMonitors
 from harness.backends.simulator.lockstep.kernel.idle_loop import IdleLoop
+from harness.backends.simulator.lockstep.kernel.path_search import PathSearch
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import UPTIME_NS, WAITS
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
@@ -73,6 +74,7 @@ class Program:
         self.is_stuck = False
         self._loop, self._on_idle, self._on_exit = loop, on_idle, on_exit
         self._handlers = all_handlers(calls)
+        PathSearch(launch.environment.get("PATH", "")).watch(self._handlers)
         self._is_paused = self._is_settling = self._is_dead = False
         self._wakeups: list[int] = []  # a heap with the times of our events in the loop
         self._rest_ns = REST_MIN_NS

@@ -9,7 +9,6 @@ from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
-from harness.backends.lookups import search_path
 from harness.backends.simulator.lockstep.environment import environment_in
 from harness.backends.simulator.lockstep.kernel.machine.facts import Facts
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileFacts, FileTimes
@@ -68,7 +67,7 @@ class NodeProgram:
         nothing = os.open(os.devnull, os.O_RDONLY)
         launch = Launch(
             command,
-            environment_in(machine.place.data.parent) | {"PATH": search_path()} | environment,
+            environment_in(machine.place.data.parent) | environment,
             directory,
             (nothing, their_output, their_output),
             () if channel is None else (channel,),

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from harness.backends.simulator.lockstep.kernel.abi import SECOND, Call, as_int, system_call
 from harness.backends.simulator.lockstep.kernel.calls import Handler
-from harness.backends.simulator.lockstep.kernel.machine.paths import AT, AT_FDCWD, FIRST, reach
+from harness.backends.simulator.lockstep.kernel.paths import AT, AT_FDCWD, FIRST, reach
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree

@@ -7,9 +7,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from harness.backends.simulator.lockstep.kernel.abi import LONG, Call
-from harness.backends.simulator.lockstep.kernel.machine.paths import AT, FIRST, SECOND, PathArgument, reach
 from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, Storage
 from harness.backends.simulator.lockstep.kernel.machine.writes import Watcher
+from harness.backends.simulator.lockstep.kernel.paths import AT, FIRST, SECOND, PathArgument, reach
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
