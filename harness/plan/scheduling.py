@@ -17,7 +17,7 @@ class Scheduling(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """It holds from the beginning of the load.  The defaults are those of a plan without this field."""
 
     stall_share: Annotated[float, msgspec.Meta(ge=0, le=0.5)] = 0.0
-    """A thread stands still before this share of its held calls."""
+    """A thread stands still before this share of its held calls, until the load ends."""
     rests_idle_loops: bool = False
     """Whether a loop that polls and finds nothing must rest, longer and longer.  So must the monitor of Go."""
 

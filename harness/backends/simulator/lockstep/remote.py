@@ -5,6 +5,8 @@ from __future__ import annotations
 import resource
 from typing import NoReturn, cast
 
+from msgspec.structs import replace
+
 from harness.backends.simulator.forked.channel import RunEnd
 from harness.backends.simulator.forked.remote import Remote
 from harness.backends.simulator.forked.trace import KeepingLoop
@@ -12,6 +14,7 @@ from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
 from harness.backends.simulator.lockstep.kernel.program import Stuck
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
+from harness.plan.scheduling import Scheduling
 from harness.subjects.subject import Subject
 from harness.support.errors import CannotFollow, HostError, NotReady
 
@@ -40,9 +43,15 @@ class LockstepRemote(Remote):
                 self._fail_to_start(late[0], f"is not ready after {start_s:g} s (start_s): {late[0].why_not_ready()}")
             self._wait_a_little()
         self._mesh.end_set_up()
-        if scheduling := self._mesh.plan.scheduling:
-            for host in self._hosts:
-                host.set_scheduling(scheduling)
+        plan = self._mesh.plan
+        if plan.scheduling:
+            self._set_scheduling(plan.scheduling)
+        if plan.scheduling and not plan.is_open:  # stalls would slow the recovery, which has a deadline
+            self._loop.at(self._loop.now + plan.load_ns, self._set_scheduling, replace(plan.scheduling, stall_share=0))
+
+    def _set_scheduling(self, scheduling: Scheduling) -> None:
+        for host in self._hosts:
+            host.set_scheduling(scheduling)
 
     def _fail_to_start(self, host: LockstepHost, what: str) -> NoReturn:
         host.close_log()
