@@ -187,8 +187,35 @@ def test_what_the_table_lacks_is_absent(pair):
         print(outcome(end.setsockopt, socket.SOL_SOCKET, 60, 1), outcome(end.getsockopt, socket.SOL_SOCKET, 55))
         print(outcome(fcntl.ioctl, end, 0x894C))
     """
-    pair.start(0, python(source))
+    program = pair.start(0, python(source))
     assert pair.run() == ["EAFNOSUPPORT ENOTSUP", "ENOPROTOOPT ENOPROTOOPT", "ENOTTY"]
+    named = ["setsockopt(level 1, option 60)", "getsockopt(level 1, option 55)", "ioctl(0x894c)"]
+    assert program.supervised.account().absent_calls == named
+
+
+def test_much_data_within_a_node_is_no_storm(pair):
+    source = """
+        import _thread
+        listener = socket.create_server(("127.0.0.1", 80))
+        _thread.start_new_thread(lambda: socket.create_connection(("127.0.0.1", 80)).sendall(bytes(1 << 23)), ())
+        print(len(listener.accept()[0].recv(1 << 23, socket.MSG_WAITALL)))
+    """
+    pair.start(0, python(source))
+    assert pair.run() == [str(1 << 23)]
+    assert pair.loop.events < 1000
+
+
+def test_a_thread_that_opens_files_between_its_yields_is_not_slowed(pair):
+    source = """
+        for work in (lambda: open(os.devnull).close(), lambda: None):
+            start = time.monotonic()
+            for _ in range(200):
+                os.sched_yield()
+                work()
+            print(round(time.monotonic() - start, 1))
+    """
+    pair.start(0, python(source))
+    assert pair.run() == ["0.0", "0.2"]
 
 
 @pytest.mark.parametrize(

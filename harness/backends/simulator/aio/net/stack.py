@@ -204,10 +204,10 @@ class Stack:
         if ip in self.agents:
             node.send(self.agents[ip], frame)
         elif self.is_own(ip):
-            node.spend(1 + (len(frame) >> KIB_BITS))
-            if self.supervised:
+            if self.supervised:  # it is no storm to move much data within a node, and each call takes its time anyway
                 self._looped.append((source, frame, ip))
             else:
+                node.spend(1 + (len(frame) >> KIB_BITS))
                 node.at(node.now + LOOPBACK_NS, self.receive, source, frame, ip)
 
     def deliver_looped(self) -> None:

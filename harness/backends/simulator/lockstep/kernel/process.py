@@ -170,4 +170,4 @@ class Thread:
         self.masked_signals = 0  # by the mask of its call, which the kernel does not know while the call is held
         self.futex: Hashable = None
         self.written = 0  # by a write that had to wait in its middle
-        self.yields = 0  # since it last waited for something
+        self.yields = 0  # since it last waited for something, or opened a file

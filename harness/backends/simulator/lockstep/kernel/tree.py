@@ -24,7 +24,7 @@ from harness.backends.simulator.lockstep.kernel.watchdog import LOOK_EVERY_MS, S
 
 CLONE_VFORK, CLONE_THREAD = 0x4000, 0x10000
 THREADS_MAX, PROCESSES_MAX = 2000, 128
-LAST_CALLS_MAX = 50
+LAST_CALLS_MAX, ABSENT_CALLS_MAX = 50, 100
 
 
 class Tree:
@@ -145,6 +145,10 @@ class Tree:
         for thread in [thread for thread in self.scheduler.waiting if descriptor in thread.watched]:
             self.scheduler.wake(thread)
         os.close(descriptor.fd)
+
+    def note_absent(self, call: str) -> None:
+        if len(self.absent_calls) < ABSENT_CALLS_MAX:
+            self.absent_calls[call] = None
 
     def kill(self) -> None:
         for process in self.processes:

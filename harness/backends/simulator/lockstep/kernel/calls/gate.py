@@ -16,8 +16,6 @@ from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 from harness.backends.simulator.lockstep.kernel.watchdog import refuse
 
-ABSENT_CALLS_MAX = 100
-
 
 def all_handlers(of_the_machine: Mapping[int, Handler]) -> dict[int, Handler]:
     """Return a handler for each number.  Those of the machine replace ours."""
@@ -59,6 +57,5 @@ def _turn_down(tree: Tree, row: Row, name: str) -> int:
     if row.way is Way.REFUSED:
         raise refuse(row.why)
     assert row.way is Way.ABSENT, f"{name} has no handler"
-    if len(tree.absent_calls) < ABSENT_CALLS_MAX:
-        tree.absent_calls[name] = None
+    tree.note_absent(name)
     return -row.error

@@ -93,6 +93,7 @@ class Facts:
         return 0
 
     def _open(self, tree: Tree, thread: Thread) -> int:
+        thread.yields = 0  # Erlang yields before each file that it opens, and does not wait for anything then
         path_at, flags = thread.arguments[1:3] if thread.number == Call.OPENAT else thread.arguments[:2]
         start = thread.process.memory.read(path_at, min(PATH_BYTES_MAX, PAGE_BYTES - path_at % PAGE_BYTES))
         if not start.startswith((b"/proc/", b"/sys/")) or flags & os.O_ACCMODE != os.O_RDONLY:

@@ -10,7 +10,7 @@ import struct
 from harness.backends.simulator.aio.net.inet import Option
 from harness.backends.simulator.aio.net.streams import StreamEndpoint
 from harness.backends.simulator.aio.net.udp import DatagramEndpoint
-from harness.backends.simulator.lockstep.kernel.abi import INT, TIME, as_int, failure
+from harness.backends.simulator.lockstep.kernel.abi import INT, TIME, as_int, failure, name_of
 from harness.backends.simulator.lockstep.kernel.machine import socket_table as table
 from harness.backends.simulator.lockstep.kernel.machine.addresses import read_size
 from harness.backends.simulator.lockstep.kernel.machine.socket_call import SocketCall
@@ -37,9 +37,17 @@ def _row_of(call: SocketCall) -> tuple[Option, OptionRow]:
     if level == table.IPV6:
         has_level = endpoint.family == socket.AF_INET6
     row = table.OPTIONS.get(option) if has_level else None
-    table.enforce(row.decision if row else None, errno.ENOPROTOOPT)
+    decision = row.decision if row else None
+    if has_level:
+        _note_if_absent(call, decision, f"level {level}, option {option[1]}")
+    table.enforce(decision, errno.ENOPROTOOPT)
     assert row is not None
     return option, row
+
+
+def _note_if_absent(call: SocketCall, decision: table.Decision | None, what: str) -> None:
+    if decision is None or decision.fate is Fate.ABSENT:
+        call.tree.note_absent(f"{name_of(call.thread.number)}({what})")
 
 
 def set_option(call: SocketCall) -> int:
@@ -127,6 +135,7 @@ def control(call: SocketCall) -> int:
     if request == table.ASYNC and not any(memory.read(value_at, INT.size)):  # it is switched off
         return 0
     _, decision = table.IOCTLS.get(request, ("", None))
+    _note_if_absent(call, decision, f"{request:#x}")
     if table.enforce(decision, errno.ENOTTY) is Fate.KERNEL:
         return KERNEL
     if request in (table.INPUT_QUEUE, table.OUTPUT_QUEUE):
