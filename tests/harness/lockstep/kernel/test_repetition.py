@@ -1,7 +1,10 @@
 import os
 
+import pytest
+
 from harness.backends.simulator.lockstep.environment import environment_in
 from harness.backends.simulator.lockstep.kernel.abi import Call
+from harness.backends.simulator.lockstep.kernel.memory import _find_go_cputicks
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from tests.harness.lockstep.kernel.supervised import Supervised, needs_virtual_time, python
 
@@ -71,3 +74,11 @@ def test_the_directories_of_path_do_not_change_the_run(tmp_path, monkeypatch):
         return run.pieces, run.program.held_calls
 
     assert trace_with(os.defpath) == trace_with("".join(f"/missing/{number}/:" for number in range(150)) + os.defpath)
+
+
+@pytest.mark.parametrize(
+    ("reading", "end"), [("0f01f9", 8), ("0faee8 0f31", 10), ("90", None)], ids=["new", "old", "none"]
+)
+def test_the_cycle_counter_of_go_is_found_in_its_old_and_new_form(tmp_path, reading, end):
+    (tmp_path / "program").write_bytes(b"Go\0\0\0" + bytes.fromhex(f"{reading} 48c1e220 4801d0 4889442408 c3"))
+    assert _find_go_cputicks(tmp_path / "program") == end

@@ -18,8 +18,9 @@ AT_RANDOM, AT_RANDOM_BYTES = 25, 16
 
 GO_NOTE = b"Go\0\0"
 GO_RUNTIME_WITHIN_BYTES = 1 << 22
-RDTSCP = bytes.fromhex("0f01f9")
-GO_CPUTICKS = RDTSCP + bytes.fromhex("48c1e220 4801d0 4889442408 c3")  # shl rdx, 32; add rax, rdx; store; ret
+RDTSCP, RDTSC = bytes.fromhex("0f01f9"), bytes.fromhex("0f31")
+"""Go has used the first since version 1.18."""
+AFTER_THE_READING = bytes.fromhex("48c1e220 4801d0 4889442408 c3")  # shl rdx, 32; add rax, rdx; store; ret
 MOV_EAX, TWO_NOPS = b"\xb8", b"\x90\x90"
 
 _cputicks_by_file: dict[tuple[int, ...], int | None] = {}
@@ -109,7 +110,7 @@ class Memory:
         for area in areas:
             if area.name == name and 0 <= offset - area.offset < area.end - area.start:
                 constant = (random.getrandbits(32) | 1).to_bytes(4, "little")
-                self.write(area.start + offset - area.offset + len(RDTSCP), MOV_EAX + constant + TWO_NOPS)
+                self.write(area.start + offset - area.offset, MOV_EAX + constant + TWO_NOPS)
 
 
 def _find_go_cputicks(executable: Path) -> int | None:
@@ -120,6 +121,13 @@ def _find_go_cputicks(executable: Path) -> int | None:
             content = file.read(PAGE_BYTES)
             if GO_NOTE in content:
                 content += file.read(GO_RUNTIME_WITHIN_BYTES)
-        offset = content.find(GO_CPUTICKS)
-        _cputicks_by_file[identity] = offset if offset >= 0 else None
+        _cputicks_by_file[identity] = _end_of_reading(content)
     return _cputicks_by_file[identity]
+
+
+def _end_of_reading(code: bytes) -> int | None:
+    for reading in (RDTSCP, RDTSC):
+        offset = code.find(reading + AFTER_THE_READING)
+        if offset >= 0:
+            return offset + len(reading)
+    return None
