@@ -12,9 +12,11 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
+from importlib.util import find_spec
 from pathlib import Path
 from typing import NamedTuple
 
+from checkers.words import counted
 from faults.kinds.cut import CutSpec
 from harness.backends.lookups import search_path
 from harness.backends.registry import BACKENDS
@@ -37,6 +39,8 @@ class Example(NamedTuple):
     """Gets an empty directory, and returns the subject's file."""
     nodes: int
     workload: str
+    client: str = ""
+    """The package that its adapter imports."""
 
 
 def _go_broadcast(directory: Path) -> Path:
@@ -44,13 +48,15 @@ def _go_broadcast(directory: Path) -> Path:
     return directory / "go-broadcast.toml"
 
 
-def _etcd(directory: Path) -> Path:
-    return FOLDER / "etcd/subject.toml"
+def _server(file: str) -> Callable[[Path], Path]:
+    return lambda directory: FOLDER / file
 
 
 EXAMPLES = (
     Example("broadcast in Go", "go", _go_broadcast, nodes=5, workload="gset"),
-    Example("etcd", "etcd", _etcd, nodes=3, workload="register"),
+    Example("etcd", "etcd", _server("etcd/subject.toml"), nodes=3, workload="register"),
+    Example("NATS", "nats-server", _server("nats/always.toml"), nodes=3, workload="gset", client="nats"),
+    Example("PostgreSQL", "initdb", _server("postgres/subject.toml"), nodes=1, workload="list-append", client="pg8000"),
 )
 
 
@@ -62,13 +68,14 @@ class Measured(NamedTuple):
 
 
 def campaign_of(example: Example) -> Campaign:
+    cut = CutSpec(shape="halves", start_s=LOAD_S / 4, duration_s=LOAD_S / 4)
     return Campaign(
         name="bench",
         shows="what a second of a run costs",
         cluster=Cluster(nodes=example.nodes),
         load=Load(duration_s=LOAD_S),
         workloads=(WorkloadSpec(type=example.workload, objects=1, rate=RATE),),
-        faults=(CutSpec(shape="halves", start_s=LOAD_S / 4, duration_s=LOAD_S / 4),),
+        faults=(cut,) if example.nodes > 1 else (),
     )
 
 
@@ -91,7 +98,7 @@ def line(title: str, runs: list[Measured]) -> str:
 def lines_of(example: Example, file: Path) -> Iterator[str]:
     subject = read_subject(file)
     campaign = campaign_of(example)
-    title = f"{example.name}, {example.nodes} nodes, {RATE} operations a second"
+    title = f"{example.name}, {counted(example.nodes, 'node')}, {RATE} operations a second"
     if obstacle := BACKENDS["sim"].setup_obstacle(subject):
         yield obstacle
     else:
@@ -110,6 +117,9 @@ def bench() -> Iterator[str]:
     for example in EXAMPLES:
         if shutil.which(example.needs, path=search_path()) is None:
             yield f"{example.name} is skipped, because {example.needs} is not in PATH"
+            continue
+        if example.client and find_spec(example.client) is None:
+            yield f"{example.name} is skipped, because the package {example.client} is missing; see make examples"
             continue
         with tempfile.TemporaryDirectory(prefix="knhk-bench-") as directory:
             yield from lines_of(example, example.prepare(Path(directory)))
