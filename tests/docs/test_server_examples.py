@@ -28,12 +28,12 @@ def plan_of(campaign, subject, backend="local"):
 
 
 @pytest.mark.parametrize("name", [name for name in TABLE if name not in PROJECTS])
-def test_an_adapter_is_one_page_and_fits_its_campaigns(name):
-    for run in TABLE[name]["runs"]:
-        subject = read_subject(EXAMPLES / name / run.get("subject", "subject.toml"))
+def test_an_adapter_is_one_page_and_fits_its_campaigns(runner, name):
+    for run in runner.EXAMPLES[name].runs:
+        subject = read_subject(EXAMPLES / name / run.subject)
         files = {subject.on_node(role.nodes[0]).adapter_file for role in subject.layout} | {subject.adapter_file}
         assert sum(len(file.read_text().splitlines()) for file in files) <= (50 if subject.is_asyncio else 80)
-        assert subject_obstacles(plan_of(run["campaign"], subject), subject) == []
+        assert subject_obstacles(plan_of(runner.campaign_of(name, run), subject), subject) == []
 
 
 @pytest.mark.parametrize("name", PROJECTS)

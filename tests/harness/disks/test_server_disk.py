@@ -86,8 +86,8 @@ def test_each_open_descriptor_reports_a_failed_sync_once_and_the_writes_can_be_g
         with server.cluster.disk(0, error="sync"):
             assert server.run("os.write(file, b'new')") == "3"
             assert server.run("os.fsync(file)") == "Input/output error"
+            left.add(server.run("Path('a').read_text()"))  # writes that are still there can fail a second time
             assert server.run("os.fsync(other)") == "Input/output error"
-            left.add(server.run("Path('a').read_text()"))
             if "old" in left:
                 assert server.run("os.fsync(file), os.fsync(other)") == "(None, None)"
     assert left <= {"old", "oldnew"}
