@@ -9,5 +9,5 @@ syncs.py          the calls that make a file durable
 writes.py         those that change its content or its size
 file_names.py     those that change its name
 facts.py          the host name, and the files of /proc and /sys that would tell real figures
-file_facts.py     the times of files, and the free space.  paths.py reads the path of a call
+file_facts.py     the times of files, and the free space
 """
