@@ -12,6 +12,9 @@ the timeout is SILENT_ROUNDS, because every peer sends a hello once in HELLO_ROU
 
     probe_interval    P          the time between two rounds of probes; 0 for no probes
     probe_misses      m          an echo proves for P x m that its sender can be reached (`partition`)
+    probe_sample                 how many peers a round of probes draws, beside the voters (`topology.probe_sample`)
+
+With a `probe_sample` of 0, as in stored plans of earlier releases, a node without a roster is always healthy.
 """
 
 from __future__ import annotations
@@ -88,6 +91,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     gate_local_writes: bool = False
     probe_interval_ns: int = 200 * MILLISECOND
     probe_misses: int = 4
+    probe_sample: int = 2
     stable_timeout_ns: int = 5_000 * MILLISECOND
     rebalance_interval_ns: int = 5_000 * MILLISECOND
     observe: tuple[str, ...] = ()
@@ -127,6 +131,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
         _require(
             self.probe_misses >= 2, "probe_misses", "is at least 2: with 1 every round trip would be a false alarm"
         )
+        _require(self.probe_sample >= 0, "probe_sample", "is at least 0")
         probing = self.probe_interval_ns
         _require(probing == 0 or probing >= MILLISECOND, "probe_interval_ns", "is 0, or at least a millisecond")
         _require(set(self.observe) <= set(OBSERVATIONS), "observe", f"names some of {', '.join(OBSERVATIONS)}")
@@ -150,6 +155,13 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
         _require(self.probe_interval_ns > 0, "probe_interval_ns", "is above 0 where there is a roster")
         fits = roster.quorum_size * VOTE_BYTES + 512 <= self.frame_bytes_max
         _require(fits, "frame_bytes_max", f"holds a certificate of {roster.quorum_size} votes")
+
+    @property
+    def always_probed(self) -> tuple[bytes, ...]:
+        """The peers that get a probe in each round: all `peers`, if quorums or the strategy depend on them."""
+        if self.roster is None and self.strategy == "random":
+            return ()
+        return tuple(peer.agent_id for peer in self.peers)
 
     @property
     def peer_timeout_ns(self) -> int:

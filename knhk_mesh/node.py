@@ -25,7 +25,7 @@ from knhk_mesh.discovery.exchange import Discovery
 from knhk_mesh.effects import Changes, Effect, Event, Instant, RandomSource, Record, Reply, Send, SetTimer
 from knhk_mesh.errors import BadFrame, ConfigError
 from knhk_mesh.formats.commits import Verify, open_commit
-from knhk_mesh.formats.frames import Delta, Hello, Known, Peers, Propose, Pull, Push, is_free
+from knhk_mesh.formats.frames import Delta, Echo, Hello, Known, Peers, Probe, Propose, Pull, Push, is_free
 from knhk_mesh.gossip.coordinator import GossipCoordinator
 from knhk_mesh.gossip.outbox import Outbox
 from knhk_mesh.identity import AgentId, Signer, verify
@@ -57,6 +57,7 @@ from knhk_mesh.requests import (
 from knhk_mesh.security.validator import ByzantineValidator
 from knhk_mesh.telemetry import PhaseTimes, TickSource, no_ticks
 from knhk_mesh.topology.manager import TopologyManager
+from knhk_mesh.topology.probe_sample import ProbeSample
 
 GOSSIP_TIMER = "gossip"
 PROBE_TIMER = "probe"
@@ -122,6 +123,16 @@ class Node:
             phases=self.phases,
         )
         self._output = OutputCommit()
+        self._sample: ProbeSample | None = None
+        if config.probe_sample and config.probe_interval_ns:
+            self._sample = ProbeSample(
+                self.registry,
+                size=config.probe_sample,
+                excluded=frozenset(config.always_probed),
+                window_ns=config.probe_interval_ns * config.probe_misses,
+                random=random,
+                measured=self.topology.measured,
+            )
         self.member = Member(
             config,
             signer,
@@ -134,6 +145,7 @@ class Node:
             round_trip=self.topology.round_trip,
             identity_durable=self._output.identity_durable,
             verify=verify,
+            sample=self._sample,
         )
         self.member.recover(records)
         self.discovery: Discovery | None = None
@@ -143,7 +155,8 @@ class Node:
             )
             self.discovery.recover(records)
         self.outbox = outbox
-        self._probing = bool(config.probe_interval_ns and (config.roster or config.strategy != "random"))
+        needs_probes = config.probe_sample or config.roster or config.strategy != "random"
+        self._probing = bool(config.probe_interval_ns and needs_probes)
         self._next_probe = 0
         self._picked: list[list[str]] = []
         self._gated: set[int] = set()
@@ -171,9 +184,10 @@ class Node:
         for liar in self.replica.log.proofs:
             self.registry.prove_faulty(liar)
         if not self._probing:
-            self.member.detector.state = "healthy"  # the node is a quorum by itself, so there is nothing to detect
+            self.member.detector.state = "healthy"  # without probes nothing is detected
         else:
-            self.member.start(now)
+            knows_peers = self.registry.peer_count() > 0 or (self.discovery is not None and self.discovery.has_seeds)
+            self.member.start(now, knows_peers=knows_peers)
             self._next_probe = now.monotonic + int(self._random.random() * self.config.probe_interval_ns)
             out.append(SetTimer(PROBE_TIMER, self._next_probe))
         return self._release(out)
@@ -203,6 +217,7 @@ class Node:
         finally:
             self.phases.validate(self.phases.now() - start)
         self.registry.touch_peer(peer, now.monotonic)
+        self.member.heard_last = peer
         kind = type(message)
         if kind is Push:
             return self._release(self.gossip.on_push(now, peer, message))  # type: ignore[arg-type]
@@ -212,6 +227,8 @@ class Node:
             return self._took_in(now, partial(self.gossip.merge_state, now, message.commits, source=peer))  # type: ignore[union-attr]
         if isinstance(message, (Hello, Known, Peers)):
             return self._release(self.discovery.on_frame(now, peer, message)) if self.discovery is not None else []
+        if isinstance(message, (Probe, Echo)) and self._sample is not None and self._sample.covers(peer):
+            return self._release(self.member.on_sampled_probe(now, peer, message))
         if peer not in self._configured:  # a discovered peer must not count towards a quorum
             self.validator.rejected["no-voter"] += 1
             return []

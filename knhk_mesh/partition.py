@@ -23,6 +23,8 @@ A quorum is n - f members, including this node.  The states (docs/specification 
 A node starts as recovering.  All peers count as reachable for the first window, so a start is no partition.  Only a
 healthy node accepts stable writes.  `may_write` also checks the echoes at that moment, because the last timer may be
 long ago if the node itself was paused.
+
+A node without a roster knows no quorum.  Its `ContactDetector` has the same states, and needs one peer.
 """
 
 from __future__ import annotations
@@ -112,8 +114,12 @@ class PartitionDetector:
         sent_at = self._sent.get(peer, {}).pop(nonce, None)
         if sent_at is None:
             return None
-        self._proven[peer] = max(self._proven[peer], sent_at)
+        self.reached(peer, sent_at)
         return now - sent_at
+
+    def reached(self, peer: AgentId, sent_at: int) -> None:
+        """Store that `peer` has echoed a probe that was sent at the time `sent_at`."""
+        self._proven[peer] = max(self._proven[peer], sent_at)
 
     def reachable(self, now: int) -> int:
         """The number of reachable members, including this node."""
@@ -153,3 +159,34 @@ class PartitionDetector:
         self._returns = 0
         data = {"from": former, "to": state, "reachable": self.reachable(now), "quorum": self._quorum_size}
         return [Event("state", {**data, "after_ns": lasted}, free=True)]
+
+
+class ContactDetector(PartitionDetector):
+    """The detector of a node without a roster.  The node is partitioned while no peer at all answers its probes.
+
+    Any peer counts, also one outside `peers`: the caller reports its echoes by `reached`.  The first node of a mesh
+    has no peer to miss, so it is healthy by itself until a peer has answered, unless `expect_peers` is called.
+    """
+
+    def __init__(self, peers: Iterable[AgentId], *, interval_ns: int, misses: int, random: RandomSource) -> None:
+        super().__init__(peers, quorum_size=1, interval_ns=interval_ns, misses=misses, random=random)
+        self._started = 0
+
+    def start(self, now: int) -> None:
+        """Call this first.  The node is recovering until a peer answers, or until the first window has passed."""
+        self._since = self._started = now
+
+    def expect_peers(self) -> None:
+        self._quorum_size = 2  # this node and one peer
+
+    def reached(self, peer: AgentId, sent_at: int) -> None:
+        self.expect_peers()
+        self._proven[peer] = max(self._proven.get(peer, sent_at), sent_at)
+
+    def detect_partition(self, now: int) -> list[Event]:
+        oldest = now - self._window_ns
+        if oldest <= self._started:
+            return []
+        # Old echoes are dropped, so that a check does not walk over all members of a large mesh.
+        self._proven = {peer: sent_at for peer, sent_at in self._proven.items() if sent_at >= oldest}
+        return super().detect_partition(now)

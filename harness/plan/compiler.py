@@ -56,6 +56,9 @@ from harness.plan.workloads.workload import ELEMENT_BYTES_MAX
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, portable, search_in
 
+PROBE_SAMPLE = 2
+"""The default of a real reference node, so that simulated ones probe as much."""
+
 
 def compile_campaign(
     campaign: Campaign,
@@ -227,6 +230,7 @@ def _cluster(campaign: Campaign, source: str, transport: Transport | None) -> Pl
         limits=asked.limits,
         seeds=asked.seeds,
         start_as=asked.start_as,
+        probe_sample=PROBE_SAMPLE,
     )
 
 

@@ -93,6 +93,8 @@ class PlannedCluster(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     limits: NodeLimits = NodeLimits()
     seeds: tuple[int, ...] = ()
     start_as: Version = "current"
+    probe_sample: Annotated[int, Meta(ge=0)] = 0
+    """How many peers beside the voters a simulated reference node draws for each round of probes."""
 
 
 class Machines(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

@@ -71,6 +71,11 @@ class Discovery:
         self._turns: deque[AgentId] = deque()
         self._differing: dict[AgentId, None] = {}
 
+    @property
+    def has_seeds(self) -> bool:
+        """Whether this node was told of another member.  The list of seeds may name this node, too."""
+        return any(seed.agent_id != self._me and seed.addr != self._own.advertise for seed in self._own.seeds)
+
     def recover(self, records: Iterable[Record]) -> None:
         """Load the peers from the journal, except those of a former authority.  Raises ConfigError."""
         newest: dict[AgentId, PeerRecord] = {}

@@ -4,8 +4,8 @@
 node vote?), `ballots` (votes and certificates), `catch_up` (reconciled with a quorum?).  Most calls return records and
 effects.  The node holds the effects back until the records are durable.
 
-A node without a roster is a quorum by itself.  It probes its peers only for their round trips, and accepts only local
-writes.
+A node without a roster accepts only local writes.  It probes its peers for their round trips, and to find out whether
+it reaches any of them.
 """
 
 from __future__ import annotations
@@ -36,12 +36,13 @@ from knhk_mesh.gossip.outbox import Outbox
 from knhk_mesh.identity import AgentId, Signer, verify
 from knhk_mesh.ledger.reconcile import pack_deltas
 from knhk_mesh.ledger.replica import Replica
-from knhk_mesh.partition import PartitionDetector
+from knhk_mesh.partition import ContactDetector, PartitionDetector
 from knhk_mesh.quorum.ballots import Ballots, Voter
 from knhk_mesh.quorum.catch_up import CatchUp
 from knhk_mesh.quorum.enrolment import Enrolment
 from knhk_mesh.requests import Indefinite, Refusal, Result, Written
 from knhk_mesh.security.validator import ByzantineValidator
+from knhk_mesh.topology.probe_sample import ProbeSample
 
 MemberFrame = Probe | Echo | Ask | Frontier | Propose | Votes | Certificates
 RoundTrip = Callable[[AgentId, int, int], None]
@@ -56,7 +57,7 @@ class Member:
 
     `measured` is called for every measured round trip.  `round_trip` returns the mean round trip to a peer in ns.
     `identity_durable` says whether this node's incarnation and its enrolments are on disk.  Its argument is the list of
-    new records that are not in the journal yet.
+    new records that are not in the journal yet.  `sample` probes the peers that the detector does not probe.
     """
 
     def __init__(
@@ -73,6 +74,7 @@ class Member:
         round_trip: Callable[[AgentId], int],
         identity_durable: Callable[[Sequence[Record]], bool],
         verify: Verify = verify,
+        sample: ProbeSample | None = None,
     ) -> None:
         roster = config.roster
         quorum = roster.quorum_size if roster is not None else 1
@@ -91,15 +93,20 @@ class Member:
         self._fresh: list[Certificate] = []  # certificates since the last round of probes
         room = (config.frame_bytes_max - 512) // (quorum * VOTE_BYTES + 256)
         self._certificates_a_frame = min(CERTIFICATES_MAX, max(1, room))
-        self.detector = PartitionDetector(
-            peers,
-            quorum_size=quorum,
-            interval_ns=config.probe_interval_ns,
-            misses=config.probe_misses,
-            random=random,
-        )
+        self._sample = sample
+        self.heard_last: AgentId | None = None
+        self.detector: PartitionDetector
+        probed, interval_ns, misses = config.always_probed, config.probe_interval_ns, config.probe_misses
+        if roster is None and sample is not None:
+            self.detector = ContactDetector(probed, interval_ns=interval_ns, misses=misses, random=random)
+            asked = []  # without a quorum, gossip alone reconciles the node
+        else:
+            self.detector = PartitionDetector(
+                probed, quorum_size=quorum, interval_ns=interval_ns, misses=misses, random=random
+            )
+            asked = peers
         self.catch_up = CatchUp(
-            peers,
+            asked,
             quorum_size=quorum,
             timeout_ns=config.stable_timeout_ns,
             accepted=replica.log.accepted.__contains__,
@@ -131,9 +138,11 @@ class Member:
             elif record.kind == "certificate" and self.ballots is not None:
                 self.ballots.recover(record.data)
 
-    def start(self, now: Instant) -> None:
+    def start(self, now: Instant, *, knows_peers: bool = False) -> None:
         """Start the partition detector.  The first `on_timer` sends the first probes."""
         self.detector.start(now.monotonic)
+        if knows_peers and isinstance(self.detector, ContactDetector):
+            self.detector.expect_peers()
 
     @property
     def voting(self) -> Literal["no roster", "enrolling", "votes", "abstains"]:
@@ -217,9 +226,12 @@ class Member:
     def _probe(self, monotonic: int) -> list[Send]:
         incarnation, outbox = self._replica.incarnation, self._outbox
         assert incarnation is not None
+        probes = self.detector.probe(monotonic)
+        if self._sample is not None:
+            probes += self._sample.probe(monotonic, also=self.heard_last if self.voter is None else None)
         return [
             outbox.send(peer, Probe(outbox.session, outbox.next(peer, free=True), nonce, incarnation), free=True)
-            for peer, nonce in self.detector.probe(monotonic)
+            for peer, nonce in probes
         ]
 
     def _pursue_certificates(self, monotonic: int, *, stalled: bool) -> Changes:
@@ -278,6 +290,17 @@ class Member:
                 return self._voted(now, peer, frame)
             case Certificates():
                 return self._keep(now, peer, frame)
+
+    def on_sampled_probe(self, now: Instant, peer: AgentId, frame: Probe | Echo) -> list[Send]:
+        """Process a probe or an echo of a peer that is no voter.  It enrols no peer, and counts for no quorum."""
+        assert self._sample is not None
+        if isinstance(frame, Probe):
+            outbox = self._outbox
+            return [outbox.send(peer, Echo(outbox.session, outbox.next(peer, free=True), frame.nonce, b""), free=True)]
+        sent_at = self._sample.echoed(peer, frame.nonce, now.monotonic)
+        if sent_at is not None and self.voter is None:
+            self.detector.reached(peer, sent_at)
+        return []
 
     def accepted(self, now: Instant) -> Changes:
         """Called after commits were accepted.  Sends the votes that waited for them.

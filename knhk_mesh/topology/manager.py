@@ -1,9 +1,9 @@
 """The topology manager: measures the distance to each peer, and selects the peers of each gossip round.
 
-Probes measure the round trips to all peers (`partition`): this node measures the time until its nonce comes back.  It
-never uses a distance that a peer claims (docs/specification 23).  In every rebalance interval, the logarithms of the
-mean round trips are clustered in one dimension (`kmeans1d`, which is exact: Grønlund et al., arXiv 1701.07204).  Within
-a cluster, peers count as equally near (26).
+Probes measure the round trips to all peers (`partition`, `probe_sample`): this node measures the time until its nonce
+comes back.  It never uses a distance that a peer claims (docs/specification 23).  In every rebalance interval, the
+logarithms of the mean round trips are clustered in one dimension (`kmeans1d`, which is exact: Grønlund et al., arXiv
+1701.07204).  Within a cluster, peers count as equally near (26).
 
     strategy    near places                                   other places
     random      none                                          all k, uniform over all peers
