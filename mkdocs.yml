@@ -87,6 +87,7 @@ nav:
       - limits.md
       - performance.md
   - The reference mesh:
+      - mesh-library.md
       - specification/README.md
       - specification/decisions.md
       - specification/byzantine.md

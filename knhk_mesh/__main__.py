@@ -8,7 +8,7 @@
 
 Exit codes: 0; 64 wrong usage or configuration; 65 the database cannot be used; 69 an address cannot be used; 74 the
 disk failed; 70 a bug in this program.  Every error prints one line on standard error.  Before this line, wrong usage
-prints the usage, and a bug its traceback.
+prints the usage, and a bug its traceback.  A running node logs its partitions and recoveries there.
 """
 
 from __future__ import annotations
@@ -115,13 +115,15 @@ def run(path: Path, **beside: Any) -> int:
     os.environ.setdefault("SSL_CERT_FILE", os.devnull)
     gc.disable()  # modules are no garbage, and a restart should be quick
     try:
+        from knhk_mesh.process.log_setup import logging_to_stderr
         from knhk_mesh.process.serve import serve
     finally:
         gc.freeze()
         gc.enable()
 
     try:
-        asyncio.run(serve(settings, **beside))
+        with logging_to_stderr():
+            asyncio.run(serve(settings, **beside))
     except StorageError as error:
         return _say(error, EXIT_DISK if "cannot be written" in str(error) else EXIT_DATA)
     except ConfigError as error:  # from the transport, which has its own limits

@@ -52,7 +52,10 @@ class PeerConfig(msgspec.Struct, frozen=True):
 
 
 class DiscoveryConfig(msgspec.Struct, frozen=True):
-    """This node's admission, the address that it tells its peers, and the members that it greets first."""
+    """This node's admission, the address that it tells its peers, and the members that it greets first.
+
+    A seed may have UNKNOWN_AGENT as its id.  The transport then finds out which agent has that address.
+    """
 
     admission: Admission
     advertise: str

@@ -2,6 +2,12 @@
 
     MeshError
     ├── ConfigError       an invalid configuration
+    ├── Refused           a request that was certainly not carried out
+    │   ├── InvalidRequest
+    │   ├── NoQuorum
+    │   ├── Overloaded
+    │   └── NotRunning
+    ├── OutcomeUnknown    a write that may or may not take effect
     ├── BadFrame          a frame from a peer that is dropped
     ├── BadCommit         a commit that is invalid on every node
     ├── BadCertificate    an invalid vote or certificate
@@ -10,7 +16,7 @@
     ├── PeerRejected      a peer that cannot be registered (in `peer_registry`)
     └── UnknownPeer       an agent id that was never registered (in `peer_registry`)
 
-An invalid operation raises `crdt.InvalidOperation`, a ValueError.  Bugs in the mesh itself are assertions.
+Inside the core, an invalid operation raises `crdt.InvalidOperation`.  Bugs in the mesh itself are assertions.
 """
 
 from __future__ import annotations
@@ -31,6 +37,30 @@ class ConfigError(MeshError):
 
 class StorageError(MeshError):
     """A journal that cannot be opened, read or written.  The message names the file."""
+
+
+class Refused(MeshError):
+    """A request that was certainly not carried out, and never will be."""
+
+
+class InvalidRequest(Refused, ValueError):
+    """A request that this node can never carry out, such as an unknown action, or a stable write without voters."""
+
+
+class NoQuorum(Refused):
+    """The node does not reach a quorum, or has not yet caught up with one."""
+
+
+class Overloaded(Refused):
+    """Too many requests wait for the disk or for votes."""
+
+
+class NotRunning(Refused):
+    """The node has not started, is stopping, or has ended."""
+
+
+class OutcomeUnknown(MeshError):
+    """A write without the answer that it asked for.  It may have taken effect, or take effect later."""
 
 
 class BadFrame(MeshError):

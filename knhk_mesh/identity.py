@@ -13,6 +13,9 @@ from nacl.signing import SigningKey
 AgentId = bytes
 """An Ed25519 public key of 32 bytes."""
 
+UNKNOWN_AGENT: AgentId = b""
+"""Stands for the id of a seed that is known only by its address."""
+
 AGENT_ID_BYTES = 32
 SIGNATURE_BYTES = 64
 SEED_BYTES = 32

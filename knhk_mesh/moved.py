@@ -41,6 +41,7 @@ NAMES = {
         "knhk_mesh.peer_registry.registry",
     ),
     "knhk_mesh.process.api": {"IDLE_SECONDS_MAX": "knhk_mesh.process.connections"},
+    "knhk_mesh.process.serve": dict.fromkeys(("make_exporter", "make_transport"), "knhk_mesh.process.parts"),
     "knhk_mesh.quorum": dict.fromkeys(
         [
             "Certificate",

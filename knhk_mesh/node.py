@@ -23,7 +23,7 @@ from knhk_mesh.config import NodeConfig
 from knhk_mesh.crdt import InvalidOperation
 from knhk_mesh.discovery.exchange import Discovery
 from knhk_mesh.effects import Changes, Effect, Event, Instant, RandomSource, Record, Reply, Send, SetTimer
-from knhk_mesh.errors import BadFrame, ConfigError
+from knhk_mesh.errors import BadFrame, ConfigError, InvalidRequest, Overloaded
 from knhk_mesh.formats.commits import Verify, open_commit
 from knhk_mesh.formats.frames import Delta, Echo, Hello, Known, Peers, Probe, Propose, Pull, Push, is_free
 from knhk_mesh.gossip.coordinator import GossipCoordinator
@@ -356,7 +356,9 @@ class Node:
     def submit(self, now: Instant, request: int, what: Command) -> list[Effect]:
         """Process the client's request `what`.  Exactly one Reply with the number `request` follows, now or later."""
         if self._stalled:
-            return self._release([Reply(request, Refusal("overloaded: too many effects wait for the disk"))])
+            return self._release(
+                [Reply(request, Refusal("overloaded: too many effects wait for the disk", Overloaded))]
+            )
         if isinstance(what, Write):
             return self._release(self._write(now, request, what))
         if isinstance(what, Read) and what.level == "quorum":
@@ -373,9 +375,12 @@ class Node:
             kept = self.member.ballots.certificates if self.member.ballots is not None else {}
             return Kept(kept.get(what.commit))
         if isinstance(what, Members):
-            heard = self.registry.heard_since(now.monotonic - self.config.peer_timeout_ns)
-            return View(tuple(sorted([self.agent_id, *heard])))
+            return View(tuple(sorted([self.agent_id, *self.live_peers(now)])))
         return self._status(now)
+
+    def live_peers(self, now: Instant) -> list[AgentId]:
+        """The peers that this node has heard within the peer timeout."""
+        return self.registry.heard_since(now.monotonic - self.config.peer_timeout_ns)
 
     def _write(self, now: Instant, request: int, what: Write) -> Changes:
         if self.agent_id in self.replica.log.proofs:
@@ -389,7 +394,7 @@ class Node:
         try:
             operations, resolved = prepare_operations(self.replica.state, what.operations)
         except InvalidOperation as error:
-            return [Reply(request, Refusal(str(error)))]
+            return [Reply(request, Refusal(str(error), InvalidRequest))]
         commit, out = self.replica.write(now, operations)
         written = Written(commit=commit.id, resolved=resolved)
         if self.member.gated(what.level):
@@ -403,7 +408,7 @@ class Node:
         try:
             return Value(value=state.shown(what.type, what.object).value(), visible=tuple(state.version))
         except InvalidOperation as error:
-            return Refusal(str(error))
+            return Refusal(str(error), InvalidRequest)
 
     def _status(self, now: Instant) -> StatusReport:
         replica = self.replica

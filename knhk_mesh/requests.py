@@ -12,6 +12,7 @@ from typing import Any, Literal
 
 import msgspec
 
+from knhk_mesh.errors import Refused
 from knhk_mesh.formats.certificates import Certificate
 from knhk_mesh.formats.commits import Proof
 from knhk_mesh.partition import PartitionStatus
@@ -139,9 +140,10 @@ class StatusReport(msgspec.Struct, frozen=True):
 
 
 class Refusal(msgspec.Struct, frozen=True):
-    """The request was certainly not carried out.  `reason` is one line."""
+    """The request was certainly not carried out.  `reason` is one line, and `error` the exception for a program."""
 
     reason: str
+    error: type[Refused] = Refused
 
 
 class Indefinite(msgspec.Struct, frozen=True):

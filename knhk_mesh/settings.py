@@ -112,10 +112,10 @@ class NodeFile(_Table, frozen=True):
     network: str
     agent: Hex32
     key: str
-    token: str
     data: str
     listen: Address
-    control: Address
+    token: str = ""
+    control: Address = ""
     transport: Literal["quic", "tcp"] = "quic"
     faulty: int = 0
     region: str = ""
@@ -130,7 +130,10 @@ class NodeFile(_Table, frozen=True):
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The settings of a node process.  `seed` is the private key's 32 bytes.  `data` is a directory."""
+    """The settings of a node.  `seed` is the private key's 32 bytes.  `data` is a directory.
+
+    `token` and `control` are those of the control API.  An embedded node has none, so they may be empty.
+    """
 
     config: NodeConfig
     seed: bytes
@@ -144,10 +147,15 @@ class Settings(msgspec.Struct, frozen=True):
     via: dict[str, str] = {}
 
 
-def read_settings(path: Path) -> Settings:
-    """The settings in the file at `path`.  Raises ConfigError, one line with file and place."""
+def read_settings(path: Path, *, control: bool = True) -> Settings:
+    """The settings in the file at `path`.  Raises ConfigError, one line with file and place.
+
+    Without `control`, the keys of the control API are ignored.
+    """
     try:
-        return _settings(_decoded(path), path.parent)
+        file = _decoded(path)
+        settings = _settings(file, path.parent)
+        return _with_control(settings, file, path.parent) if control else settings
     except ConfigError as error:
         raise ConfigError(one_line(f"{path}: {error}")) from None
 
@@ -182,8 +190,7 @@ def _settings(file: NodeFile, base: Path) -> Settings:
         raise ConfigError(f"agent: is not the public key of {base / file.key}")
     if any(peer.agent == file.agent for peer in file.peers):
         raise ConfigError("peers: name this node itself")
-    for place, address in [("listen", file.listen), ("control", file.control)]:
-        check_address(place, address)
+    check_address("listen", file.listen)
     for number, peer in enumerate(file.peers):
         if peer.address or file.discovery is None:
             check_address(f"peers[{number}].address", peer.address, port_min=1)
@@ -217,15 +224,22 @@ def _settings(file: NodeFile, base: Path) -> Settings:
     return Settings(
         config=config,
         seed=seed,
-        token=read_token(base / file.token),
+        token="",
         data=base / file.data,
         transport=file.transport,
         listen=file.listen,
-        control=file.control,
+        control="",
         telemetry=file.telemetry,
         clock_file=base / "node.clock",
         via=file.discovery.via if file.discovery is not None else {},
     )
+
+
+def _with_control(settings: Settings, file: NodeFile, base: Path) -> Settings:
+    check_address("control", file.control)
+    if not file.token:
+        raise ConfigError("token: is missing; name the file with the token of the control API")
+    return msgspec.structs.replace(settings, control=file.control, token=read_token(base / file.token))
 
 
 def _discovery(file: NodeFile) -> DiscoveryConfig | None:
@@ -238,9 +252,7 @@ def _discovery(file: NodeFile) -> DiscoveryConfig | None:
             f'discovery.admission: is not the authority\'s signature for this agent and the network "{file.network}"'
         )
     advertise = table.advertise or file.listen
-    check_address("discovery.advertise", advertise, port_min=1)
-    if split_address(advertise)[0] in ("0.0.0.0", "::"):
-        raise ConfigError(f"discovery.advertise: peers cannot dial {advertise}; name an address of this machine")
+    check_advertised("discovery.advertise", advertise)
     for number, seed in enumerate(table.seeds):
         check_address(f"discovery.seeds[{number}].address", seed.address, port_min=1)
     for advertised, dialled in table.via.items():
@@ -281,6 +293,13 @@ def check_address(place: str, address: str, *, port_min: int = 0) -> None:
         host = ""
     if not host or not host.isprintable():
         raise ConfigError(f"{place}: {address} is not host:port: no host has such a name")
+
+
+def check_advertised(place: str, address: str) -> None:
+    """Raise ConfigError unless peers can dial `address`."""
+    check_address(place, address, port_min=1)
+    if split_address(address)[0] in ("0.0.0.0", "::"):
+        raise ConfigError(f"{place}: peers cannot dial {address}; name an address of this machine")
 
 
 def read_seed(path: Path) -> bytes:

@@ -28,7 +28,7 @@ from knhk_mesh.formats.commits import Verify
 from knhk_mesh.formats.frames import RECORDS_MAX, Hello, Known, Peers, decode_frame, is_hello
 from knhk_mesh.formats.peer_records import VERSION_MAX, PeerRecord, sign_record
 from knhk_mesh.gossip.outbox import Outbox
-from knhk_mesh.identity import AgentId, Signer
+from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
 from knhk_mesh.peer_registry.registry import PeerRegistry
 from knhk_mesh.peer_registry.selection import PeerInfo
 from knhk_mesh.security.validator import ByzantineValidator
@@ -70,6 +70,7 @@ class Discovery:
         self._random = random
         self._turns: deque[AgentId] = deque()
         self._differing: dict[AgentId, None] = {}
+        self._found_seeds: dict[str, AgentId] = {}  # by address
 
     @property
     def has_seeds(self) -> bool:
@@ -93,9 +94,23 @@ class Discovery:
     def start(self, now: Instant) -> Changes:
         """Greet the seeds and the stored peers.  A configured address is used until the peer's record arrives."""
         for seed in (*self._config.peers, *self._own.seeds):
-            if seed.addr and seed.agent_id != self._me:
+            if seed.addr and seed.agent_id not in (self._me, UNKNOWN_AGENT):
                 self._route(seed.agent_id, seed.addr)
         return self._announce(now)
+
+    def found_seed(self, address: str, agent: AgentId) -> None:
+        """Greet `agent` from now on.  It listens at the address of a seed whose id was not known."""
+        former = self._found_seeds.get(address)
+        self._found_seeds[address] = agent
+        # A stranger at that address could show ever new keys, and each would be greeted for ever.
+        if former is not None and former not in self.table.records and former not in self._found_seeds.values():
+            self._route(former, None)
+        if agent != self._me:
+            self._route(agent, address)
+
+    def has_left(self, agent: AgentId) -> bool:
+        record = self.table.records.get(agent)
+        return record is not None and record.left
 
     def leave(self, now: Instant) -> Changes:
         """Send this node's tombstone to all peers.  The node joins again at its next start."""

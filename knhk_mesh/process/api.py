@@ -1,5 +1,8 @@
 """The node contract over HTTP. docs/node-contract.md describes the routes.
 
+Writes, reads and members are calls of `Mesh`, so campaigns test what an embedding program uses.  The other routes are
+for observers, and look into the node's `NodeServer`.
+
 An answer with 4xx, 501 or 503 means that nothing was done.  After 500 and 504 it is unknown.  Every request needs the
 bearer token, which is compared in constant time.  The size of bodies and the time to send them are limited.
 """
@@ -17,26 +20,13 @@ from aiohttp import web
 from aiohttp.http_exceptions import HttpProcessingError
 from aiohttp.typedefs import Handler, Middleware
 
-from knhk_mesh.errors import MeshError
+from knhk_mesh.errors import MeshError, NotRunning, OutcomeUnknown, Overloaded, Refused
 from knhk_mesh.formats.certificates import Certificate
 from knhk_mesh.process.clock import OFFSET_NS_MAX
 from knhk_mesh.process.connections import CONNECTIONS_MAX, BoundedRunner
+from knhk_mesh.process.mesh import Mesh
 from knhk_mesh.process.server import NodeServer
-from knhk_mesh.requests import (
-    CertificateOf,
-    ClientOperation,
-    Digest,
-    Digests,
-    Indefinite,
-    Kept,
-    Members,
-    Read,
-    Refusal,
-    Value,
-    View,
-    Write,
-    Written,
-)
+from knhk_mesh.requests import CertificateOf, ClientOperation, Digest, Digests, Kept, Refusal
 from knhk_mesh.telemetry import TICK_NS
 from knhk_mesh.telemetry.histograms import histogram_of
 from knhk_mesh.transport.carrier import split_address
@@ -46,6 +36,7 @@ BODY_SECONDS_MAX = 5.0
 ANSWER_SECONDS_MAX = 10.0
 EVENTS_AT_ONCE = 2048
 
+MESH: web.AppKey[Mesh] = web.AppKey("mesh", Mesh)
 SERVER: web.AppKey[NodeServer] = web.AppKey("server", NodeServer)
 
 
@@ -65,11 +56,16 @@ class ClockBody(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class ControlApi:
     """The HTTP server on `address` ("host:port") that passes requests to `server`.  Every request needs `token`."""
 
-    def __init__(self, server: NodeServer, *, address: str, token: str, routes: Iterable[web.RouteDef] = ()) -> None:
+    def __init__(
+        self, server: Mesh | NodeServer, *, address: str, token: str, routes: Iterable[web.RouteDef] = ()
+    ) -> None:
+        mesh = server if isinstance(server, Mesh) else Mesh._from_settings(server.settings, server=server)
+        assert mesh._server is not None, "the node is started first"
         logging.getLogger("aiohttp.server").addFilter(_worth_a_line)
         self._address = address
         application = web.Application(middlewares=[_errors, _authorise(token)], client_max_size=BODY_BYTES_MAX)
-        application[SERVER] = server
+        application[MESH] = mesh
+        application[SERVER] = mesh._server
         application.add_routes(
             [
                 web.post("/operations", post_operations),
@@ -137,17 +133,19 @@ def _authorise(token: str) -> Middleware:
 
 @web.middleware
 async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Answer HTTP errors, time-outs and the end of the node with one line of JSON."""
+    """Answer HTTP errors, time-outs and the exceptions of `Mesh` with one line of JSON."""
     try:
         return await handler(request)
     except web.HTTPException as error:
         return refuse(error.status, error.text or error.reason)
     except TimeoutError:
         return refuse(504, "no answer in time: whether it was carried out, nobody knows")
-    except asyncio.CancelledError:
-        if request.app[SERVER].finished.done():  # the node ended during the request
-            return refuse(500, "this node has ended: whether it was carried out, nobody knows")
-        raise
+    except OutcomeUnknown as error:
+        return refuse(504, str(error))
+    except (Overloaded, NotRunning) as error:
+        return refuse(503, str(error))
+    except Refused as error:
+        return refuse(409, str(error))
 
 
 async def _body(request: web.Request) -> bytes:
@@ -168,11 +166,9 @@ async def post_operations(request: web.Request) -> web.Response:
         asked = msgspec.json.decode(await _body(request), type=OperationsBody)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         return refuse(400, str(error))
+    operations = [msgspec.structs.astuple(operation) for operation in asked.operations]
     async with asyncio.timeout(ANSWER_SECONDS_MAX):
-        result = await request.app[SERVER].submit(Write(tuple(asked.operations), asked.level))
-    if isinstance(result, Refusal | Indefinite):
-        return _refused(result)
-    assert isinstance(result, Written)
+        result = await request.app[MESH].write_batch(operations, stable=asked.level == "stable")
     told: dict[str, Any] = {"commit": result.commit.hex(), "resolved": result.resolved}
     if result.certificate is not None:
         told["certificate"] = _certificate(result.certificate)
@@ -192,19 +188,10 @@ async def get_certificate(request: web.Request) -> web.Response:
     except ValueError:
         return refuse(400, "the id of a commit is hexadecimal")
     async with asyncio.timeout(ANSWER_SECONDS_MAX):
-        result = await request.app[SERVER].submit(CertificateOf(commit))
-    if isinstance(result, Refusal):
-        return _refused(result)
-    assert isinstance(result, Kept)
+        result = await request.app[MESH]._ask(CertificateOf(commit), Kept)
     if result.certificate is None:
         return refuse(404, "certificate: none is kept here for this commit")
     return answer(_certificate(result.certificate))
-
-
-def _refused(refusal: Refusal | Indefinite) -> web.Response:
-    if isinstance(refusal, Indefinite):
-        return refuse(504, refusal.reason)
-    return refuse(503 if refusal.reason.startswith("overloaded") else 409, refusal.reason)
 
 
 async def get_object(request: web.Request) -> web.Response:
@@ -215,22 +202,14 @@ async def get_object(request: web.Request) -> web.Response:
     if level not in ("local", "quorum"):
         return refuse(400, "level: is local or quorum")
     async with asyncio.timeout(ANSWER_SECONDS_MAX):
-        result = await request.app[SERVER].submit(
-            Read(request.match_info["name"], kind, "quorum" if level == "quorum" else "local")
-        )
-    if isinstance(result, Refusal):
-        return _refused(result)
-    assert isinstance(result, Value)
+        result = await request.app[MESH].read_versioned(request.match_info["name"], kind, quorum=level == "quorum")
     return answer({"value": result.value, "visible": [head.hex() for head in result.visible]})
 
 
 async def get_digest(request: web.Request) -> web.Response:
     """The root, the branch heads and the digest of the values."""
     async with asyncio.timeout(ANSWER_SECONDS_MAX):
-        result = await request.app[SERVER].submit(Digest())
-    if isinstance(result, Refusal):
-        return _refused(result)
-    assert isinstance(result, Digests)
+        result = await request.app[MESH]._ask(Digest(), Digests)
     return answer(
         {"root": result.root.hex(), "digest": result.digest.hex(), "heads": [head.hex() for head in result.heads]}
     )
@@ -238,17 +217,13 @@ async def get_digest(request: web.Request) -> web.Response:
 
 async def get_members(request: web.Request) -> web.Response:
     """The agent ids of the members that the node holds to be live, its own included."""
-    async with asyncio.timeout(ANSWER_SECONDS_MAX):
-        result = await request.app[SERVER].submit(Members())
-    if isinstance(result, Refusal):
-        return _refused(result)
-    assert isinstance(result, View)
-    return answer({"members": [agent.hex() for agent in result.members]})
+    mesh = request.app[MESH]
+    return answer({"members": sorted([mesh.id, *(peer.id for peer in mesh.peers() if peer.live)])})
 
 
 async def post_leave(request: web.Request) -> web.Response:
     """Tell the peers that the node goes for good.  The process runs until SIGTERM."""
-    request.app[SERVER].leave()
+    request.app[MESH].leave()
     return answer({})
 
 
@@ -258,7 +233,7 @@ async def get_status(request: web.Request) -> web.Response:
     async with asyncio.timeout(ANSWER_SECONDS_MAX):
         report, links = await server.status()
     if isinstance(report, Refusal):
-        return _refused(report)
+        raise report.error(report.reason)
     told = {
         "agent": server.node.agent_id.hex(),
         "state": "draining" if server.draining else "serving",

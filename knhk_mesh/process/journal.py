@@ -19,15 +19,21 @@ class JournalWriter:
     """Appends the records of Persist effects to `storage`, in order.
 
     The thread calls `durable(token)` when everything up to that token is durable.  It calls `failed(error)` once if the
-    disk fails (StorageError) or a bug ends the thread.  After that nothing is written.
+    disk fails (StorageError) or a bug ends the thread.  After that nothing is written.  Its last call is `ended()`.
     """
 
     def __init__(
-        self, storage: Storage, *, durable: Callable[[int], None], failed: Callable[[Exception], None]
+        self,
+        storage: Storage,
+        *,
+        durable: Callable[[int], None],
+        failed: Callable[[Exception], None],
+        ended: Callable[[], None] = lambda: None,
     ) -> None:
         self._storage = storage
         self._durable = durable
         self._failed = failed
+        self._ended = ended
         self._queue: queue.SimpleQueue[Persist | None] = queue.SimpleQueue()
         self._thread = threading.Thread(target=self._run, name="journal", daemon=True)
         self._thread.start()
@@ -36,13 +42,23 @@ class JournalWriter:
         """Queue `persist`.  The node limits how many wait, because it holds back the effects that depend on them."""
         self._queue.put(persist)
 
+    def finish(self) -> None:
+        """Let the thread end when it has written everything in the queue.  Does not wait for that."""
+        self._queue.put(None)
+
     def close(self) -> None:
         """Write everything in the queue, then close the storage."""
-        self._queue.put(None)
+        self.finish()
         self._thread.join()
         self._storage.close()
 
     def _run(self) -> None:
+        try:
+            self._write_batches()
+        finally:
+            self._ended()
+
+    def _write_batches(self) -> None:
         while True:
             batch, last = self._next_batch()
             if batch:

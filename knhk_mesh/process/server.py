@@ -1,7 +1,7 @@
 """The asyncio shell of a node: calls the node with the present time, and carries out its effects.
 
 Everything runs on one event loop, except the journal's thread.  An exception inside the node is a bug.  It ends the
-process, because a node with an uncertain state must not answer.
+node, because a node with an uncertain state must not answer.
 """
 
 from __future__ import annotations
@@ -9,20 +9,22 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable
+from contextlib import AsyncExitStack
 from functools import partial
 from random import Random, SystemRandom
 from typing import Any, Protocol
 
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Reply, Send, SetTimer
-from knhk_mesh.errors import ConfigError, StorageError
+from knhk_mesh.errors import ConfigError, NotRunning, StorageError
 from knhk_mesh.formats.commits import open_commit
-from knhk_mesh.identity import AgentId, Signer
+from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
 from knhk_mesh.node import Node
 from knhk_mesh.process.clock import Clock
 from knhk_mesh.process.events import EventLog
 from knhk_mesh.process.journal import JournalWriter
+from knhk_mesh.process.partition_log import LOGGER, PartitionLog, node_name
 from knhk_mesh.process.storage import Storage
-from knhk_mesh.requests import Command, Refusal, Result, Status, StatusReport, Write
+from knhk_mesh.requests import Command, Indefinite, Refusal, Result, Status, StatusReport, Write
 from knhk_mesh.settings import Settings
 from knhk_mesh.telemetry.readings import Reader, Readings
 from knhk_mesh.telemetry.tally import Tally
@@ -47,12 +49,15 @@ Wrap = Callable[[Node, Signer, Random], Calls]
 """Wraps a node in another object with the same five methods, for example a Byzantine one (`faults.byzantine`)."""
 
 DRAIN_S = 5.0
+CHANGES = ("committed", "accepted", "state")
+"""The events after which an object or the partition detector may show something new."""
 
 
 class NodeServer:
     """One node with this machine's clocks, disk and network.  Call `start`, then `submit`, then `stop`.
 
-    `finished` is done when the node ends by itself, with the exception that ended it.  `tally` counts for telemetry.
+    `finished` is done when the node has ended.  If it has ended by itself, `finished` has the exception.  `tally`
+    counts for telemetry.
     """
 
     def __init__(
@@ -87,9 +92,17 @@ class NodeServer:
             raise
         self._reader = Reader(self.node, self._tally)
         self._calls: Calls = self.node if wrap is None else wrap(self.node, signer, random)
-        self._journal = JournalWriter(storage, durable=self._from_journal, failed=self._journal_failed)
+        self._partition_log = PartitionLog(signer.agent_id, settings.config)
+        self._changed = asyncio.Event()
+        self._journal_ended = asyncio.Event()
+        self._journal = JournalWriter(
+            storage,
+            durable=self._from_journal,
+            failed=self._journal_failed,
+            ended=partial(self._thread_safe, self._journal_ended.set),
+        )
         self._timers: dict[str, asyncio.TimerHandle] = {}
-        self._requests: dict[int, asyncio.Future[Result]] = {}
+        self._requests: dict[int, asyncio.Future[Result | None]] = {}  # None: the node ended without an answer
         self._next_request = 0
         self._routes_revision = 0
 
@@ -109,24 +122,62 @@ class NodeServer:
         """Listen to the peers and start the node.  Raises TransportError.  Call `stop` even then."""
         if self._transport is not None:
             self._transport.receive_messages(self._receive)
+            self._find_seeds(self._transport)
             await self._transport.start()
         self._call(self._calls.start)
+
+    def _find_seeds(self, transport: Transport) -> None:
+        discovery = self.settings.config.discovery
+        for seed in discovery.seeds if discovery is not None else ():
+            if seed.agent_id == UNKNOWN_AGENT:
+                transport.find_seed(seed.addr, partial(self._found_seed, seed.addr))
+
+    def _found_seed(self, address: str, agent: AgentId) -> None:
+        assert self.node.discovery is not None
+        if not self.finished.done():
+            self.node.discovery.found_seed(address, agent)
+            self._follow_routes()
+
+    @property
+    def stopped(self) -> bool:
+        """Whether `stop` has ended the node, and no error."""
+        return self.finished.done() and self.finished.exception() is None
+
+    def check_running(self) -> None:
+        """Raise NotRunning if the node has ended, with the error that ended it as the cause."""
+        if self.finished.done():
+            raise NotRunning(self._why_ended()) from self.finished.exception()
+
+    def _why_ended(self) -> str:
+        return "this node has stopped" if self.stopped else f"this node has ended: {self.finished.exception()}"
+
+    def next_change(self) -> asyncio.Event:
+        """An event that is set when an object or the partition state may have changed, or when the node ends."""
+        if self._changed.is_set():
+            self._changed = asyncio.Event()
+        return self._changed
 
     async def submit(self, what: Command) -> Result:
         """Pass a request to the node, and wait for its answer.  While draining, writes are refused."""
         if self.draining and isinstance(what, Write):
-            return Refusal("overloaded: this node is shutting down")
+            return Refusal("this node is shutting down", NotRunning)
         if self.finished.done():
-            return Refusal("overloaded: this node has ended")
+            return Refusal(self._why_ended(), NotRunning)
         number = self._next_request
         self._next_request += 1
         answer = self._requests[number] = self._loop.create_future()
         try:
             self._call(self._calls.submit, number, what)
-            result: Result = await answer
-            return result
+            if answer.done():  # a caller that asks in a loop would otherwise starve the node
+                await asyncio.sleep(0)
+            result: Result | None = await answer
         finally:
             self._requests.pop(number, None)
+        if result is not None:
+            return result
+        if isinstance(what, Write):
+            return Indefinite(f"{self._why_ended()}; the write may or may not be on its disk")
+        return Refusal(self._why_ended(), NotRunning)
 
     def leave(self) -> None:
         """Tell the peers that this node goes for good."""
@@ -150,14 +201,28 @@ class NodeServer:
         """Wait at most DRAIN_S for the open requests, write all records, and close everything."""
         self.draining = True
         waiting = [answer for answer in self._requests.values() if not answer.done()]
-        if waiting and not self.finished.done():
-            await asyncio.wait(waiting, timeout=DRAIN_S)
+        # The steps run in reverse order, and each one also if another was cancelled.
+        async with AsyncExitStack() as steps:
+            steps.callback(self._end, None)
+            steps.push_async_callback(self._close_journal)
+            if self._transport is not None:
+                steps.push_async_callback(self._transport.stop)
+            steps.callback(self._cancel_timers)
+            if waiting:
+                await asyncio.wait(waiting, timeout=DRAIN_S)
+
+    def _cancel_timers(self) -> None:
         for timer in self._timers.values():
             timer.cancel()
         self._timers.clear()
-        if self._transport is not None:
-            await self._transport.stop()
-        await self._loop.run_in_executor(None, self._journal.close)
+
+    async def _close_journal(self) -> None:
+        """The loop's executor could wait for the disk, but its thread would outlive the node."""
+        self._journal.finish()
+        try:
+            await self._journal_ended.wait()
+        finally:
+            self._journal.close()
 
     def _receive(self, peer: AgentId, frame: bytes) -> None:
         self._tally.received(len(frame))
@@ -193,12 +258,18 @@ class NodeServer:
             self._routes_revision = discovery.revision
             self._transport.set_peers({peer: via.get(address, address) for peer, address in discovery.routes.items()})
 
-    def _end(self, error: Exception) -> None:
-        if not self.finished.done():
+    def _end(self, error: Exception | None) -> None:
+        if self.finished.done():
+            return
+        if error is None:
+            self.finished.set_result(None)
+        else:
             self.finished.set_exception(error)
+            LOGGER.error("%s: has ended: %s", node_name(self.node.agent_id), error, exc_info=error)
+        self._changed.set()
         for answer in self._requests.values():
             if not answer.done():
-                answer.cancel()
+                answer.set_result(None)
 
     def _carry_out(self, effects: list[Effect]) -> None:
         for effect in effects:
@@ -217,9 +288,16 @@ class NodeServer:
                     answer.set_result(effect.result)  # type: ignore[union-attr]
             else:
                 assert isinstance(effect, Event)
-                now = self.instant()
-                self.events.tell(effect.name, now.monotonic, now.wall, effect.data)
-                self._tally.told(effect, self.node.gossip.rounds)
+                self._report(effect)
+
+    def _report(self, event: Event) -> None:
+        now = self.instant()
+        self.events.tell(event.name, now.monotonic, now.wall, event.data)
+        self._tally.told(event, self.node.gossip.rounds)
+        if event.name == "state":
+            self._partition_log.changed(event.data, now.monotonic)
+        if event.name in CHANGES:
+            self._changed.set()
 
     def _set_timer(self, effect: SetTimer) -> None:
         former = self._timers.pop(effect.timer, None)

@@ -16,7 +16,7 @@ from typing import Literal
 
 from knhk_mesh.config import VOTE_BYTES, NodeConfig
 from knhk_mesh.effects import Changes, Event, Instant, RandomSource, Record, Reply, Send
-from knhk_mesh.errors import BadCertificate
+from knhk_mesh.errors import BadCertificate, InvalidRequest, NoQuorum, Overloaded
 from knhk_mesh.formats.certificates import Certificate
 from knhk_mesh.formats.commits import DEPENDENCIES_MAX, Commit, Verify, commit_id
 from knhk_mesh.formats.frames import (
@@ -157,13 +157,14 @@ class Member:
     def gate(self, now: Instant, level: str) -> Refusal | None:
         """The reason why a write is refused now, or None."""
         if level == "stable" and self.ballots is None:
-            return Refusal("level: this node has no roster, so nothing can be certified")
+            return Refusal("level: this node has no roster, so nothing can be certified", InvalidRequest)
         if level == "stable" and len(self.ballots or ()) >= self._config.requests_waiting_max:
-            return Refusal("overloaded: too many writes wait for their certificates; nothing was written")
+            return Refusal("overloaded: too many writes wait for their certificates; nothing was written", Overloaded)
         if not self.gated(level) or self.detector.may_write(now.monotonic):
             return None
         status = self.detector.status(now.monotonic)
-        return Refusal(f"{status.state}: {status.reachable} of {status.required} members reached; nothing was written")
+        reached = f"{status.reachable} of {status.required} members reached"
+        return Refusal(f"{status.state}: {reached}; nothing was written", NoQuorum)
 
     def gated(self, level: str) -> bool:
         """Whether this node refuses writes of this level while it is cut off from a quorum or recovers from that."""
@@ -189,12 +190,14 @@ class Member:
         The request is refused if that is not possible in time.
         """
         if self.voter is None:
-            return [Reply(request, Refusal("level: this node has no roster, so it knows no quorum"))]
-        if self.detector.state == "partitioned" or len(self.catch_up) >= self._config.requests_waiting_max:
-            return [Reply(request, Refusal(f"overloaded or cut off: this node is {self.detector.state}"))]
+            return [Reply(request, Refusal("level: this node has no roster, so it knows no quorum", InvalidRequest))]
+        if self.detector.state == "partitioned":
+            return [Reply(request, Refusal("cut off: this node is partitioned", NoQuorum))]
+        if len(self.catch_up) >= self._config.requests_waiting_max:
+            return [Reply(request, Refusal("overloaded: too many reads wait for a quorum", Overloaded))]
 
         def done(complete: bool, _: int) -> list[Reply]:
-            late = Refusal("cut off: no quorum of members answered in time")
+            late = Refusal("cut off: no quorum of members answered in time", NoQuorum)
             return [Reply(request, answer() if complete else late)]
 
         begins = self.catch_up.begin(now.monotonic, done)

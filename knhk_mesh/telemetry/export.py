@@ -8,7 +8,6 @@ Settings that the configuration does not have come from the SDK's environment va
 from __future__ import annotations
 
 import asyncio
-import logging
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -64,7 +63,6 @@ class Exporter:
         topology: str,
         ticks: TickSource = time.perf_counter_ns,
     ) -> None:
-        _warn_once()
         self._table = table
         self._resource = Resource.create({"service.name": "knhk_mesh", "mesh.node_id": agent, "mesh.region": region})
         self.spans = InMemorySpanExporter()
@@ -148,24 +146,6 @@ class _Producer(MetricProducer):
         counts = schema.instrument == "counter"
         data = Sum(points, AggregationTemporality.CUMULATIVE, is_monotonic=True) if counts else Gauge(points)
         return Metric(name, schema.brief, schema.unit, data)
-
-
-def _warn_once() -> None:
-    """Log each kind of SDK warning only once.  While the collector is absent, the SDK warns at every export."""
-    logger = logging.getLogger("opentelemetry")
-    if logger.handlers:
-        return
-    warned: set[str] = set()
-
-    def is_first(record: logging.LogRecord) -> bool:
-        first = record.msg not in warned
-        warned.add(record.msg)
-        return first
-
-    handler = logging.StreamHandler()
-    handler.addFilter(is_first)
-    logger.addHandler(handler)
-    logger.propagate = False
 
 
 def _on_loop(read: Read) -> Read:

@@ -120,6 +120,9 @@ class Transport(Protocol):
     def set_peers(self, addresses: Mapping[AgentId, str]) -> None:
         """Dial exactly these peers from now on."""
 
+    def find_seed(self, address: str, found: Callable[[AgentId], None]) -> None:
+        """Call `found` with the agent that listens at `address`, and again if another one takes its place."""
+
     def send_message(self, peer: AgentId, frame: bytes) -> bool:
         """Queue `frame` for `peer`.  Returns False if it was dropped; `counters` then has the reason."""
         ...

@@ -6,7 +6,7 @@ import asyncio
 import time
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from random import Random, SystemRandom
 
@@ -16,8 +16,9 @@ from knhk_mesh.errors import ConfigError
 from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.transport import LinkReport, Sink, TransportConfig, TransportError
 from knhk_mesh.transport.acceptor import Acceptor
-from knhk_mesh.transport.carrier import Connection, Handler, split_address
+from knhk_mesh.transport.carrier import DialledConnection, Handler, split_address
 from knhk_mesh.transport.dialler import Dialler
+from knhk_mesh.transport.seed_finder import SeedFinder
 
 TICK_S = 0.025
 DRAIN_STEP_S = 0.005
@@ -73,6 +74,8 @@ class BaseTransport(ABC):
             admission=admission,
         )
         self._diallers = {agent: self._make_dialler(agent, address) for agent, address in peers}
+        self._agent = signer.agent_id
+        self._finders: list[SeedFinder] = []
         self._unflushed: dict[Dialler, None] = {}
         self._ticker: asyncio.TimerHandle | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -88,7 +91,7 @@ class BaseTransport(ABC):
         """Start to accept connections.  If it raises OSError, no socket is left open."""
 
     @abstractmethod
-    def _dial(self, peer: AgentId, address: str, handler: Handler) -> Connection:
+    def _dial(self, peer: AgentId, address: str, handler: Handler) -> DialledConnection:
         """Start a connection to the peer at `address`, without waiting.  `handler` is not called during this call."""
 
     @abstractmethod
@@ -119,6 +122,20 @@ class BaseTransport(ABC):
         self._acceptor.tick(now)
         for dialler in self._diallers.values():
             dialler.tick(now, starved=starved)
+        for finder in self._finders:
+            if self._has_found(finder):
+                finder.end()
+            else:
+                finder.tick(now)
+
+    def _has_found(self, finder: SeedFinder) -> bool:
+        if finder.agent in self._diallers:
+            return self._diallers[finder.agent].connected
+        return finder.agent == self._agent
+
+    def find_seed(self, address: str, found: Callable[[AgentId], None]) -> None:
+        """Call `found` with the agent that listens at `address`, and again if another one takes its place."""
+        self._finders.append(SeedFinder(address, config=self._config, dial=self._dial, found=found))
 
     def set_peers(self, addresses: Mapping[AgentId, str]) -> None:
         """Dial exactly these peers from now on.  A connection stays if its peer's address is unchanged."""
@@ -173,6 +190,8 @@ class BaseTransport(ABC):
                 self._ticker = None
             for dialler in self._diallers.values():
                 dialler.end()
+            for finder in self._finders:
+                finder.end()
             self._acceptor.end()
             await self._unlisten()
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from knhk_mesh.identity import AgentId
+
 
 class Connection(Protocol):
     """One end of a connection over QUIC or TCP.  Its `Handler` gets the received data."""
@@ -13,6 +15,12 @@ class Connection(Protocol):
 
     def close(self) -> None:
         """Close the connection at once, without a call of the handler.  Further calls do nothing."""
+
+
+class DialledConnection(Connection, Protocol):
+    """The end that has dialled.  Once its handler is `opened`, `agent` is the key that the other end has proven."""
+
+    agent: AgentId
 
 
 class Handler(Protocol):

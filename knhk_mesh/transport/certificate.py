@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from cryptography.x509.oid import NameOID
 
-from knhk_mesh.identity import AgentId
+from knhk_mesh.identity import UNKNOWN_AGENT, AgentId
 
 NOT_BEFORE = datetime(2020, 1, 1, tzinfo=UTC)
 NOT_AFTER = datetime(2120, 1, 1, tzinfo=UTC)
@@ -30,11 +30,17 @@ def make_certificate(seed: bytes) -> tuple[x509.Certificate, Ed25519PrivateKey]:
 
 
 def is_certificate_of(agent: AgentId, certificate: x509.Certificate | None) -> bool:
-    """Whether the certificate has the agent's public key."""
+    """Whether the certificate has the agent's public key.  For UNKNOWN_AGENT, any agent's key will do."""
+    owner = agent_of(certificate)
+    return owner != UNKNOWN_AGENT and agent in (owner, UNKNOWN_AGENT)
+
+
+def agent_of(certificate: x509.Certificate | None) -> AgentId:
+    """The public key in the certificate, or UNKNOWN_AGENT if it has none that an agent can have."""
     try:
         key = None if certificate is None else certificate.public_key()
     except (ValueError, UnsupportedAlgorithm):
-        return False
+        return UNKNOWN_AGENT
     if not isinstance(key, Ed25519PublicKey):
-        return False
-    return key.public_bytes(Encoding.Raw, PublicFormat.Raw) == agent
+        return UNKNOWN_AGENT
+    return key.public_bytes(Encoding.Raw, PublicFormat.Raw)

@@ -172,6 +172,10 @@ class Dialler:
             self._next_attempt = None
 
     @property
+    def connected(self) -> bool:
+        return self._current is not None
+
+    @property
     def idle(self) -> bool:
         """Whether all queued frames are sent and acknowledged."""
         return self._current is None or self._current.channel.idle

@@ -31,8 +31,8 @@ from knhk_mesh.identity import AgentId
 from knhk_mesh.transport import TransportConfig
 from knhk_mesh.transport.acceptor import Acceptor
 from knhk_mesh.transport.base import BaseTransport
-from knhk_mesh.transport.carrier import Connection, Handler, join_address, split_address
-from knhk_mesh.transport.certificate import is_certificate_of, make_certificate
+from knhk_mesh.transport.carrier import DialledConnection, Handler, join_address, split_address
+from knhk_mesh.transport.certificate import agent_of, is_certificate_of, make_certificate
 from knhk_mesh.transport.datagrams import Address, DatagramSocket, resolve
 from knhk_mesh.transport.quic_end import QuicEnd
 
@@ -71,7 +71,7 @@ class QuicTransport(BaseTransport):
     async def _listen(self, host: str, port: int) -> None:
         self._listener = _Listener(await resolve(host, port), self._accepting, self._acceptor, self.counters)
 
-    def _dial(self, peer: AgentId, address: str, handler: Handler) -> Connection:
+    def _dial(self, peer: AgentId, address: str, handler: Handler) -> DialledConnection:
         dialled = _Dialled(peer, handler, self.counters)
         # The lookup of a name takes time, and may return another address each time.
         task = asyncio.get_running_loop().create_task(dialled.begin(address, self._dialling))
@@ -195,7 +195,7 @@ class _Dialled:
     """A dialled connection.  It has its own socket, so a relay sees each connection as a new client."""
 
     def __init__(self, peer: AgentId, handler: Handler, counters: Counter[str]) -> None:
-        self._peer = peer
+        self.agent = peer
         self._handler = handler
         self._counters = counters
         self._socket: DatagramSocket | None = None
@@ -246,7 +246,9 @@ class _Dialled:
             assert self._end is not None
             # aioquic has verified that the other end holds this certificate's key, whatever `verify_mode` says.  It has
             # no public way to read the certificate.
-            if is_certificate_of(self._peer, self._end.quic.tls._peer_certificate):
+            certificate = self._end.quic.tls._peer_certificate
+            if is_certificate_of(self.agent, certificate):
+                self.agent = agent_of(certificate)
                 self._handler.opened()
             else:
                 self._end.fail("wrong-certificate")

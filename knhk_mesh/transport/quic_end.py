@@ -7,7 +7,6 @@ the answers.
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
@@ -17,9 +16,6 @@ from aioquic.quic.events import ConnectionTerminated, HandshakeCompleted, QuicEv
 
 from knhk_mesh.transport.carrier import Handler
 from knhk_mesh.transport.datagrams import Address
-
-# aioquic logs errors of other ends.  Without a handler, these would fill standard error.
-logging.getLogger("quic").addHandler(logging.NullHandler())
 
 
 class QuicEnd:

@@ -18,11 +18,11 @@ from typing import Any
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, PrivateFormat
 
-from knhk_mesh.identity import AgentId
+from knhk_mesh.identity import UNKNOWN_AGENT, AgentId
 from knhk_mesh.transport.acceptor import Acceptor
 from knhk_mesh.transport.base import BaseTransport
-from knhk_mesh.transport.carrier import Connection, Handler, join_address, split_address
-from knhk_mesh.transport.certificate import is_certificate_of, make_certificate
+from knhk_mesh.transport.carrier import DialledConnection, Handler, join_address, split_address
+from knhk_mesh.transport.certificate import agent_of, is_certificate_of, make_certificate
 
 ALPN = "knhk"
 BACKLOG = 64
@@ -61,7 +61,7 @@ class TcpTransport(BaseTransport):
         end.acceptor = self._acceptor
         return end
 
-    def _dial(self, peer: AgentId, address: str, handler: Handler) -> Connection:
+    def _dial(self, peer: AgentId, address: str, handler: Handler) -> DialledConnection:
         end = _End(self._dialling, self._shared, server_side=False)
         end.handler, end.pinned = handler, peer
         task = asyncio.get_running_loop().create_task(_connect(end, address))
@@ -114,6 +114,7 @@ class _End(asyncio.BufferedProtocol):
         self.handler: Handler | None = None
         self.acceptor: Acceptor | None = None
         self.pinned: AgentId | None = None
+        self.agent = UNKNOWN_AGENT
         self.task: asyncio.Task[None] | None = None
         self._shared = shared
         self._transport: asyncio.Transport | None = None
@@ -155,7 +156,7 @@ class _End(asyncio.BufferedProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         """The connection has ended, and asyncio has closed the socket."""
         self._shared.ends.discard(self)
-        self.fail("closed" if self._is_made else "unreachable" if self.pinned else "closed")
+        self.fail("closed" if self._is_made or self.pinned is None else "unreachable")
 
     def _advance(self) -> None:
         """Let TLS process the received bytes.  Pass the decrypted data to the handler."""
@@ -178,9 +179,13 @@ class _End(asyncio.BufferedProtocol):
 
     def _made(self) -> None:
         self._is_made = True
-        if self.pinned is not None and not is_certificate_of(self.pinned, self._certificate()):
-            self.fail("wrong-certificate")
-        elif self.handler is not None:
+        if self.pinned is not None:
+            certificate = self._certificate()
+            if not is_certificate_of(self.pinned, certificate):
+                self.fail("wrong-certificate")
+                return
+            self.agent = agent_of(certificate)
+        if self.handler is not None:
             self.handler.opened()
 
     def _certificate(self) -> x509.Certificate | None:

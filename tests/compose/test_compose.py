@@ -1,4 +1,4 @@
-"""compose/compose.yaml by the real Docker Compose: up, a local and a stable write, one link cut and healed, down."""
+"""compose/compose.yaml by Docker Compose: up, a local and a stable write, one link cut and healed, logs, down."""
 
 import json
 import os
@@ -123,6 +123,15 @@ def test_a_mesh_by_hand(transport: str) -> None:
         for stream in ("upstream", "downstream"):
             mesh.fetch(f"{toxics}/cut-{stream}", method="DELETE")
         wait_for(lambda: mesh.connected(0)[agents[1]])
+
+        wait_for(lambda: mesh.votes(0))
+        earlier = mesh.compose("logs", "node0")
+        mesh.compose("pause", "node2", "node3")
+        wait_for(lambda: "read-only mode:" in mesh.compose("logs", "node0").removeprefix(earlier))
+        mesh.compose("unpause", "node2", "node3")
+        wait_for(lambda: "read-only mode has ended" in mesh.compose("logs", "node0").removeprefix(earlier))
+        logged = mesh.compose("logs", "node0").removeprefix(earlier)
+        assert logged.index("partition detected") < logged.index("partition healed") < logged.index("recovered")
     finally:
         mesh.compose("down", "-v", "--timeout", "5")
     assert mesh.left() == ""

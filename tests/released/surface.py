@@ -19,6 +19,7 @@ from pathlib import Path
 import msgspec
 
 import knhk
+import knhk_mesh
 from checkers.compose import CHECKERS
 from harness import project
 from harness.cli.parser import build_parser
@@ -88,18 +89,19 @@ def _keys(place: str, shape: msgspec.inspect.Type) -> Iterator[tuple[str, list[s
 
 
 def calls(is_public: Callable[[str], bool] = lambda pattern: True) -> Iterator[tuple[str, list[str]]]:
-    """Yield the arguments of what `knhk` offers.  `is_public` says whether the manual has a regular expression."""
-    offered = {name: getattr(knhk, name) for name in knhk.__all__}
-    for name, value in (offered | {f"node.{name}": getattr(knhk.node, name) for name in _own(knhk.node)}).items():
+    """Yield the arguments of what we offer.  `is_public` says whether the manual has a regular expression."""
+    packages = {"knhk": knhk, "knhk.node": knhk.node, "knhk_mesh": knhk_mesh}
+    offered = {f"{path}.{name}": getattr(module, name) for path, module in packages.items() for name in _own(module)}
+    for name, value in offered.items():
         if inspect.isfunction(value) or (inspect.isclass(value) and is_public(rf"\b{value.__name__}\(")):
-            yield f"call knhk.{name}", _arguments(value)
+            yield f"call {name}", _arguments(value)
         if inspect.isclass(value):
             known = {*dir(value), *inspect.get_annotations(value)} - {*dir(Exception), *dir(tuple)}
             members = [one for one in known if one[0] != "_" and is_public(rf"[`.]{one}[`(]|node\.{one}\b")]
-            yield f"class knhk.{name}", members
+            yield f"class {name}", members
             for member in members:
                 if inspect.isfunction(method := getattr(value, member, None)):
-                    yield f"call knhk.{name}.{member}", _arguments(method)
+                    yield f"call {name}.{member}", _arguments(method)
 
 
 def _arguments(function: Callable[..., object]) -> list[str]:
@@ -126,8 +128,8 @@ def _own(module: object) -> list[str]:
 
 
 def imports(manual: str) -> Iterator[tuple[str, list[str]]]:
-    """Yield the names of `knhk`, and of the modules that the manual imports from."""
-    for module in {"knhk", *re.findall(rf"from ((?:{'|'.join(PACKAGES)})[\w.]*) import", manual)}:
+    """Yield the names of `knhk` and `knhk_mesh`, and of the modules that the manual imports from."""
+    for module in {"knhk", "knhk_mesh", *re.findall(rf"from ((?:{'|'.join(PACKAGES)})[\w.]*) import", manual)}:
         yield f"import {module}", _own(import_module(module))
 
 

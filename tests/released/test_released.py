@@ -53,7 +53,8 @@ def test_commands_flags_keys_arguments_and_defaults_stay(release):
 
 
 def test_a_release_pins_only_the_imports_that_the_manual_names():
-    assert set(dict(imports("from checkers.laws import Mesh"))) == {"import knhk", "import checkers.laws"}
+    pinned_imports = set(dict(imports("from checkers.laws import Mesh")))
+    assert pinned_imports == {"import knhk", "import knhk_mesh", "import checkers.laws"}
 
 
 def lost_imports(release):

@@ -516,12 +516,17 @@ def test_two_nodes_agree_again_after_a_kill_and_after_a_stop(tmp_path: Path, tra
         other.process.send_signal(signal.SIGSTOP)
         assert add(one, 4)[0] == 200
         wait_for(lambda: not one.call("GET", "/status")[1]["peers"][0]["connected"])
+        wait_for(lambda: one.call("GET", "/status")[1]["partition"]["state"] == "partitioned")
         other.process.send_signal(signal.SIGCONT)
         wait_for(lambda: other.elements() == {1, 2, 3, 4})
         assert add(other, 5)[0] == 200
         wait_for(lambda: one.elements() == {1, 2, 3, 4, 5})
         assert one.call("GET", "/digest")[1] == other.call("GET", "/digest")[1]
-        assert [node.stop() for node in nodes] == [0, 0] and one.said == other.said == ""
+        wait_for(lambda: one.call("GET", "/status")[1]["partition"]["state"] == "healthy")
+        assert [node.stop() for node in nodes] == [0, 0]
+        logged = [line.split()[4:6] for line in one.said.splitlines()]
+        assert logged[:2] == [["partition", "detected:"], ["partition", "healed:"]]
+        assert {words[0] for words in logged} == {"partition", "recovered,"}
     finally:
         for node in nodes:
             node.end()
