@@ -9,9 +9,9 @@ the news.  The model counts the rounds until every correct node has it.
 `messages_pull`, and all of them must arrive.  `silent` is the share of nodes that neither send nor answer.  Other nodes
 still choose them, but silent nodes do not need to get the news.
 
-The specification has figures for "30 % loss and a third silent".  These assume one message for a push, and two for a
-pull: request and answer.  The specification's bound of log2(n) + 3 rounds is two to five times higher than the sampled
-number.  A broken sampler would pass it, so this bound is only reported.
+KNHK's telemetry schema, to which the specification refers, allows log2(n) + 3 rounds.  That is two to five times the
+sampled number, with one message for a push and two for a pull: request and answer.  A broken sampler would pass this
+bound, so it is only reported.
 """
 
 from __future__ import annotations
