@@ -63,7 +63,7 @@ class ORMap(Dotted):
         if action != "update":
             return _checked_key(value)
         if not isinstance(value, (list, tuple)) or len(value) != 4 or any(type(one) is not str for one in value[:3]):
-            raise InvalidOperation("ORMap: an update is [key, type, action, value]")
+            raise InvalidOperation("ORMap: an update is [key, type, action, value]; the first three are strings")
         crdt.type_called(value[1])
         inner, maps = value[3], 1
         while isinstance(inner, (list, tuple)) and inner:

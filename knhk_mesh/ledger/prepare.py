@@ -35,5 +35,6 @@ def prepare_operations(
     if not operations:
         raise InvalidOperation("operations: at least one")
     if not fits_a_commit(operations):
-        raise InvalidOperation(f"operations: more than a commit holds ({OPERATIONS_MAX}, {BODY_BYTES_MAX} bytes)")
+        limits = f"{OPERATIONS_MAX} operations and {BODY_BYTES_MAX} bytes"
+        raise InvalidOperation(f"operations: more than a commit holds, which is {limits}")
     return operations, tuple(resolved)

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from knhk_mesh.telemetry.export import Exporter
 
 Answer = TypeVar("Answer")
+Operation = tuple[str, str, str, Any] | tuple[str, str, str]
+"""The name, type, action and value of a write.  Some actions need no value."""
 
 
 class Peer(msgspec.Struct, frozen=True, kw_only=True):
@@ -161,7 +163,7 @@ class Mesh:
             server.finished.result()
 
     def leave(self) -> None:
-        """Tell the peers that this node goes for good, and refuse writes until the next start."""
+        """Tell the peers to forget this node, and refuse writes.  The next start joins the mesh again."""
         self._running().leave()
 
     # Objects
@@ -173,7 +175,7 @@ class Mesh:
         """
         return await self.write_batch([(name, type, action, value)], stable=stable)
 
-    async def write_batch(self, operations: Iterable[tuple[str, str, str, Any]], *, stable: bool = False) -> Written:
+    async def write_batch(self, operations: Iterable[Operation], *, stable: bool = False) -> Written:
         """Like `write`, for several (name, type, action, value).  Each node shows all of them or none."""
         asked = tuple(_operation(number, operation) for number, operation in enumerate(operations))
         return await self._ask(Write(asked, "stable" if stable else "local"), Written)
@@ -267,9 +269,10 @@ class Mesh:
 def _operation(number: int, given: object) -> ClientOperation:
     """Check what the core relies on, because an exception inside the core would end the node."""
     place = f"operations[{number}]"
-    if not isinstance(given, (list, tuple)) or len(given) != 4:
+    if not isinstance(given, (list, tuple)) or len(given) not in (3, 4):
         raise InvalidRequest(f"{place}: is a tuple of name, type, action and value")
-    name, kind, action, value = given
+    name, kind, action = given[:3]
+    value = given[3] if len(given) == 4 else None
     if not all(isinstance(text, str) for text in (name, kind, action)):
         raise InvalidRequest(f"{place}: name, type and action are strings")
     try:

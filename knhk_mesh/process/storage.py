@@ -43,7 +43,7 @@ class Storage:
         except sqlite3.OperationalError as error:
             if getattr(error, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_IOERR, sqlite3.SQLITE_FULL):
                 raise StorageError(f"{self.path}: cannot be written: {error}") from None
-            why = "another process has it open" if "locked" in str(error) else str(error)
+            why = "another node or another process has it open" if "locked" in str(error) else str(error)
             raise StorageError(f"{self.path}: cannot be opened: {why}") from None
         # SQLite's message may quote bytes that are no text
         except (sqlite3.DatabaseError, UnicodeDecodeError) as error:

@@ -157,7 +157,7 @@ class Member:
     def gate(self, now: Instant, level: str) -> Refusal | None:
         """The reason why a write is refused now, or None."""
         if level == "stable" and self.ballots is None:
-            return Refusal("level: this node has no roster, so nothing can be certified", InvalidRequest)
+            return Refusal("a stable write needs a roster of voters, and this node has no roster", InvalidRequest)
         if level == "stable" and len(self.ballots or ()) >= self._config.requests_waiting_max:
             return Refusal("overloaded: too many writes wait for their certificates; nothing was written", Overloaded)
         if not self.gated(level) or self.detector.may_write(now.monotonic):
@@ -190,7 +190,8 @@ class Member:
         The request is refused if that is not possible in time.
         """
         if self.voter is None:
-            return [Reply(request, Refusal("level: this node has no roster, so it knows no quorum", InvalidRequest))]
+            why = "a quorum read needs a roster of voters, and this node has no roster"
+            return [Reply(request, Refusal(why, InvalidRequest))]
         if self.detector.state == "partitioned":
             return [Reply(request, Refusal("cut off: this node is partitioned", NoQuorum))]
         if len(self.catch_up) >= self._config.requests_waiting_max:

@@ -85,9 +85,9 @@ def test_three_nodes_find_each_other_by_one_address(tmp_path, transport):
     async def program():
         async with running(nodes(tmp_path, 3, transport=transport)) as (first, second, third):
             await second.write("s", "gset", "add", 1)
-            await third.write_batch([("s", "gset", "add", 2), ("n", "pncounter", "decrement", 3)])
+            await third.write_batch([("s", "gset", "add", 2), ("f", "ewflag", "enable")])
             assert await shows(first, [1, 2]) and await shows(second, [1, 2])
-            assert await second.read("n", "pncounter") == -3
+            assert await second.read("f", "ewflag") is True
             await until(lambda: sum(peer.round_trips is not None for peer in second.peers()) == 2)
             assert [peer.id for peer in second.peers()] == sorted([first.id, third.id])
             for peer in second.peers():

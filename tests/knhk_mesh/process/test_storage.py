@@ -83,7 +83,7 @@ def test_another_process_never_writes_one_journal(tmp_path: Path) -> None:
         "except Exception as error: print(error)"
     )
     done = subprocess.run([sys.executable, "-c", other, str(tmp_path)], cwd=ROOT, capture_output=True, text=True)
-    assert done.stdout.strip().endswith("cannot be opened: another process has it open"), done
+    assert done.stdout.strip().endswith("cannot be opened: another node or another process has it open"), done
     storage.append(RECORDS)
     assert storage.records() == RECORDS
     storage.close()
