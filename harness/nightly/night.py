@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections.abc import Mapping
 from concurrent.futures import BrokenExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -29,8 +30,9 @@ from harness.dev.mutants import hunt
 from harness.diagnose import canary
 from harness.fit.fit import Where
 from harness.nightly.known_bugs import run_corpus, still_there, untested_failures
-from harness.nightly.night_laws import begin_laws, end_laws
+from harness.nightly.night_laws import ONLY_REFERENCE, begin_laws, end_laws, read_properties
 from harness.nightly.order import ORDER, OrderResult, run_order
+from harness.nightly.record import LAWS, Properties, examples_in
 from harness.nightly.record import NAME as NAME
 from harness.nightly.record import NIGHTS as NIGHTS
 from harness.nightly.record import Night as Night
@@ -105,9 +107,9 @@ def run_night(
     sweeps = _Sweeps(store, first_seed, order, coverage, until, seconds * SHARE_MIN, on_dask=bool(dask))
     sweeps.on_real_nodes(real, share=REAL_SHARE if simulated.campaigns else 1.0)
     if any(map(has_virtual_time, _backends(backend))):
-        sweeps.in_simulator(simulated, with_laws=subject is None)
+        sweeps.in_simulator(simulated, with_laws=subject is None, earlier_examples=examples_in(earlier))
     else:
-        sweeps.parts.append(Part("laws", None, "left out: they run beside the simulator"))
+        sweeps.leave_out_laws("they run beside the simulator, which this run did not use")
     parts += sweeps.parts
 
     searches = sweeps.searches()
@@ -126,6 +128,7 @@ def run_night(
         not_fixed=unproven,
         parts=[*_coverage_parts(coverage), *parts, *left_out],
         figures=night_figures(store, sweeps.by_name, order.totals),
+        properties=sweeps.properties,
     )
     return store, _record(night, nights, earlier)
 
@@ -143,6 +146,7 @@ class _Sweeps:
     on_dask: bool
     by_name: dict[str, SweepTotals] = field(default_factory=dict)
     parts: list[Part] = field(default_factory=list)
+    properties: Properties = field(default_factory=Properties)
 
     def searches(self) -> list[SweepTotals]:
         return [self.order.totals, *self.by_name.values()]
@@ -152,13 +156,22 @@ class _Sweeps:
         left_with_order_s = max(self.until - time.monotonic() + self.order.spent_s, self.left_s_min)
         self._sweep("real nodes", options, share * left_with_order_s - self.order.spent_s)
 
-    def in_simulator(self, options: SweepOptions, *, with_laws: bool) -> None:
+    def in_simulator(self, options: SweepOptions, *, with_laws: bool, earlier_examples: Mapping[str, int]) -> None:
         """Use all the time that is left.  The property tests of the laws run beside the sweep."""
-        laws = begin_laws(self.store, self._left_s()) if with_laws else None
+        laws = begin_laws(self.store, self._left_s(), earlier_examples) if with_laws else None
         try:
             self._sweep("simulator", options, self._left_s())
         finally:
-            self.parts.append(Part("laws", *end_laws(laws)))
+            if laws is None:
+                self.leave_out_laws(ONLY_REFERENCE)
+            else:
+                part = Part(LAWS, *end_laws(laws))
+                self.parts.append(part)
+                self.properties = read_properties(self.store, ok=part.ok)
+
+    def leave_out_laws(self, reason: str) -> None:
+        self.parts.append(Part(LAWS, None, f"left out: {reason}"))
+        self.properties = Properties(left_out=reason)
 
     def _left_s(self) -> float:
         return max(self.until - time.monotonic(), self.left_s_min)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from harness.explain.schedule import folded
+from harness.nightly.crdt_laws import CRDT_LAWS, crdt_answer
 from harness.nightly.night import Night
 from harness.run.store import safe_name
 from harness.search.coverage import brief
@@ -16,6 +17,9 @@ def night_lines(night: Night, store: Path, *, verbose: bool = False) -> Iterator
     """Yield a line for each part.  Without `verbose`, skips are only counted, because the report has their reasons."""
     parts = [f"{part.name}: {part.said}" for part in night.parts]
     yield from parts if verbose else brief(parts)
+    if night.properties is not None and not night.properties.left_out:
+        _, answer = crdt_answer(night)
+        yield f"{CRDT_LAWS}: {answer}"
     if not night.failures:
         return
     yield ""

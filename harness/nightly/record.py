@@ -2,11 +2,20 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Iterable
+from typing import Literal
+
 import msgspec
 
 NIGHTS = "nights.jsonl"
 NAME = "%Y%m%dT%H%M%SZ"
 """The name of a night's store is the time when it began."""
+LAWS = "laws"
+"""The name of the part that has all property tests."""
+
+Status = Literal["broken", "unknown", "not tested", "partly", "kept"]
+"""The result for a promise."""
 
 
 class Part(msgspec.Struct, frozen=True):
@@ -25,6 +34,19 @@ class Part(msgspec.Struct, frozen=True):
     @property
     def names_skipped_campaigns(self) -> bool:
         return self.ok is None and self.name.startswith("skipped")
+
+
+class Properties(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The property tests of one night.  `crdt` and `others` have the number of examples that each has passed."""
+
+    crdt: dict[str, int] = {}
+    others: dict[str, int] = {}
+    failed: list[str] = []
+    """The properties of the CRDTs that failed."""
+    broke_off: bool = False
+    """Whether pytest ended with an error of its own while the CRDTs had their turn."""
+    left_out: str = ""
+    """Why the night did not start the property tests."""
 
 
 class Night(msgspec.Struct, frozen=True, kw_only=True):
@@ -46,7 +68,19 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
     """The failures of the night before whose schedules pass now, perhaps only because the simulator was corrected."""
     parts: list[Part]
     figures: dict[str, float]
+    properties: Properties | None = None
+    """It is None in lines of earlier versions."""
 
     @property
     def red(self) -> bool:
         return bool(self.failures) or any(part.ok is False for part in self.parts)
+
+
+def examples_in(nights: Iterable[Night]) -> Counter[str]:
+    """Return the number of examples that each property has passed in all these nights together."""
+    examples: Counter[str] = Counter()
+    for night in nights:
+        if night.properties is not None:
+            examples.update(night.properties.crdt)
+            examples.update(night.properties.others)
+    return examples

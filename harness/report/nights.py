@@ -62,16 +62,28 @@ def by_urgency(parts: list[Part]) -> tuple[list[Part], list[Part]]:
     return sorted(others, key=lambda part: (False, True, None).index(part.ok)), skipped
 
 
-def compared(store: Path) -> Compared | None:
-    """Compare the night that filled `store` with earlier nights.  None if no night has.  Raises BadInput."""
+def nights_until(store: Path) -> list[Night]:
+    """Return the nights of one subject, up to the one that filled `store`.  Empty if no night has.  Raises BadInput."""
     nights = read_lines(store.resolve().parent / NIGHTS, Night)
     names = [one.name for one in nights]
     if store.resolve().name not in names:
-        return None
+        return []
     nights = nights[: names.index(store.resolve().name) + 1]
     tonight = nights[-1]
     files = (None, tonight.subject_file)
-    nights = [one for one in nights if one.subject == tonight.subject and one.subject_file in files][-NIGHTS_MAX:]
+    return [one for one in nights if one.subject == tonight.subject and one.subject_file in files]
+
+
+def compared(store: Path) -> Compared | None:
+    """Compare the night that filled `store` with earlier nights.  None if no night has.  Raises BadInput."""
+    return compare_last(nights_until(store))
+
+
+def compare_last(nights: list[Night]) -> Compared | None:
+    if not nights:
+        return None
+    nights = nights[-NIGHTS_MAX:]
+    tonight = nights[-1]
     left_open = [one for last in nights[-2:-1] for one in (*last.failures, *last.untested)]
     times = [datetime.strptime(one.name, NAME).replace(tzinfo=UTC) for one in nights]
     return Compared(

@@ -15,7 +15,8 @@ from checkers.verdict import Validity
 from harness.explain.schedule import folded
 from harness.explain.untested import untested
 from harness.plan.reading import read_lines
-from harness.report.nights import TRENDS_SHOWN, Compared, by_urgency, compared, sign
+from harness.report.crdt_promise import crdt_promise
+from harness.report.nights import TRENDS_SHOWN, Compared, by_urgency, compare_last, nights_until, sign
 from harness.report.promises import STATUS_SIGNS, Promise, Sample, counted_sample, promises, stored_sample
 from harness.report.stored import NOT_RECORDED, STOPPED_EARLY, StoredRun, first_anomaly, unknown_notes
 from harness.report.ticks import Ticks, ticks_of
@@ -126,7 +127,8 @@ class Collector:
         self._unreadable: list[str] = []
         self._samples: list[Sample] = []
         self._ticks: dict[str, Ticks] = {}
-        self._night = compared(store)
+        self._nights = nights_until(store)
+        self._night = compare_last(self._nights)
         self._counted = read_lines(store / COUNTED, Counted)
         self._left_out = {record.subject: record.lines for record in read_lines(store / LEFT_OUT, LeftOut)}
 
@@ -178,9 +180,13 @@ class Collector:
             self._failures.values(), key=lambda one: (one.is_shrunk, min(run.when for run in one.runs)), reverse=True
         )
         runs = sorted(self._runs, key=lambda one: one.when, reverse=True)
-        answers = promises([*self._samples, *map(counted_sample, self._counted)]) if self._night is not None else []
+        answers = self._promises() if self._nights else []
         tallies = _tallies(runs, counted)
         return Overview(failures, tallies, runs, self._unreadable, self._night, self._left_out, answers, self._ticks)
+
+    def _promises(self) -> list[Promise]:
+        samples = [*self._samples, *map(counted_sample, self._counted)]
+        return [*promises(samples), crdt_promise(self._nights)]
 
     def _subject_of(self, run: Counted) -> SubjectEntry:
         """A line of 5ee419d names no subject.  Its night may tell the subject, or the stored run with its failure."""

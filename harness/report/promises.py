@@ -10,13 +10,15 @@ results.  Stored runs and counted ones give both (`harness.run.measured`).
     kept        otherwise
 
 The first that applies is the answer, so a thousand valid runs do not hide one that is not.
+
+The fourth promise rests on property tests, and `crdt_promise` answers it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from itertools import product
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 
@@ -24,12 +26,12 @@ from checkers.words import counted
 from harness.backends.registry import has_virtual_time
 from harness.explain.figures import duration
 from harness.explain.ticks_table import times
+from harness.nightly.record import Status as Status
 from harness.nightly.trends import Setting
 from harness.report.stored import StoredRun
 from harness.run.measured import UNKNOWN, main_figures, transport_of, unmet_checks
 from harness.run.store import Counted
 
-Status = Literal["broken", "unknown", "not tested", "partly", "kept"]
 STATUS_SIGNS: dict[Status, str] = {"broken": "✗", "unknown": "?", "not tested": "–", "partly": "◐", "kept": "✓"}
 CONVERGENCE, QUORUM, TICKS = "Convergence", "Quorum", "Ticks"
 CHECKERS = {CONVERGENCE: ("convergence",), QUORUM: ("quorum", "accountability"), TICKS: ("ticks",)}
@@ -70,6 +72,7 @@ class Promise(msgspec.Struct, frozen=True):
     answer: str
     columns: list[str]
     rows: list[Row]
+    rows_are: str = "campaign"
 
 
 def stored_sample(run: StoredRun, page: str) -> Sample:

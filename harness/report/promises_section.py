@@ -1,9 +1,10 @@
-"""The promises on the first page of a nightly run: the three answers, and then the evidence for each."""
+"""The promises on the first page of a nightly run: the four answers, and then the evidence for each."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from harness.nightly.crdt_laws import CRDT_LAWS
 from harness.report.html import Markup, table, tag
 from harness.report.promises import CONVERGENCE, QUORUM, STATUS_SIGNS, TICKS, Promise, Row, Status
 from harness.report.ticks import Ticks, ticks_section
@@ -23,6 +24,8 @@ MEANINGS = {
     "commit share a certificate. A Byzantine node is proven if it has signed two commits for one slot, and a correct "
     "node holds both. Other lies leave no such proof.",
     TICKS: "Each phase of a node's own work has a budget in ticks of 250 ns.",
+    CRDT_LAWS: "Hypothesis draws states and operations, and tests each law on each type. A law on one type is a "
+    "property. The properties that have had the fewest examples in all nights get their turn first.",
 }
 
 
@@ -47,14 +50,14 @@ def _answer(promise: Promise) -> list[str]:
 def _evidence(promise: Promise) -> Iterator[Markup]:
     shown, folded = promise.rows[:ROWS_SHOWN], promise.rows[ROWS_SHOWN:]
     if shown:
-        yield _table(promise.columns, shown)
+        yield _table(promise, shown)
     if folded:
-        yield tag("details", tag("summary", f"{len(folded)} more"), _table(promise.columns, folded))
+        yield tag("details", tag("summary", f"{len(folded)} more"), _table(promise, folded))
 
 
-def _table(columns: Sequence[str], rows: Sequence[Row]) -> Markup:
+def _table(promise: Promise, rows: Sequence[Row]) -> Markup:
     cells = [[tag("a", row.setting, href=row.page) if row.page else row.setting, *row.cells] for row in rows]
-    return table(["campaign", *columns], cells, numbers=len(columns))
+    return table([promise.rows_are, *promise.columns], cells, numbers=len(promise.columns))
 
 
 def _plots(ticks: Mapping[str, Ticks]) -> Iterator[Markup]:

@@ -1,12 +1,14 @@
 """Every property gets a turn in a night, and the summary says how far each came."""
 
+import re
 import time
 from pathlib import Path
 
 import pytest
 
 from harness.nightly import night_laws
-from harness.nightly.night_laws import LAWS_SAID, Turn, begin_laws, end_laws
+from harness.nightly.night_laws import CRDT_TESTS, LAWS_SAID, Turn, begin_laws, end_laws, read_properties
+from harness.support.places import ROOT
 from tests.conftest import NIGHTLY_EXAMPLES
 
 TWO_PROPERTIES = """
@@ -27,6 +29,22 @@ def test(name, number):
     with open(name, "a") as file:
         file.write(".")
 """
+CRDT_FILE = "knhk_mesh/crdt/test_c.py"
+CRDT_PROPERTIES = """
+import os, pytest
+from hypothesis import given, settings, strategies
+
+@pytest.mark.parametrize("name", "pqrs")
+@settings(deadline=None)
+@given(flag=strategies.booleans())
+def test(name, flag):
+    with open("turns", "a") as file:
+        file.write(name)
+"""
+
+
+def crdt_test(name):
+    return f"tests/{CRDT_FILE}::test[{name}]"
 
 
 @pytest.fixture
@@ -36,12 +54,13 @@ def night(tmp_path, monkeypatch):
     monkeypatch.setattr(night_laws, "ROUNDS", (3, 20))
     monkeypatch.setattr(night_laws, "ENDING_S", 120)
 
-    def run(*lines, seconds=600, files=None):
+    def run(*lines, seconds=600, files=None, earlier=None):
         (tmp_path / "tests").mkdir()
         (tmp_path / "tests" / "test_x.py").write_text(TWO_PROPERTIES + "".join(f"    {line}\n" for line in lines))
         for name, text in (files or {}).items():
+            (tmp_path / "tests" / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / "tests" / name).write_text(text)
-        laws = begin_laws(tmp_path, seconds)
+        laws = begin_laws(tmp_path, seconds, earlier)
         while time.monotonic() < laws.until and laws.process.poll() is None and not (tmp_path / "hangs").exists():
             time.sleep(0.02)
         ok, words, details = end_laws(laws)
@@ -52,13 +71,13 @@ def night(tmp_path, monkeypatch):
 
 
 def test_a_long_night_runs_all_rounds(night, tmp_path):
-    assert night() == (True, "2 of 2 properties held: 2 with up to 20 examples")
+    assert night() == (True, "2 of 2 properties held, in 46 examples")
     assert len((tmp_path / "a").read_text()) == 3 + 20
 
 
 def test_the_shortest_night_gives_each_property_a_turn(night):
     ended = night("if settings().max_examples > 3: hang()", seconds=0)
-    assert ended == (True, "2 of 2 properties held: 2 with up to 3 examples")
+    assert ended == (True, "2 of 2 properties held, in 6 examples")
 
 
 def test_a_failure_counts_although_the_night_ends_while_it_is_shrunk(night, tmp_path):
@@ -91,10 +110,52 @@ def test_tests_that_cannot_run_fail_the_night(night, line, reason):
 
 
 def test_a_property_without_a_turn_is_not_counted_as_held():
-    results = [Turn(test, "collected", 5) for test in "abc"] + [Turn("a", "passed", 5), Turn("b", "skipped", 5)]
-    words = "1 of 3 properties held: 1 with up to 5 examples; 1 had no full turn; 1 skipped"
+    results = [Turn(test, "collected", 5) for test in "abc"]
+    results += [Turn("a", "passed", 5, tried=4), Turn("b", "skipped", 5)]
+    words = "1 of 3 properties held, in 4 examples; 1 had no full turn; 1 skipped"
     assert night_laws._summary(results, None) == (None, words)
     assert night_laws._summary([], None) == (None, "no property was tried")
+
+
+def test_the_crdts_are_a_round_ahead_and_the_fewest_examples_go_first(night, tmp_path):
+    earlier = {crdt_test("p"): 900, crdt_test("q"): 30, crdt_test("s"): 500}
+    log_turn = "with open('turns', 'a') as file: file.write('.')"
+    ok, words = night(log_turn, files={CRDT_FILE: CRDT_PROPERTIES}, earlier=earlier)
+    assert (tmp_path / "turns").read_text() == "rrqqsspp" * 2 + "." * 46
+    properties = read_properties(tmp_path, ok=ok)
+    assert properties.crdt == dict.fromkeys(map(crdt_test, "pqrs"), 4)  # a flag has two values, in each of two rounds
+    assert list(properties.others.values()) == [23, 23]
+    assert (ok, words) == (True, "6 of 6 properties held, in 62 examples")
+
+
+@pytest.mark.parametrize(
+    ("in_crdts", "in_others", "failed", "broke_off"),
+    [
+        ("assert name != 'q'", "pass", "q", False),
+        ("os._exit(9)", "pass", "", True),
+        ("pass", "assert False", "", False),
+    ],
+)
+def test_only_their_own_failure_counts_against_the_crdts(night, tmp_path, in_crdts, in_others, failed, broke_off):
+    ok, _ = night(in_others, files={CRDT_FILE: f"{CRDT_PROPERTIES}    {in_crdts}\n"})
+    properties = read_properties(tmp_path, ok=ok)
+    assert (ok, properties.failed, properties.broke_off) == (False, list(map(crdt_test, failed)), broke_off)
+
+
+def test_the_crdts_alone_do_not_pass_for_all_properties():
+    ok, words = night_laws._summary([Turn(crdt_test("p"), "passed", 5, tried=5)], None)
+    assert ok is None and "before the others began" in words
+
+
+def test_the_pipeline_finds_a_property_that_held():
+    pattern = re.search(r"grep -E '(laws: .*?)'", (ROOT / ".ci" / "commands").read_text())[1]
+    for outcome, is_found in (("passed", True), ("collected", False)):
+        _, words = night_laws._summary([Turn("a", outcome, 5)], None)
+        assert bool(re.search(pattern, f"laws: {words}")) == is_found
+
+
+def test_the_properties_of_the_crdts_are_where_the_night_looks():
+    assert (ROOT / CRDT_TESTS / "test_crdt_laws.py").is_file()
 
 
 def test_an_installed_harness_leaves_them_out(tmp_path, monkeypatch):

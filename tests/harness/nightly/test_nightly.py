@@ -41,7 +41,7 @@ def nightly(tmp_path, monkeypatch):
     monkeypatch.setattr(night, "REAL", ())
     docker = BACKENDS["docker"]._replace(setup_obstacle=lambda subject: "no engine")
     monkeypatch.setitem(BACKENDS, "docker", docker)
-    monkeypatch.setattr(night, "begin_laws", lambda store, seconds: None)
+    monkeypatch.setattr(night, "begin_laws", lambda *_: None)
     monkeypatch.setattr(night, "_name", lambda: next(names))
 
     def nightly(campaign, caught_by="durability/lost-write"):
@@ -92,7 +92,7 @@ def test_real_nodes_run_before_all_other_work(nightly, monkeypatch, interrupted)
 
     monkeypatch.setattr(night, "REAL", ("baseline",))
     monkeypatch.setattr(night, "sweep_for", sweep_for)
-    monkeypatch.setattr(night, "begin_laws", lambda store, seconds: begun.append("laws"))
+    monkeypatch.setattr(night, "begin_laws", lambda *_: begun.append("laws"))
     assert nightly(TINY) == (EXIT_INVALID if interrupted else EXIT_VALID)
     assert begun == (["local", "laws"] if interrupted else ["local", "laws", "sim"])
 

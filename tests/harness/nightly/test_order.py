@@ -49,7 +49,7 @@ def sweeps(monkeypatch):
     monkeypatch.setattr(night, "bundled", lambda: {"baseline": bundled()["baseline"]})
     monkeypatch.setattr(night, "REAL", ("baseline",))
     monkeypatch.setattr(night, "sweep_for", sweep_for)
-    monkeypatch.setattr(night, "begin_laws", lambda store, seconds: None)
+    monkeypatch.setattr(night, "begin_laws", lambda *_: None)
     monkeypatch.setattr(night, "_canary", lambda bugs: Part("canary", True, ""))
     monkeypatch.setattr(night, "run_corpus", lambda *_: Part("known bugs", True, ""))
     return begun

@@ -1,4 +1,4 @@
-"""The page of a nightly run answers the three promises, and no answer is better than its evidence."""
+"""The page of a nightly run answers the promises, and no answer is better than its evidence."""
 
 import json
 from collections import Counter
@@ -153,7 +153,7 @@ def test_the_page_and_the_summary_answer_the_promises_with_a_plot_for_each_trans
     assert "baseline on local over TCP" in text and "baseline on local over QUIC" in text
     assert index.read_text().count("Ticks of merge by percentile") == 2
     lines = [line for line in index.with_name("summary.md").read_text().splitlines() if line.startswith("- ")]
-    assert [line.partition(":")[0] for line in lines] == ["- ✓ Convergence", "- ✓ Quorum", "- ◐ Ticks"]
+    assert [line.partition(":")[0] for line in lines] == ["- ✓ Convergence", "- ✓ Quorum", "- ◐ Ticks", "- – CRDT laws"]
     assert "436 times" in lines[2] and "<script>" not in lines[0]
 
 
@@ -161,7 +161,7 @@ def test_a_subject_without_roster_and_ticks_gets_one_line_for_each_and_many_tren
     store = nightly_store(tmp_path, {f"figure {number}": 1 for number in range(TRENDS_SHOWN + 2)})
     count_run(store, counted({"converged_after_ms": 5, "deadline_ms": 0}, backend="local"))
     text = text_of(write_report(store))
-    assert (text.count("Quorum"), text.count("Ticks"), text.count("not tested")) == (1, 1, 2)
+    assert (text.count("Quorum"), text.count("Ticks"), text.count("not tested")) == (1, 1, 3)
     assert "2 more trends" in text
 
 
