@@ -45,10 +45,20 @@ def _run_inside(options: argparse.Namespace, arguments: Sequence[str], where: Wh
 
     command = [sys.executable, "-P", str(HARNESS.resolve() / "__main__.py"), *arguments]
     readable = [*files_of(where.subject), *_named_paths(options)]
+    environment = _commit_for_runner(options) if options.command == "nightly" else None
     try:
-        return run_in_runner(command, readable=readable, writable=written_by(options)).code
+        return run_in_runner(command, readable=readable, writable=written_by(options), environment=environment).code
     except HostError as error:
         raise BadInput("", "", str(error)) from None
+
+
+def _commit_for_runner(options: argparse.Namespace) -> dict[str, str]:
+    import msgspec
+
+    from harness.nightly.commit import HANDED_OVER, commit_under_test
+
+    commit = commit_under_test(options.project, options.subject or options.project.subject, options.nights)
+    return {HANDED_OVER: msgspec.json.encode(commit).decode()}
 
 
 def where_of(options: argparse.Namespace) -> Where:
