@@ -21,18 +21,23 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from shutil import rmtree
+from subprocess import SubprocessError
 
 import msgspec
 
 from harness.backends.registry import BACKENDS, has_virtual_time, obstacle_unless_named
+from harness.dev.bench.ticks import CommitCost, commit_cost
 from harness.dev.launcher import LAUNCHER
 from harness.dev.mutants import hunt
 from harness.diagnose import canary
 from harness.fit.fit import Where
+from harness.fit.obstacles import fault_support
+from harness.nightly.commit import commit_under_test
 from harness.nightly.known_bugs import run_corpus, still_there, untested_failures
 from harness.nightly.night_laws import ONLY_REFERENCE, begin_laws, end_laws, read_properties
 from harness.nightly.order import ORDER, OrderResult, run_order
-from harness.nightly.record import LAWS, Properties, examples_in
+from harness.nightly.outside_load import outside_share, read_processor_time
+from harness.nightly.record import LAWS, MachineLoad, Properties, examples_in
 from harness.nightly.record import NAME as NAME
 from harness.nightly.record import NIGHTS as NIGHTS
 from harness.nightly.record import Night as Night
@@ -68,6 +73,7 @@ ORDER_SHARE_MAX = 0.5
 """The order may take more than the share of real nodes.  It leaves out the runs that would exceed this share."""
 SHARE_MIN = 0.5
 """A sweep keeps this share of its time, even if the work before it took too long."""
+NO_TIME = "no run ended before the time was over"
 
 
 def run_night(
@@ -93,6 +99,7 @@ def run_night(
         one for one in read_lines(nights / NIGHTS, Night) if one.subject == mesh and one.subject_file in (None, file)
     ]
     real, simulated, left_out = _lanes(project, subject, jobs, coverage, dask, backend)
+    commit = commit_under_test(project, subject, nights)
     store = _new_store(nights)
     first_seed = earlier[-1].next_seed if earlier else 0
 
@@ -103,6 +110,8 @@ def run_night(
     coverage.merge(order.totals.coverage)
     parts = [*order.parts, _canary(bugs), run_corpus(project, subject, until - seconds * SHARE_MIN)]
     known, not_fixed = still_there(nights / earlier[-1].name, store, subject) if earlier else ({}, set())
+    for campaign, its_backend in known.values():  # the store has one run for each
+        coverage.add_replay(campaign, where_to(its_backend, subject))
 
     sweeps = _Sweeps(store, first_seed, order, coverage, until, seconds * SHARE_MIN, on_dask=bool(dask))
     sweeps.on_real_nodes(real, share=REAL_SHARE if simulated.campaigns else 1.0)
@@ -117,6 +126,8 @@ def run_night(
     untested = untested_failures(earlier[-1], store, order.passed) if earlier else {}
     unproven = sorted(not_fixed - set(seen_in))
     parts += [Part("earlier failure", None, f"{failure} {NOT_FIXED}") for failure in unproven]
+    figures = night_figures(store, sweeps.by_name, order.totals, beside_simulator=sweeps.beside_simulator)
+    load = sweeps.load()
     night = Night(
         name=store.name,
         subject=mesh,
@@ -127,7 +138,12 @@ def run_night(
         untested={failure: place for failure, place in untested.items() if failure not in seen_in},
         not_fixed=unproven,
         parts=[*_coverage_parts(coverage), *parts, *left_out],
-        figures=night_figures(store, sweeps.by_name, order.totals),
+        figures=figures.values,
+        disturbed=figures.disturbed,
+        load=load,
+        commit=commit,
+        runs=coverage.all_runs(),
+        commit_cost=_commit_cost() if subject is None and load.real_runs else None,
         properties=sweeps.properties,
     )
     return store, _record(night, nights, earlier)
@@ -147,9 +163,17 @@ class _Sweeps:
     by_name: dict[str, SweepTotals] = field(default_factory=dict)
     parts: list[Part] = field(default_factory=list)
     properties: Properties = field(default_factory=Properties)
+    beside_simulator: float = 0.0
 
     def searches(self) -> list[SweepTotals]:
         return [self.order.totals, *self.by_name.values()]
+
+    def load(self) -> MachineLoad:
+        return MachineLoad(
+            real_runs=sum(search.real_runs for search in self.searches()),
+            full_runs=sum(search.full_runs for search in self.searches()),
+            beside_simulator=self.beside_simulator,
+        )
 
     def on_real_nodes(self, options: SweepOptions, *, share: float) -> None:
         """The time of the order counts towards `share`."""
@@ -160,14 +184,23 @@ class _Sweeps:
         """Use all the time that is left.  The property tests of the laws run beside the sweep."""
         laws = begin_laws(self.store, self._left_s(), earlier_examples) if with_laws else None
         try:
+            before = read_processor_time()
             self._sweep("simulator", options, self._left_s())
+            if "simulator" in self.by_name and not self.on_dask:
+                self.beside_simulator = outside_share(before, read_processor_time())
         finally:
             if laws is None:
                 self.leave_out_laws(ONLY_REFERENCE)
             else:
-                part = Part(LAWS, *end_laws(laws))
-                self.parts.append(part)
-                self.properties = read_properties(self.store, ok=part.ok)
+                self._take_laws(*end_laws(laws))
+
+    def _take_laws(self, ok: bool | None, said: str, details: str) -> None:
+        self.properties = read_properties(self.store, ok=ok)
+        some_held = any((self.properties.crdt | self.properties.others).values())
+        if ok is None and some_held:
+            self.parts.append(Part(LAWS, True, said, details, partial=True))
+        else:
+            self.parts.append(Part(LAWS, ok, said, details))
 
     def leave_out_laws(self, reason: str) -> None:
         self.parts.append(Part(LAWS, None, f"left out: {reason}"))
@@ -183,15 +216,16 @@ class _Sweeps:
             self.parts.append(Part(name, None, "left out for lack of time: the order has taken their share"))
             return
         for_s = max(1.0, for_s)
-        say(f"{name}: {len(options.campaigns)} campaigns for {for_s:.0f} s")
+        say(f"{name}: new seeds for {for_s:.0f} s")
         totals = self.by_name[name] = sweep_for(for_s, options, store=self.store, first_seed=self.first_seed)
         self.parts.append(_sweep_part(name, totals))
         for campaign, lines in totals.errors.items():
             error = " ".join(map(str.strip, lines))
             self.parts.append(Part(f"{name}, {campaign}", False, f"{NOT_STARTED}: {error}"))
             self.coverage.skipped[campaign] = NOT_STARTED
-        if self.on_dask:
-            self.coverage.skipped |= totals.coverage.skipped
+        for campaign in totals.without_run:  # the sweep has added the large campaigns
+            self.coverage.skipped.setdefault(campaign, NO_TIME)
+        self.coverage.skipped |= totals.coverage.skipped
         self.coverage.merge(totals.coverage)
 
 
@@ -231,8 +265,20 @@ def _unlink_latest(nights: Path) -> None:
 
 def _coverage_parts(coverage: Coverage) -> list[Part]:
     """Return what the night has tested.  A night without a run is red."""
-    (name, tested), *others = (line.partition(": ")[::2] for line in coverage.lines())
-    return [Part(name, any(coverage.runs.values()), tested), *(Part(name, None, said) for name, said in others)]
+    tested, *others = coverage.statements()
+    return [
+        Part(tested.topic, coverage.all_runs() > 0, tested.words),
+        *(Part(other.topic, None, other.words, reasons=list(other.reasons)) for other in others),
+    ]
+
+
+def _commit_cost() -> CommitCost | None:
+    """The measurement only explains a figure, so a night without it keeps its result."""
+    try:
+        return commit_cost()
+    except (SubprocessError, OSError) as error:
+        say(f"the cost of a signature was not measured: {error}")
+        return None
 
 
 def _name() -> str:
@@ -274,12 +320,14 @@ def _lanes(
             continue
         found, others = campaigns_to_sweep(everything if kind.virtual_time else some, where, dask)
         (simulated if kind.virtual_time else real).extend(found)
+        if found and dask is None:  # else the first run would decide, whose transport may lack some faults
+            coverage.allow(backend, fault_support(where))
         if others and not found:
             left_out.append(Part(backend, None, f"left out: {min((reason for _, reason in others), key=len)}"))
         for name, reason in others:
             coverage.skip(name, where, reason)
     for campaign, _ in (*real, *simulated):  # shown only if the campaign gets no run
-        coverage.skipped[campaign.name] = "no run ended before the time was over"
+        coverage.skipped[campaign.name] = NO_TIME
     if subject is None:
         real = [(_after_the_order(campaign), where) for campaign, where in real]
     return SweepOptions(real, jobs, dask=dask), SweepOptions(simulated, jobs, dask=dask, with_large=True), left_out
@@ -320,7 +368,7 @@ def _find_canary(bugs: Path) -> Part:
 def _sweep_part(name: str, totals: SweepTotals) -> Part:
     if not (totals.campaigns or totals.lost or totals.seeds or totals.interrupted) and totals.coverage.skipped:
         return Part(name, None, "left out: no dask worker can run any campaign")
-    ran = totals.campaigns - totals.not_run - len(totals.errors)
+    ran = totals.campaigns - len(totals.without_run)
     said = "; ".join([f"{ran} of {totals.campaigns} campaigns ran", *totals.lines()])
     if totals.interrupted:
         said += "; interrupted"
@@ -328,4 +376,4 @@ def _sweep_part(name: str, totals: SweepTotals) -> Part:
         said += f"; {len(totals.lost)} batches were lost, the first: {totals.lost[0]}"
     if totals.unstored:
         said += f"; not stored: {totals.unstored}"
-    return Part(name, totals.exit_code == EXIT_VALID, said, partial=totals.not_run > 0)
+    return Part(name, totals.exit_code == EXIT_VALID, said, partial=bool(totals.without_run))

@@ -8,6 +8,9 @@ from typing import Literal
 
 import msgspec
 
+from harness.dev.bench.ticks import CommitCost
+from harness.nightly.commit import Commit
+
 NIGHTS = "nights.jsonl"
 NAME = "%Y%m%dT%H%M%SZ"
 """The name of a night's store is the time when it began."""
@@ -30,10 +33,12 @@ class Part(msgspec.Struct, frozen=True):
     details: str = ""
     partial: bool = False
     """Whether the time was too short for some of its campaigns, or a known bug passed without proof of a fix."""
+    reasons: list[str] = []
+    """The lines for which `said` stands.  The terminal shows them only with --verbose."""
 
     @property
     def names_skipped_campaigns(self) -> bool:
-        return self.ok is None and self.name.startswith("skipped")
+        return self.ok is None and self.name.startswith("skipped") and not self.reasons
 
 
 class Properties(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -47,6 +52,17 @@ class Properties(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether pytest ended with an error of its own while the CRDTs had their turn."""
     left_out: str = ""
     """Why the night did not start the property tests."""
+
+
+class MachineLoad(msgspec.Struct, frozen=True):
+    """Of the `real_runs`, so many `full_runs` had a full machine.
+
+    `beside_simulator` is the share of the processors that other programs took from the simulator's sweep.
+    """
+
+    real_runs: int = 0
+    full_runs: int = 0
+    beside_simulator: float = 0.0
 
 
 class Night(msgspec.Struct, frozen=True, kw_only=True):
@@ -68,8 +84,15 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
     """The failures of the night before whose schedules pass now, perhaps only because the simulator was corrected."""
     parts: list[Part]
     figures: dict[str, float]
+    # Lines of earlier versions have none of the following fields.
+    disturbed: list[str] = []
+    """The names of the `figures` that were measured on a full machine.  They are in no trend."""
+    load: MachineLoad | None = None
+    commit: Commit | None = None
+    runs: int | None = None
     properties: Properties | None = None
-    """It is None in lines of earlier versions."""
+    commit_cost: CommitCost | None = None
+    """It is measured only if the reference mesh has run on real nodes."""
 
     @property
     def red(self) -> bool:

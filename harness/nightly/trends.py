@@ -4,6 +4,9 @@ A trend compares like with like.  Convergence takes longer in a larger cluster, 
 simulator.  So each campaign has its own medians on each backend and over each transport.  Otherwise a trend would show
 which campaigns happened to run.
 
+A run on a full machine measures the machine.  It counts only if its campaign has no quiet run that night.  The figure
+is then called disturbed: the report shows it, but in no trend.
+
 A figure's name is its key in nights.jsonl.  Early releases took one median over all campaigns, under names without a
 campaign.  These figures continue no trend.
 """
@@ -15,14 +18,17 @@ from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
+from checkers.evidence.evidence import Evidence
 from checkers.history import HistoryError, read_header
 from harness.backends.registry import has_virtual_time
 from harness.plan.reading import read_lines
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import meets
-from harness.run.measured import main_figures, transport_of
+from harness.run.measured import FULL_FROM, had_full_machine, load_figures, main_figures, transport_of
 from harness.run.store import COUNTED, HISTORY, PLAN, RETRIED, VERDICT, Counted, read_verdict
+from harness.search.judge import stored_history
 from harness.search.results import SweepTotals
+from harness.search.skipped_runs import why_skipped
 from harness.support.errors import BadInput
 
 TRENDS = {
@@ -45,25 +51,56 @@ class Setting(NamedTuple):
         return f"{self.campaign} on {self.backend}{over}"
 
 
-def night_figures(store: Path, sweeps: Mapping[str, SweepTotals], *others: SweepTotals) -> dict[str, float]:
+class Figures(NamedTuple):
+    values: dict[str, float]
+    disturbed: list[str]
+    """The names of the values that were measured on a full machine."""
+
+
+def night_figures(
+    store: Path, sweeps: Mapping[str, SweepTotals], *others: SweepTotals, beside_simulator: float = 0.0
+) -> Figures:
     """Return the figures of the nightly run that has filled `store`, the most telling ones first.
 
     Those of the search lead.  Then come the runs that are stored whole, other runs on real nodes, and the simulator.
-    `others` are searches with a fixed number of seeds, whose rate says nothing.
+    `others` are searches with a fixed number of seeds, whose rate says nothing.  `beside_simulator` is the share of the
+    processors that other programs took from the simulator.
     """
     searches = [*sweeps.values(), *others]
     seeds = sum(totals.seeds for totals in searches)
     passed = sum(totals.passed for totals in searches)
     figures = {"expected verdicts, %": 100 * passed / max(1, seeds)}
-    figures |= {f"seeds a second, {name}": totals.rate for name, totals in sweeps.items()}
+    disturbed = []
+    for sweep, totals in sweeps.items():
+        name = f"seeds a second, {sweep}"
+        figures[name] = totals.rate
+        full_share = totals.full_runs / totals.real_runs if totals.real_runs else beside_simulator
+        if full_share >= FULL_FROM:
+            disturbed.append(name)
 
-    measured: dict[str, list[float]] = {}
+    for name, readings in _readings(store).items():
+        quiet = [reading.value for reading in readings if not reading.machine_was_full]
+        if quiet:
+            figures[name] = median(quiet)
+        else:
+            figures[name] = median(reading.value for reading in readings)
+            disturbed.append(name)
+    return Figures({name: round(value, 3) for name, value in figures.items()}, disturbed)
+
+
+class _Reading(NamedTuple):
+    value: float
+    machine_was_full: bool
+
+
+def _readings(store: Path) -> dict[str, list[_Reading]]:
+    """Return what the passed runs have measured, by the name of the trend."""
+    readings: dict[str, list[_Reading]] = {}
     for setting, of_run in (*_stored_runs(store), *_counted_runs(store)):
         for name, words in TRENDS.items():
             if name in of_run:
-                measured.setdefault(f"{words}: {setting}", []).append(of_run[name])
-    figures |= {name: median(values) for name, values in measured.items()}
-    return {name: round(value, 3) for name, value in figures.items()}
+                readings.setdefault(f"{words}: {setting}", []).append(_Reading(of_run[name], had_full_machine(of_run)))
+    return readings
 
 
 def _counted_runs(store: Path) -> Iterator[tuple[Setting, dict[str, float]]]:
@@ -78,7 +115,11 @@ def _stored_runs(store: Path) -> Iterator[tuple[Setting, dict[str, float]]]:
     for run in sorted(runs, key=lambda run: run.name):
         try:
             plan, verdict, backend = read_plan(run / PLAN), read_verdict(run), read_header(run / HISTORY).backend
+            if not meets(plan.expect, verdict) or (run / RETRIED).exists() or why_skipped(run):
+                continue
+            figures = main_figures(verdict)
+            if not has_virtual_time(backend):
+                figures |= load_figures(Evidence(stored_history(run / HISTORY)))
         except (BadInput, HistoryError, OSError):
             continue  # the report names each run that cannot be read
-        if meets(plan.expect, verdict) and not (run / RETRIED).exists():
-            yield Setting(plan.campaign, backend, transport_of(plan, backend)), main_figures(verdict)
+        yield Setting(plan.campaign, backend, transport_of(plan, backend)), figures

@@ -8,8 +8,9 @@ import msgspec
 
 from harness.explain.schedule import folded
 from harness.nightly.night import Part
+from harness.nightly.night_facts import full_machine
 from harness.report.html import SIGNS, Markup, asset, command, data, joined, lines, page, table, tag, validity
-from harness.report.nights import LEGEND, TRENDS_SHOWN, Compared, Trend, by_urgency, sign
+from harness.report.nights import LEGEND, TRENDS_SHOWN, Compared, Trend, by_urgency, part_line, sign
 from harness.report.overview import (
     Failure,
     Overview,
@@ -22,6 +23,7 @@ from harness.report.overview import (
     repeated,
     seen,
     subjects_line,
+    tonight,
     untested_rows,
 )
 from harness.report.promises_section import promises_section
@@ -32,13 +34,15 @@ def index_page(overview: Overview) -> str:
     night = overview.night
     charts = night is not None and len(night.times) > 1
     subjects = overview.subjects
+    warning = full_machine(night.load) if night is not None else ""
     return page(
         headline(overview),
         tag("h1", headline(overview)),
         tag("p", subjects_line(overview), class_="soft"),
+        tag("p", warning, class_="caution") if warning else None,
         *(_failure(one, subjects[one.subject.identity], night) for one in overview.failures),
         *(tag("p", validity("unknown"), f": {one}", class_="finding") for one in overview.unreadable),
-        *(promises_section(overview.promises, overview.ticks) if overview.promises else ()),
+        *(promises_section(overview.promises, overview.ticks, night.commit_cost) if night is not None else ()),
         *(_parts(night) if night is not None else ()),
         *_untested(overview),
         *_repeated_tries(overview),
@@ -62,7 +66,7 @@ def _parts(night: Compared) -> Iterator[Markup]:
     yield table(["part", "result"], map(_part, parts))
     yield tag("p", LEGEND, class_="soft")
     if skipped:
-        reasons = tag("ul", *(tag("li", f"{part.name}: {part.said}") for part in skipped))
+        reasons = tag("ul", *(tag("li", part_line(part)) for part in skipped))
         yield tag("details", tag("summary", f"Skipped campaigns, for {count(len(skipped), 'reason')}"), reasons)
     if night.gone:
         yield tag("h2", "Not seen tonight")
@@ -71,23 +75,28 @@ def _parts(night: Compared) -> Iterator[Markup]:
 
 def _part(part: Part) -> list[str]:
     color = {True: "unknown" if part.partial else "valid", False: "invalid", None: "soft"}[part.ok]
-    return [
-        tag("span", f"{sign(part)} {part.name}", class_=color),
-        tag("a", part.said, href=f"../{part.details}") if part.details else part.said,
-    ]
+    if not part.said:  # a sentence without a topic, such as a line of a traceback
+        return [tag("span", sign(part), class_=color), part.name]
+    result = part.said
+    if part.details:
+        result = tag("a", part.said, href=f"../{part.details}")
+    elif part.reasons:
+        result = tag("details", tag("summary", part.said), tag("ul", *(tag("li", line) for line in part.reasons)))
+    return [tag("span", f"{sign(part)} {part.name}", class_=color), result]
 
 
 def _trends(night: Compared) -> Iterator[Markup]:
     shown, others = night.trends[:TRENDS_SHOWN], night.trends[TRENDS_SHOWN:]
     yield tag("h2", "Trends")
+    charted = [trend for trend in shown if any(value is not None for value in trend.values)]
     if len(night.times) > 1:
         yield tag(
             "div",
-            *(tag("section", tag("h3", one.name), tag("div")) for one in shown),
+            *(tag("section", tag("h3", one.name), tag("div")) for one in charted),
             id="trends",
             class_="charts",
         )
-        yield data("nights", {"times": night.times, "trends": msgspec.to_builtins(shown)})
+        yield data("nights", {"times": night.times, "trends": msgspec.to_builtins(charted)})
         yield Markup(f"<!-- uPlot: {asset('uPlot.LICENSE')} -->")
     yield _trend_table(shown)
     if others:
@@ -95,7 +104,7 @@ def _trends(night: Compared) -> Iterator[Markup]:
 
 
 def _trend_table(trends: Iterable[Trend]) -> Markup:
-    rows = [[trend.name, number(trend.values[-1]), number(trend.before)] for trend in trends]
+    rows = [[trend.name, tonight(trend), number(trend.before)] for trend in trends]
     return table(["figure", "tonight", "median before"], rows, numbers=2)
 
 
@@ -146,7 +155,7 @@ def _tally(one: Tally) -> list[str]:
     words = ", ".join(f"{runs} {outcome}" for outcome, runs in counts.items() if runs)
     color = "invalid" if failed else "valid" if one.passed == one.runs else "unknown"
     passed = tag("span", f"{SIGNS[color]} {words}", class_=color)
-    return [one.campaign, one.backend, passed, str(one.runs), str(one.seeds), duration(one.virtual_s)]
+    return [one.campaign, one.backend, passed, str(one.judged), str(one.seeds), duration(one.virtual_s)]
 
 
 def _runs(runs: Iterable[RunEntry], subjects: dict[tuple[str, str], str]) -> Markup:
@@ -158,6 +167,7 @@ def _runs(runs: Iterable[RunEntry], subjects: dict[tuple[str, str], str]) -> Mar
                 validity(one.validity),
                 ", as expected" if one.as_expected and one.validity != "valid" else "",
                 f"; {repeated(one.retried)}" if one.retried is not None else None,
+                f"; skipped, because {one.skipped}" if one.skipped else None,
             ),
             one.backend,
             one.when,

@@ -9,7 +9,10 @@ from statistics import median
 import msgspec
 
 from checkers.history import SubjectEntry
+from harness.dev.bench.ticks import CommitCost
+from harness.nightly.commit import Commit
 from harness.nightly.night import NAME, NIGHTS, Night, Part
+from harness.nightly.record import MachineLoad
 from harness.plan.reading import read_lines
 from harness.report.stored import NOT_RECORDED
 from harness.run.where import NOT_FIXED
@@ -22,11 +25,13 @@ SIGNS = {True: "✓", False: "✗", None: "–"}
 LEGEND = "✗ failed. ✓ passed. ◐ passed, but a part of it was left out or proves little. – has no verdict."
 
 
-class Trend(msgspec.Struct, frozen=True):
-    """One figure of all nights.  It is None in a night that did not measure it."""
+class Trend(msgspec.Struct, frozen=True, omit_defaults=True):
+    """One figure of all nights.  It is None in a night that did not measure it, or did so on a full machine."""
 
     name: str
     values: list[float | None]
+    disturbed: float | None = None
+    """Tonight's value, if the machine was full."""
 
     @property
     def before(self) -> float | None:
@@ -49,10 +54,18 @@ class Compared(msgspec.Struct, frozen=True, kw_only=True):
     times: list[float]
     trends: list[Trend]
     subject: SubjectEntry = NOT_RECORDED
+    commit: Commit | None = None
+    load: MachineLoad | None = None
+    runs: int | None = None
+    commit_cost: CommitCost | None = None
 
 
 def sign(part: Part) -> str:
     return "◐" if part.ok and part.partial else SIGNS[part.ok]
+
+
+def part_line(part: Part) -> str:
+    return f"{part.name}: {part.said}" if part.said else part.name
 
 
 def by_urgency(parts: list[Part]) -> tuple[list[Part], list[Part]]:
@@ -93,8 +106,18 @@ def compare_last(nights: list[Night]) -> Compared | None:
         seen={one: _when(one, nights) for one in tonight.failures},
         gone={one: _when(one, nights) for one in left_open if one not in tonight.failures},
         times=[one.timestamp() for one in times],
-        trends=[Trend(_title(name), [one.figures.get(name) for one in nights]) for name in tonight.figures],
+        trends=[_trend(name, nights) for name in tonight.figures],
+        commit=tonight.commit,
+        load=tonight.load,
+        runs=tonight.runs,
+        commit_cost=tonight.commit_cost,
     )
+
+
+def _trend(figure: str, nights: list[Night]) -> Trend:
+    values = [None if figure in night.disturbed else night.figures.get(figure) for night in nights]
+    tonight = nights[-1]
+    return Trend(_title(figure), values, tonight.figures[figure] if figure in tonight.disturbed else None)
 
 
 def _title(figure: str) -> str:

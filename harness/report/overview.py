@@ -14,14 +14,16 @@ from checkers.service.assertions import add_sometimes, never_satisfied, sometime
 from checkers.verdict import Validity
 from harness.explain.schedule import folded
 from harness.explain.untested import untested
+from harness.nightly.night_facts import full_machine
 from harness.plan.reading import read_lines
 from harness.report.crdt_promise import crdt_promise
-from harness.report.nights import TRENDS_SHOWN, Compared, by_urgency, compare_last, nights_until, sign
+from harness.report.nights import TRENDS_SHOWN, Compared, Trend, by_urgency, compare_last, nights_until, part_line, sign
 from harness.report.promises import STATUS_SIGNS, Promise, Sample, counted_sample, promises, stored_sample
 from harness.report.stored import NOT_RECORDED, STOPPED_EARLY, StoredRun, first_anomaly, unknown_notes
 from harness.report.ticks import Ticks, ticks_of
 from harness.run.store import COUNTED, RETRY_WORDS, Counted, Retried
 from harness.search.coverage import LEFT_OUT, LeftOut
+from harness.search.skipped_runs import why_skipped
 from harness.support.output import plain
 
 SUMMARY_BYTES_MAX = 1_000_000
@@ -31,7 +33,10 @@ UNTESTED_NOT_RECORDED = "not recorded: an earlier version counted these runs"
 
 
 class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
-    """One stored run.  `page` is its file in the report.  `retried` is set if another try followed."""
+    """One stored run.  `page` is its file in the report.  `retried` is set if another try followed.
+
+    `skipped` says why the search has skipped the run's seed.  Such a run is listed, but not counted.
+    """
 
     campaign: str
     backend: str
@@ -45,6 +50,7 @@ class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
     retried: Retried | None = None
     untested: list[str] = []
     sometimes: dict[str, bool] = {}
+    skipped: str = ""
 
 
 class Failure(msgspec.Struct, kw_only=True):
@@ -86,6 +92,11 @@ class Tally(msgspec.Struct, kw_only=True):
     untested: dict[str, int] = {}
     sometimes: dict[str, bool] = {}
     """Whether any run satisfied each assertion that some run should satisfy."""
+
+    @property
+    def judged(self) -> int:
+        """The runs as a search counts them: without the tries that were repeated."""
+        return self.runs - self.retried
 
 
 class Overview(msgspec.Struct):
@@ -146,8 +157,11 @@ class Collector:
             retried=run.retried,
             untested=untested(run.verdict),
             sometimes=sometimes_of(run.verdict),
+            skipped=why_skipped(run.path),
         )
         self._runs.append(entry)
+        if entry.skipped:
+            return
         if self._night is not None and run.retried is None:
             self._take_for_promises(run, page)
         if run.retried is not None or (run.as_expected and entry.validity != "unknown"):
@@ -181,12 +195,12 @@ class Collector:
         )
         runs = sorted(self._runs, key=lambda one: one.when, reverse=True)
         answers = self._promises() if self._nights else []
-        tallies = _tallies(runs, counted)
+        tallies = _tallies((run for run in runs if not run.skipped), counted)
         return Overview(failures, tallies, runs, self._unreadable, self._night, self._left_out, answers, self._ticks)
 
     def _promises(self) -> list[Promise]:
         samples = [*self._samples, *map(counted_sample, self._counted)]
-        return [*promises(samples), crdt_promise(self._nights)]
+        return [*promises(samples, self._nights[-1].commit_cost), crdt_promise(self._nights)]
 
     def _subject_of(self, run: Counted) -> SubjectEntry:
         """A line of 5ee419d names no subject.  Its night may tell the subject, or the stored run with its failure."""
@@ -250,7 +264,7 @@ def untested_rows(overview: Overview) -> list[list[str]]:
         (tally.subject.identity, name) for tally in overview.campaigns for name, met in tally.sometimes.items() if met
     }
     for tally in overview.campaigns:
-        judged, identity = tally.runs - tally.retried, tally.subject.identity
+        judged, identity = tally.judged, tally.subject.identity
         unmet = never_satisfied({name: (identity, name) in satisfied for name in tally.sometimes})
         for what, runs in (tally.untested | dict.fromkeys(unmet, judged)).items():
             share = f" ({runs} of {judged} runs)" if runs < judged else ""
@@ -268,6 +282,8 @@ def markdown(overview: Overview) -> str:
     lines = [f"## {headline(overview)}", "", _literal(subjects_line(overview)), ""]
     subjects = {identity: _literal(name) for identity, name in overview.subjects.items()}
     night = overview.night
+    if night is not None and (warning := full_machine(night.load)):
+        lines += [f"**{warning}**", ""]
     for one in overview.failures:
         title = f"### {_literal(one.name)} in {_literal(one.runs[-1].campaign)}{seen(one, night)}"
         lines += [title, "", f"{subjects[one.subject.identity]}: {_literal(one.message)}", ""]
@@ -281,7 +297,10 @@ def markdown(overview: Overview) -> str:
     if night is not None:
         parts, skipped = by_urgency(night.parts)
         lines += ["### What ran", ""]
-        lines += [*(f"- {sign(part)} {_literal(part.name)}: {_literal(part.said)}" for part in parts + skipped), ""]
+        for part in parts + skipped:
+            lines.append(f"- {sign(part)} {_literal(part_line(part))}")
+            lines += [f"  - {_literal(reason)}" for reason in part.reasons]
+        lines.append("")
     lines += [
         f"- {subjects[run.subject.identity]}, {_literal(run.campaign)}, seed {run.seed}: {repeated(run.retried)}"
         for run in overview.runs
@@ -292,7 +311,7 @@ def markdown(overview: Overview) -> str:
         lines += [f"- not seen tonight: {_literal(folded(name))}: {when}" for name, when in night.gone.items()]
         lines += ["", "| trend | tonight | median before |", "|---|--:|--:|"]
         for trend in night.trends[:TRENDS_SHOWN]:
-            lines.append(f"| {_literal(trend.name)} | {number(trend.values[-1])} | {number(trend.before)} |")
+            lines.append(f"| {_literal(trend.name)} | {tonight(trend)} | {number(trend.before)} |")
         if others := night.trends[TRENDS_SHOWN:]:
             lines += ["", f"The report's first page has {count(len(others), 'more trend')}."]
     if rows := untested_rows(overview):
@@ -303,7 +322,7 @@ def markdown(overview: Overview) -> str:
     lines += ["|---|---|---|--:|--:|--:|--:|--:|"]
     lines += [
         f"| {subjects[one.subject.identity]} | {_literal(one.campaign)} | {_literal(one.backend)} | {one.passed} "
-        f"| {one.runs} | {one.unknown} | {duration(one.virtual_s)} | {one.retried} |"
+        f"| {one.judged} | {one.unknown} | {duration(one.virtual_s)} | {one.retried} |"
         for one in overview.campaigns
     ]
     kept: list[str] = []
@@ -318,7 +337,7 @@ def markdown(overview: Overview) -> str:
 
 def headline(overview: Overview) -> str:
     """How many runs there are, and how many distinct failures.  An unknown run shows no bug, so it is counted apart."""
-    runs = sum(one.runs for one in overview.campaigns)
+    runs = _all_runs(overview)
     failures = sum(one.validity != "unknown" for one in overview.failures)
     unknown_runs = sum(len(one.runs) + one.alike for one in overview.failures if one.validity == "unknown")
     said = f"{count(failures, 'distinct failure') if failures else 'No failure'} in {count(runs, 'run')}"
@@ -336,10 +355,26 @@ def headline(overview: Overview) -> str:
     return f"{overview.night.title}: {said[0].lower()}{said[1:]}"
 
 
+def _all_runs(overview: Overview) -> int:
+    """A nightly run has counted its runs for the terminal, and the report repeats that number."""
+    if overview.night is not None and overview.night.runs is not None:
+        return overview.night.runs
+    return sum(tally.judged for tally in overview.campaigns)
+
+
 def subjects_line(overview: Overview) -> str:
-    """The line that names all subjects of the report."""
+    """The line that names all subjects of the report, and the commit of a nightly run."""
     names = overview.subjects.values()
-    return f"Subject{'s' if len(names) > 1 else ''}: {', '.join(names) or 'none'}"
+    line = f"Subject{'s' if len(names) > 1 else ''}: {', '.join(names) or 'none'}"
+    if overview.night is not None:
+        line += f". Commit: {overview.night.commit or 'not recorded'}"
+    return line
+
+
+def tonight(trend: Trend) -> str:
+    if trend.disturbed is not None:
+        return f"left out: {number(trend.disturbed)} on a full machine"
+    return number(trend.values[-1])
 
 
 def repeated(retried: Retried) -> str:

@@ -24,8 +24,10 @@ import msgspec
 
 from checkers.words import counted
 from harness.backends.registry import has_virtual_time
+from harness.dev.bench.ticks import CommitCost
 from harness.explain.figures import duration
 from harness.explain.ticks_table import times
+from harness.nightly.night_facts import why_ticks_are_missed
 from harness.nightly.record import Status as Status
 from harness.nightly.trends import Setting
 from harness.report.stored import StoredRun
@@ -41,7 +43,7 @@ QUORUM_COLUMNS = {
     "quorum_reads": "quorum reads",
     "certificates": "certificates checked",
     "byzantine_nodes": "Byzantine nodes",
-    "nodes_proven": "proven",
+    "nodes_proven": "seen to fork, and proven",
 }
 
 
@@ -93,8 +95,10 @@ def counted_sample(run: Counted) -> Sample:
     return Sample(Setting(run.campaign, run.backend, run.transport or ""), figures, run.unmet, is_old=is_old)
 
 
-def promises(samples: Sequence[Sample]) -> list[Promise]:
-    return [_overruled(answer(samples), samples) for answer in (_convergence, _quorum, _ticks)]
+def promises(samples: Sequence[Sample], cost: CommitCost | None = None) -> list[Promise]:
+    """`cost` is what the nightly run has measured of the reference mesh."""
+    answers = [_convergence(samples), _quorum(samples), _ticks(samples, cost)]
+    return [_overruled(answer, samples) for answer in answers]
 
 
 def _overruled(promise: Promise, samples: Sequence[Sample]) -> Promise:
@@ -160,10 +164,7 @@ def _ms(milliseconds: float) -> str:
 def _quorum(samples: Sequence[Sample]) -> Promise:
     certified = [sample for sample in samples if sample.figures.get("certificates")]
     runs = [sample for sample in samples if sample.figures.get("certificates") or sample.figures.get("byzantine_nodes")]
-    byzantine = _total(runs, "byzantine_nodes")
-    proven = ""
-    if byzantine:
-        proven = f" Byzantine nodes proven: {_total(runs, 'nodes_proven'):,} of {byzantine:,}."
+    proven = _proofs(_total(runs, "byzantine_nodes"), _total(runs, "nodes_proven"))
     rows = _rows(
         runs,
         lambda alike: [f"{_total(alike, name):,}" for name in QUORUM_COLUMNS],
@@ -182,6 +183,19 @@ def _quorum(samples: Sequence[Sample]) -> Promise:
     return Promise(QUORUM, "kept", answer, columns, rows)
 
 
+def _proofs(byzantine: int, proven: int) -> str:
+    """The numbers are those of valid results of `accountability`, in which each fork that was seen has its proof."""
+    if not byzantine:
+        return ""
+    total = f" Byzantine nodes: {byzantine:,}."
+    if not proven:
+        return f"{total} None was seen to fork, and only a fork leaves a proof."
+    forked = f"{total} Each that was seen to fork was proven: {proven:,}."
+    if proven == byzantine:
+        return forked
+    return f"{forked} The other {byzantine - proven:,} showed no fork, so there was nothing to prove."
+
+
 def _why_no_certificate(samples: Sequence[Sample]) -> str:
     if any(sample.is_old for sample in samples):
         return "an earlier version counted these runs, without their certificates"
@@ -194,7 +208,7 @@ def _total(samples: Iterable[Sample], figure: str) -> int:
     return round(sum(sample.figures.get(figure, 0) for sample in samples))
 
 
-def _ticks(samples: Sequence[Sample]) -> Promise:
+def _ticks(samples: Sequence[Sample], cost: CommitCost | None) -> Promise:
     runs = [sample for sample in samples if FACTOR in sample.figures]
     if not runs:
         if all(has_virtual_time(sample.setting.backend) for sample in samples):
@@ -214,11 +228,11 @@ def _ticks(samples: Sequence[Sample]) -> Promise:
     in_runs = f"in {counted(len(runs), 'run')}"
     if factor(runs) <= 1:
         return Promise(TICKS, "kept", f"kept {in_runs}.", columns, rows)
-    answer = (
-        f"the specification is missed: a phase takes up to {times(factor(runs))} its ticks. "
-        f"The campaigns' budgets held {in_runs}."
-    )
-    return Promise(TICKS, "partly", answer, columns, rows)
+    sentences = [f"the specification is missed: a phase takes up to {times(factor(runs))} its ticks."]
+    if cost is not None:
+        sentences.append(why_ticks_are_missed(cost))
+    sentences.append(f"The campaigns' budgets held {in_runs}.")
+    return Promise(TICKS, "partly", " ".join(sentences), columns, rows)
 
 
 def _rows(

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from checkers.words import counted
+from harness.dev.bench.ticks import CommitCost
 from harness.nightly.crdt_laws import CRDT_LAWS
 from harness.report.html import Markup, table, tag
 from harness.report.promises import CONVERGENCE, QUORUM, STATUS_SIGNS, TICKS, Promise, Row, Status
@@ -22,14 +24,20 @@ MEANINGS = {
     CONVERGENCE: "After all faults are healed, the correct nodes must become equal before a deadline.",
     QUORUM: "A stable write needs a certificate with the votes of a quorum, and is never replaced. Writes of one "
     "commit share a certificate. A Byzantine node is proven if it has signed two commits for one slot, and a correct "
-    "node holds both. Other lies leave no such proof.",
+    "node holds both. That is a fork. Other lies leave no such proof, and the other checkers judge what they did.",
     TICKS: "Each phase of a node's own work has a budget in ticks of 250 ns.",
     CRDT_LAWS: "Hypothesis draws states and operations, and tests each law on each type. A law on one type is a "
     "property. The properties that have had the fewest examples in all nights get their turn first.",
 }
+BATCHES = (
+    "A commit has one signature, however many operations it has. This nightly run timed a loop that verifies a commit "
+    "and applies it to a set. A node's merge takes longer: it also keeps the log, and its caches are cold."
+)
 
 
-def promises_section(promises: Sequence[Promise], ticks: Mapping[str, Ticks]) -> Iterator[Markup]:
+def promises_section(
+    promises: Sequence[Promise], ticks: Mapping[str, Ticks], cost: CommitCost | None = None
+) -> Iterator[Markup]:
     """`ticks` has one run of each setting.  A promise without evidence gets only its answer."""
     yield tag("h2", "Promises")
     yield table(["promise", "answer"], map(_answer, promises))
@@ -39,6 +47,8 @@ def promises_section(promises: Sequence[Promise], ticks: Mapping[str, Ticks]) ->
             yield tag("h3", promise.name)
             yield tag("p", MEANINGS[promise.name], class_="soft")
             yield from _evidence(promise)
+            if promise.name == TICKS and cost is not None:
+                yield from _batches(cost)
             yield from plots
 
 
@@ -58,6 +68,15 @@ def _evidence(promise: Promise) -> Iterator[Markup]:
 def _table(promise: Promise, rows: Sequence[Row]) -> Markup:
     cells = [[tag("a", row.setting, href=row.page) if row.page else row.setting, *row.cells] for row in rows]
     return table([promise.rows_are, *promise.columns], cells, numbers=len(promise.columns))
+
+
+def _batches(cost: CommitCost) -> Iterator[Markup]:
+    yield tag("p", BATCHES, class_="soft")
+    rows = [["a signature check alone", f"{cost.signature_ticks:,.0f}", "-"]]
+    for operations in cost.commit_ns:
+        each = cost.ticks_per_operation(operations)
+        rows.append([f"a commit with {counted(operations, 'operation')}", f"{each * operations:,.0f}", f"{each:,.1f}"])
+    yield table(["work", "ticks", "ticks for each operation"], rows, numbers=2)
 
 
 def _plots(ticks: Mapping[str, Ticks]) -> Iterator[Markup]:

@@ -6,6 +6,9 @@ both are reduced to the same few figures.
 
 from __future__ import annotations
 
+from checkers.evidence.evidence import Evidence
+from checkers.evidence.load import lasted
+from checkers.evidence.spans import Span
 from checkers.verdict import Verdict
 from harness.backends.registry import has_virtual_time
 from harness.plan.campaign import Expect
@@ -20,6 +23,10 @@ FIGURES = {
 }
 """The figures that are kept, by checker."""
 UNKNOWN = "unknown"
+FULL_SHARE = "machine_full_share"
+"""The figure with the share of a run in which load from outside the run left no idle processor."""
+FULL_FROM = 0.25
+"""From this share of outside load on, a measured time says more about the machine than about the subject."""
 
 
 def main_figures(verdict: Verdict) -> dict[str, float]:
@@ -32,6 +39,16 @@ def main_figures(verdict: Verdict) -> dict[str, float]:
             if result.figures.get(name) is not None:
                 figures[name] = round(result.figures[name], 3)
     return figures
+
+
+def load_figures(evidence: Evidence) -> dict[str, float]:
+    """Return FULL_SHARE, unless it is 0.  The run's own load does not count, because it belongs to the subject."""
+    full_ns = lasted((time for time in evidence.starved if not time.own), Span(0, evidence.end))
+    return {FULL_SHARE: round(full_ns / evidence.end, 3)} if full_ns else {}
+
+
+def had_full_machine(figures: dict[str, float]) -> bool:
+    return figures.get(FULL_SHARE, 0) >= FULL_FROM
 
 
 def unmet_checks(verdict: Verdict, expect: Expect) -> dict[str, str]:

@@ -5,11 +5,11 @@ A kind of fault counts as tested only if such a fault took effect in a run whose
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
@@ -28,7 +28,10 @@ NAMES_SHOWN = 4
 EXCEPTIONS_MAX = 200
 SKIPS_SHOWN = 3
 LEFT_OUT = "left-out.jsonl"
-FAULTS, SKIPPED = "faults not tested: ", "skipped "
+FAULTS, IMPOSSIBLE, SKIPPED = "faults not tested", "faults not possible here", "skipped"
+WHERE_REASONS_ARE = "--verbose and the report list them"
+FAULT_WORDS = {"toxic": "toxic on a named server port"}
+"""For a kind whose name alone misleads.  Toxiproxy also carries faults of links, and these have their own names."""
 NOT_STARTED = "could not run"
 NO_EFFECT = "no run showed their effect"
 ONLY_UNKNOWN = "they took effect only in runs that are unknown"
@@ -40,6 +43,22 @@ class LeftOut(msgspec.Struct, frozen=True):
 
     subject: str
     lines: list[str]
+
+
+class Statement(NamedTuple):
+    """A line of the summary, such as "tested: nothing".  It may stand for several longer lines, its `reasons`."""
+
+    topic: str
+    words: str = ""
+    reasons: tuple[str, ...] = ()
+
+    def lines(self, *, verbose: bool) -> list[str]:
+        if verbose and self.reasons:
+            return list(self.reasons)
+        line = f"{self.topic}: {self.words}" if self.words else self.topic
+        if self.topic == SKIPPED:
+            line += f"; {WHERE_REASONS_ARE}"
+        return [line]
 
 
 class Coverage(msgspec.Struct):
@@ -92,6 +111,12 @@ class Coverage(msgspec.Struct):
             self.kinds.update(result.kinds)
             self._count_actions(dict.fromkeys(untested_actions(result.untested), 1))
 
+    def add_replay(self, campaign: str, where: Where) -> None:
+        """Count a run that has repeated a stored plan."""
+        self._use(where)
+        runs = self.runs[where.backend]
+        runs[campaign] = runs.get(campaign, 0) + 1
+
     def skip(self, campaign: str, where: Where, reason: str) -> None:
         self._use(where)
         self.skipped.setdefault(campaign, reason)
@@ -116,62 +141,95 @@ class Coverage(msgspec.Struct):
 
     def lines(self, *, verbose: bool = True) -> list[str]:
         """Return the summary.  The first line begins with "tested: ".  Without `verbose`, many skips are counted."""
-        if not verbose:
-            return brief(self.lines())
-        lines = [self._tested_line(), self._effective_line()]
-        if self.silent_runs and self.silent_runs == self._all_runs():
-            lines.append(NO_PEER_MESSAGES)
+        return [line for statement in self.statements() for line in statement.lines(verbose=verbose)]
+
+    def statements(self) -> list[Statement]:
+        """Return the summary as data.  The first statement says what was tested."""
+        statements = [self._tested(), self._effective_faults()]
+        if self.silent_runs and self.silent_runs == self.all_runs():
+            statements.append(Statement(NO_PEER_MESSAGES))
         if self.snapshot_runs:
             share = f"{self.snapshot_runs} of {_count(self.lag_runs, 'run')}"
-            lines.append(f"a lagging node showed a sign of a snapshot in {share} with a lag")
+            statements.append(Statement(f"a lagging node showed a sign of a snapshot in {share} with a lag"))
         elif self.lag_runs:
-            lines.append(NO_SNAPSHOT)
-        why_untested = {kind: reason or NO_EFFECT for kind, reason in self.impossible.items()}
-        why_untested |= dict.fromkeys(self.kinds_in_unknown, ONLY_UNKNOWN)
-        for reason, kinds in _by_reason(why_untested, but=self.kinds).items():
-            lines.append(f"{FAULTS}{', '.join(kinds)}: {reason}")
+            statements.append(Statement(NO_SNAPSHOT))
+        statements += self._untested_faults()
         if actions := self._actions_without_success():
-            lines.append(f"actions not tested: {', '.join(actions)}: none succeeded")
+            statements.append(Statement("actions not tested", f"{', '.join(actions)}: none succeeded"))
         if self.fitted:
-            lines.append(f"fitted to the subject or the backend: {_count(len(self.fitted), 'campaign')}")
-        ran = {campaign for runs in self.runs.values() for campaign in runs}
-        lines += [SKIPPED + line for line in fold_by_reason(self.skipped, but=ran)]
-        lines += never_satisfied(self.sometimes)
-        lines += first_tracebacks(list(self.exceptions.values()))
+            statements.append(Statement("fitted to the subject or the backend", _count(len(self.fitted), "campaign")))
+        statements += self._skipped_campaigns()
+        statements += map(Statement, never_satisfied(self.sometimes))
+        statements += map(Statement, first_tracebacks(list(self.exceptions.values())))
         for retry, count in Counter(self.retries).items():
-            lines.append(f"repeated tries: {count}, because {RETRY_WORDS[retry]}")
-        return lines
+            statements.append(Statement("repeated tries", f"{count}, because {RETRY_WORDS[retry]}"))
+        return statements
 
-    def _tested_line(self) -> str:
+    def _tested(self) -> Statement:
         on_backends = [
             f"{_count(len(runs), 'campaign')} in {_count(sum(runs.values()), 'run')} on {backend}"
             for backend, runs in self.runs.items()
             if runs
         ]
         if not on_backends:
-            return "tested: nothing"
-        line = f"tested: {' and '.join(sorted(self.subjects))}, {', '.join(on_backends)}"
+            return Statement("tested", "nothing")
+        words = f"{' and '.join(sorted(self.subjects))}, {', '.join(on_backends)}"
         if self.unknown:
-            line += f"; {self.unknown} unknown"
-        return line
+            words += f"; {self.unknown} unknown"
+        return Statement("tested", words)
 
-    def _effective_line(self) -> str:
-        line = f"faults that took effect: {', '.join(sorted(self.kinds)) or 'none'}"
+    def _effective_faults(self) -> Statement:
+        words = _fault_words(self.kinds) or "none"
         if self.kinds_in_unknown - self.kinds:
-            line += " (without the unknown runs)"
-        return line
+            words += " (without the unknown runs)"
+        return Statement("faults that took effect", words)
 
-    def _all_runs(self) -> int:
+    def _untested_faults(self) -> list[Statement]:
+        """Return the faults that were possible first.  Those that were not are one statement."""
+        why_untested = {kind: reason or NO_EFFECT for kind, reason in self.impossible.items()}
+        why_untested |= dict.fromkeys(self.kinds_in_unknown, ONLY_UNKNOWN)
+        statements = []
+        impossible_kinds, reasons = [], []
+        for reason, kinds in _by_reason(why_untested, but=self.kinds).items():
+            words = f"{_fault_words(kinds)}: {reason}"
+            if reason in (NO_EFFECT, ONLY_UNKNOWN):
+                statements.append(Statement(FAULTS, words))
+            else:
+                impossible_kinds += kinds
+                reasons.append(words)
+        if len(reasons) == 1:
+            statements.append(Statement(FAULTS, reasons[0]))
+        elif reasons:
+            lines = tuple(f"{FAULTS}: {words}" for words in reasons)
+            statements.append(Statement(IMPOSSIBLE, _fault_words(impossible_kinds), lines))
+        return statements
+
+    def _skipped_campaigns(self) -> list[Statement]:
+        """Many reasons are one statement.  Campaigns that could not run always have their own."""
+        ran = {campaign for runs in self.runs.values() for campaign in runs}
+        by_reason = _by_reason(self.skipped, but=ran)
+        not_started = by_reason.pop(NOT_STARTED, [])
+        statements = [Statement(f"{SKIPPED} {_some_of(names)}", reason) for reason, names in by_reason.items()]
+        if len(statements) > SKIPS_SHOWN:
+            campaigns = _count(sum(map(len, by_reason.values())), "campaign")
+            lines = tuple(f"{statement.topic}: {statement.words}" for statement in statements)
+            statements = [Statement(SKIPPED, f"{campaigns}, for {_count(len(lines), 'reason')}", lines)]
+        if not_started:
+            statements.append(Statement(f"{SKIPPED} {_some_of(not_started)}", NOT_STARTED))
+        return statements
+
+    def all_runs(self) -> int:
         return sum(sum(runs.values()) for runs in self.runs.values())
 
     def _actions_without_success(self) -> list[str]:
-        decided_runs = self._all_runs() - self.unknown
+        decided_runs = self.all_runs() - self.unknown
         return sorted(action for action, runs in self.actions.items() if runs >= decided_runs)
 
     def store(self, store: Path) -> None:
         """Keep the reasons for skipped campaigns for the report.  The runs name a store that cannot be written."""
         if self.skipped:
-            lines = [line for line in self.lines() if line.startswith((FAULTS, SKIPPED))]
+            left_out = [*self._untested_faults(), *self._skipped_campaigns()]
+            lines = [line for statement in left_out for line in statement.lines(verbose=True)]
             with suppress(OSError):
                 append_line(store / LEFT_OUT, LeftOut(" and ".join(sorted(self.subjects)), lines))
 
@@ -202,51 +260,18 @@ class Coverage(msgspec.Struct):
                 self.impossible[kind] = None
 
 
-def brief(lines: Iterable[str]) -> list[str]:
-    """Fold the reasons in the lines of a summary: one line for impossible faults, and one for skipped campaigns.
-
-    It takes lines, because a nightly run keeps its summary as text.  The report of a store has the reasons.
-    """
-    lines = list(lines)
-    faults = [line for line in lines if line.startswith(FAULTS) and not line.endswith((NO_EFFECT, ONLY_UNKNOWN))]
-    skips = [line for line in lines if line.startswith(SKIPPED) and not line.endswith(NOT_STARTED)]
-    if len(faults) > 1:
-        kinds = sorted(kind for line in faults for kind in line.split(": ")[1].split(", "))
-        lines = _folded(lines, faults, into=f"faults not possible here: {', '.join(kinds)}")
-    if len(skips) > SKIPS_SHOWN:
-        campaigns = _count(sum(map(_campaigns_in, skips)), "campaign")
-        reasons = _count(len(skips), "reason")
-        lines = _folded(lines, skips, into=f"skipped: {campaigns}, for {reasons}; --verbose and the report list them")
-    return lines
-
-
-def _folded(lines: list[str], group: list[str], *, into: str) -> list[str]:
-    """Return `lines` with one line in the place of the first of `group`, and without the rest of `group`."""
-    kept = []
-    for line in lines:
-        if line == group[0]:
-            kept.append(into)
-        elif line not in group:
-            kept.append(line)
-    return kept
-
-
-def _campaigns_in(line: str) -> int:
-    """Return the number of campaigns for which a line of `fold_by_reason` stands."""
-    names = line.partition(": ")[0]
-    count = len(names.split(", "))
-    if more := re.search(r" and (\d+) more$", names):
-        count += int(more[1])
-    return count
+def _fault_words(kinds: Iterable[str]) -> str:
+    return ", ".join(FAULT_WORDS.get(kind, kind) for kind in sorted(kinds))
 
 
 def fold_by_reason(reasons: dict[str, str], *, but: Iterable[str] = ()) -> list[str]:
     """Return a line for each reason in `reasons`, with the first of its campaigns: "a, b, c, d and 2 more: reason"."""
-    lines = []
-    for reason, names in _by_reason(reasons, but=set(but)).items():
-        more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
-        lines.append(f"{', '.join(names[:NAMES_SHOWN])}{more}: {reason}")
-    return lines
+    return [f"{_some_of(names)}: {reason}" for reason, names in _by_reason(reasons, but=set(but)).items()]
+
+
+def _some_of(names: list[str]) -> str:
+    more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
+    return f"{', '.join(names[:NAMES_SHOWN])}{more}"
 
 
 def _by_reason(reasons: dict[str, str], *, but: Iterable[str]) -> dict[str, list[str]]:

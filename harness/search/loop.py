@@ -34,6 +34,7 @@ from typing import Any, NamedTuple
 
 from harness.backends.registry import has_virtual_time
 from harness.fit.fit import Where
+from harness.run.measured import had_full_machine
 from harness.search.results import NOT_STARTED, count_situations
 from harness.search.seed import SeedResult, not_started, run_batch
 from harness.search.smallest import knhk_program
@@ -347,6 +348,9 @@ class Loop:
         for name, reached in count_situations(progress.campaign, [run], progress.where).items():
             result.situations[name] = result.situations.get(name, 0) + reached
         totals.coverage.add(progress.campaign.name, progress.where, run)
+        if not has_virtual_time(progress.where.backend):
+            totals.real_runs += 1
+            totals.full_runs += had_full_machine(run.figures)
         _, all_faults = run.faults
         totals.faults += all_faults
         totals.last_seed = max(totals.last_seed, run.seed)

@@ -148,6 +148,11 @@ class SweepTotals:
     """Whether the runs show nothing without a fault, even if they had none.  That is so unless the user chose them."""
     stopped: str | None = None
     """Why further runs had no use, and what to do instead."""
+    without_run: list[str] = field(default_factory=list)
+    """The names of the `campaigns` that have had no run."""
+    real_runs: int = 0
+    full_runs: int = 0
+    """The runs on real nodes, and those of them in which outside load filled the machine."""
 
     @property
     def passed(self) -> int:

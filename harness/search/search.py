@@ -55,5 +55,7 @@ def _complete_totals(work: Work) -> None:
         elif not progress.no_worker_can_run:
             totals.campaigns += 1
             totals.not_run += 1
+        if not progress.result.seeds and not progress.no_worker_can_run:
+            totals.without_run.append(progress.campaign.name)
         totals.situations.update(progress.result.situations)
         totals.unreached += progress.result.unreached

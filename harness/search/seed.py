@@ -34,7 +34,7 @@ from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
 from harness.run.execution import TRIES, Result, execute, retry_reason, store_outcome, until_decided
 from harness.run.header import subject_entry
-from harness.run.measured import main_figures, transport_of, unmet_checks
+from harness.run.measured import load_figures, main_figures, transport_of, unmet_checks
 from harness.run.nemesis import AS_PLANNED
 from harness.run.store import (
     RETRY_WORDS,
@@ -50,6 +50,7 @@ from harness.search.neighbours import needs_try_alone
 from harness.search.pool import tell_past_heal
 from harness.search.restarts import restart_time
 from harness.search.shards import KEYS_HAVE_LEFT, keys_have_left
+from harness.search.skipped_runs import mark_skipped
 from harness.search.unfinished import keep_interrupted
 from harness.support.errors import LOG_FOLLOWS, BadInput, NotStarted
 
@@ -188,6 +189,8 @@ def not_started(seed: int, error: BadInput) -> SeedResult:
 
 
 def _skipped(seed: int, reasons: list[str], *, wall_s: float = 0.0, kept: str | None = None) -> SeedResult:
+    if kept is not None:
+        mark_skipped(Path(kept), "; ".join(reasons))
     return SeedResult(
         seed,
         "unknown",
@@ -387,7 +390,7 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         summary=summary,
         kept=kept,
         faults=(sum(count > 0 for count in hits.values()), len(hits)),
-        figures=main_figures(verdict),
+        figures=main_figures(verdict) | load_figures(outcome.evidence),
         unmet=unmet_checks(verdict, outcome.plan.expect),
         transport=transport_of(outcome.plan, outcome.history.header.backend),
         situations=_situations(verdict),

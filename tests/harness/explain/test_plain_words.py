@@ -91,7 +91,7 @@ def test_many_skips_are_counted_and_the_report_has_their_reasons(tmp_path):
     )
     assert coverage.lines(verbose=False)[2:] == [
         "faults not tested: kill: no run showed their effect",
-        "faults not possible here: toxic, upgrade",
+        "faults not possible here: toxic on a named server port, upgrade",
         "skipped: 12 campaigns, for 5 reasons; --verbose and the report list them",
     ]
     coverage.skipped["broken"] = "could not run"

@@ -14,16 +14,19 @@ from harness.cli.parser import build_parser, main
 from harness.dev.mutants import Hunt, PlantedBug
 from harness.diagnose import canary
 from harness.diagnose.canary import Node
+from harness.fit.fit import Where
 from harness.nightly import known_bugs, night
 from harness.nightly.night import NIGHTS, Night
+from harness.nightly.night_laws import CRDT_TESTS, TURNS, Turn
 from harness.nightly.night_words import night_lines
 from harness.node import Answer, Persist
 from harness.plan.campaign import parse_campaign
-from harness.plan.reading import read_lines
+from harness.plan.reading import append_line, read_lines
 from harness.report.nights import sign
 from harness.report.stored import read_run, run_directories
+from harness.run.store import RETRIED
 from harness.run.where import where_to
-from harness.search import timed_sweep
+from harness.search import seed, timed_sweep
 from harness.search.coverage import Coverage
 from harness.search.seed import run_seed
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_VALID
@@ -78,7 +81,7 @@ def test_the_report_says_what_is_new_what_is_gone_and_what_comes_and_goes(nightl
 
 
 def test_a_part_that_had_time_for_only_some_campaigns_gets_no_tick():
-    part = night._sweep_part("real nodes", timed_sweep.SweepTotals(seeds=2, campaigns=16, not_run=14))
+    part = night._sweep_part("real nodes", timed_sweep.SweepTotals(seeds=2, campaigns=16, without_run=["late"] * 14))
     assert part.ok and sign(part) == "◐" and part.said.startswith("2 of 16 campaigns ran")
 
 
@@ -211,3 +214,58 @@ def test_a_canary_that_hangs_is_ended_and_red(tmp_path, monkeypatch):
     monkeypatch.setattr(canary, "found", lambda: time.sleep(60))
     part = night._canary(tmp_path)
     assert part.ok is False and "did not end in 0.2 s" in part.said
+
+
+def test_the_terminal_the_title_and_the_table_have_one_number_of_runs(nightly, tmp_path, capsys, monkeypatch):
+    """The store also has a repeated try, a skipped seed, and the replay of an earlier failure."""
+
+    def still_there(last, store, subject):
+        campaign, where = parse_campaign(TINY.encode(), source="tiny"), where_to("sim", None)
+        _, repeated, skipped = (run_seed(campaign, 900 + n, where, store, keep_all=True).kept for n in range(3))
+        Path(repeated, RETRIED).write_text('{"number": 1, "reason": "outside-load"}')
+        seed._skipped(902, [seed.IDLE], kept=skipped)
+        return {"earlier": ("tiny", "sim")}, set()
+
+    nightly(TINY)
+    capsys.readouterr()
+    monkeypatch.setattr(night, "still_there", still_there)
+    nightly(TINY)
+    runs = read_lines(tmp_path / "nights" / NIGHTS, Night)[-1].runs
+    report = tmp_path / "nights" / "latest" / "report"
+    tallies = json.loads((report / "report.json").read_text())["campaigns"]
+    assert sum(tally["runs"] - tally["retried"] for tally in tallies) == runs
+    assert f" in {runs} runs on sim" in capsys.readouterr().out
+    assert (report / "summary.md").read_text().partition("\n")[0].endswith(f" in {runs} runs")
+
+
+def test_a_large_campaign_without_a_run_is_named_as_skipped(nightly, tmp_path, monkeypatch):
+    ran = Coverage(runs={"sim": {"tiny": 1}})
+    totals = timed_sweep.SweepTotals(seeds=1, campaigns=2, not_run=1, without_run=["long-calm"], coverage=ran)
+    monkeypatch.setattr(night, "sweep_for", lambda *_, **__: totals)
+    nightly(TINY)
+    (record,) = read_lines(tmp_path / "nights" / NIGHTS, Night)
+    assert night.Part("skipped long-calm", None, night.NO_TIME) in record.parts
+
+
+def test_a_fault_that_one_transport_allows_is_not_called_impossible():
+    coverage = Coverage()
+    night._lanes(night.Project(), None, 1, coverage, only="local")
+    coverage.add_replay("the-order", Where("local", transport="tcp"))
+    assert coverage.impossible["corruption"] is None
+
+
+def test_the_examples_of_earlier_nights_reach_the_next_one(nightly, tmp_path, monkeypatch):
+    law, given = f"{CRDT_TESTS}test_x.py::test", []
+
+    def begin_laws(store, seconds, earlier):
+        given.append(dict(earlier))
+        append_line(store / TURNS, Turn(law, "passed", 25, tried=20))
+        return "running"
+
+    monkeypatch.setattr(night, "begin_laws", begin_laws)
+    monkeypatch.setattr(night, "end_laws", lambda _: (None, "some had no turn", ""))
+    for _ in range(3):
+        nightly(TINY)
+    assert given == [{}, {law: 20}, {law: 40}]
+    summary = (tmp_path / "nights/latest/report/summary.md").read_text()
+    assert "✓ CRDT laws: kept" in summary and "◐ laws: some had no turn" in summary

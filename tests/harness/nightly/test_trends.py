@@ -1,9 +1,14 @@
+import pytest
+
+from harness.nightly.outside_load import ProcessorTime, outside_share
 from harness.nightly.trends import night_figures
+from harness.run.measured import FULL_SHARE
 from harness.run.store import Counted, count_run
+from harness.search.results import SweepTotals
 
 
-def count(store, campaign, backend, transport, converged_after_ms, **more):
-    figures = {"converged_after_ms": converged_after_ms, "deadline_ms": 5000}
+def count(store, campaign, backend, transport, converged_after_ms, *, full=0.0, **more):
+    figures = {"converged_after_ms": converged_after_ms, "deadline_ms": 5000, FULL_SHARE: full}
     run = Counted(campaign=campaign, backend=backend, transport=transport, seed=0, virtual_s=1, figures=figures, **more)
     count_run(store, run)
 
@@ -16,10 +21,33 @@ def test_a_trend_has_only_passed_runs_of_one_campaign_backend_and_transport(tmp_
     count(tmp_path, "halves", "local", "quic", 200)
     count(tmp_path, "halves", "local", "tcp", 300)
     count(tmp_path, "halves", "docker", "tcp", 400)
-    assert list(night_figures(tmp_path, {}).items())[1:] == [
+    assert list(night_figures(tmp_path, {}).values.items())[1:] == [
         ("convergence in ms: halves on docker over TCP", 400),
         ("convergence in ms: halves on local over QUIC", 200),
         ("convergence in ms: halves on local over TCP", 300),
         ("convergence in ms: halves on sim", 20),
         ("convergence in ms: kills on sim", 100),
     ]
+
+
+def test_a_run_on_a_full_machine_gives_way_to_quiet_ones_or_is_called_disturbed(tmp_path):
+    count(tmp_path, "halves", "local", "", 200, full=0.1)
+    count(tmp_path, "halves", "local", "", 900, full=0.8)
+    count(tmp_path, "kills", "local", "", 700, full=0.8)
+    figures = night_figures(tmp_path, {})
+    assert figures.values["convergence in ms: halves on local"] == 200
+    assert figures.disturbed == ["convergence in ms: kills on local"]
+
+
+@pytest.mark.parametrize(
+    ("full_runs", "beside_simulator", "sweeps"), [(0, 0.1, []), (3, 0.1, ["real nodes"]), (0, 0.5, ["simulator"])]
+)
+def test_the_rate_of_a_sweep_is_disturbed_by_the_load_during_that_sweep(tmp_path, full_runs, beside_simulator, sweeps):
+    totals = {"real nodes": SweepTotals(seeds=4, real_runs=4, full_runs=full_runs), "simulator": SweepTotals(seeds=9)}
+    figures = night_figures(tmp_path, totals, beside_simulator=beside_simulator)
+    assert figures.disturbed == [f"seeds a second, {sweep}" for sweep in sweeps]
+
+
+@pytest.mark.parametrize(("idle_s", "own_s", "share"), [(0, 100, 0), (0, 40, 0.6), (30, 20, 0)])
+def test_other_programs_count_only_if_they_fill_the_machine(idle_s, own_s, share):
+    assert outside_share(ProcessorTime(500, 50, 7), ProcessorTime(600, 50 + idle_s, 7 + own_s)) == share
