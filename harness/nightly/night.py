@@ -16,7 +16,7 @@ import time
 from collections.abc import Mapping
 from concurrent.futures import BrokenExecutor
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -25,6 +25,7 @@ from subprocess import SubprocessError
 
 import msgspec
 
+from checkers.words import counted
 from harness.backends.registry import BACKENDS, has_virtual_time, obstacle_unless_named
 from harness.dev.bench.ticks import CommitCost, commit_cost
 from harness.dev.launcher import LAUNCHER
@@ -36,7 +37,7 @@ from harness.nightly.commit import commit_under_test
 from harness.nightly.known_bugs import run_corpus, still_there, untested_failures
 from harness.nightly.night_laws import ONLY_REFERENCE, begin_laws, end_laws, read_properties
 from harness.nightly.order import ORDER, OrderResult, run_order
-from harness.nightly.outside_load import outside_share, read_processor_time
+from harness.nightly.outside_load import LoadMeter, outside_share
 from harness.nightly.record import LAWS, MachineLoad, Properties, examples_in
 from harness.nightly.record import NAME as NAME
 from harness.nightly.record import NIGHTS as NIGHTS
@@ -112,6 +113,9 @@ def run_night(
     known, not_fixed = still_there(nights / earlier[-1].name, store, subject) if earlier else ({}, set())
     for campaign, its_backend in known.values():  # the store has one run for each
         coverage.add_replay(campaign, where_to(its_backend, subject))
+    if known:
+        again = f"{counted(len(known), 'run')} with a schedule of the last nightly run failed again"
+        parts.append(Part("earlier failures", False, again))
 
     sweeps = _Sweeps(store, first_seed, order, coverage, until, seconds * SHARE_MIN, on_dask=bool(dask))
     sweeps.on_real_nodes(real, share=REAL_SHARE if simulated.campaigns else 1.0)
@@ -184,10 +188,10 @@ class _Sweeps:
         """Use all the time that is left.  The property tests of the laws run beside the sweep."""
         laws = begin_laws(self.store, self._left_s(), earlier_examples) if with_laws else None
         try:
-            before = read_processor_time()
-            self._sweep("simulator", options, self._left_s())
-            if "simulator" in self.by_name and not self.on_dask:
-                self.beside_simulator = outside_share(before, read_processor_time())
+            meter = LoadMeter()
+            self._sweep("simulator", replace(options, watch=meter.look), self._left_s())
+            if not self.on_dask:
+                self.beside_simulator = outside_share(meter.spent)
         finally:
             if laws is None:
                 self.leave_out_laws(ONLY_REFERENCE)

@@ -93,6 +93,8 @@ class Loop:
         all_seeds = sum(progress.seeds_left for progress in unfinished)
         with state_of("sweep") as show_progress:
             while self._goes_on(batch_workers, left_s):
+                if self._work.watch is not None:
+                    self._work.watch()
                 must_wait_for_workers = not self._begin_jobs(shrink_workers, batch_workers, left_s)
                 if not self.running:
                     if not must_wait_for_workers or left_s <= 0:

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count
@@ -59,7 +59,7 @@ class SweepOptions:
     """The campaigns of a timed sweep, and its workers: `jobs` processes, or those of the scheduler at `dask`.
 
     With `jobs` None, the machine decides.  `with_large` adds the large campaigns in the simulator.  With
-    `needs_fault`, the sweep is unknown unless some fault took effect.
+    `needs_fault`, the sweep is unknown unless some fault took effect.  `watch` is called about once a second.
     """
 
     campaigns: Sequence[tuple[Campaign, Where]]
@@ -68,6 +68,7 @@ class SweepOptions:
     dask: str | None = None
     with_large: bool = False
     needs_fault: bool = False
+    watch: Callable[[], None] | None = None
 
 
 def sweep_for(
@@ -103,6 +104,7 @@ def sweep_for(
             dask=options.dask,
             gives_way=gives_way,
             seconds=seconds,
+            watch=options.watch,
         )
         until = Until(seconds, failure_ends="search" if until_caught else "nothing")
         list(search(work, until))

@@ -129,6 +129,8 @@ class Work:
     keep_all: bool = False
     dask: str | None = None
     gives_way: bool = False
+    watch: Callable[[], None] | None = None
+    """Called whenever the loop wakes, while the workers live."""
     """Whether the worker processes have the lowest priority."""
     shrinks: deque[Job] = field(default_factory=deque)
     """The failures that wait to be shrunk.  They go before new seeds, so that failures do not pile up."""

@@ -19,6 +19,7 @@ from harness.nightly import known_bugs, night
 from harness.nightly.night import NIGHTS, Night
 from harness.nightly.night_laws import CRDT_TESTS, TURNS, Turn
 from harness.nightly.night_words import night_lines
+from harness.nightly.outside_load import ProcessorTime
 from harness.node import Answer, Persist
 from harness.plan.campaign import parse_campaign
 from harness.plan.reading import append_line, read_lines
@@ -234,8 +235,10 @@ def test_the_terminal_the_title_and_the_table_have_one_number_of_runs(nightly, t
     report = tmp_path / "nights" / "latest" / "report"
     tallies = json.loads((report / "report.json").read_text())["campaigns"]
     assert sum(tally["runs"] - tally["retried"] for tally in tallies) == runs
-    assert f" in {runs} runs on sim" in capsys.readouterr().out
-    assert (report / "summary.md").read_text().partition("\n")[0].endswith(f" in {runs} runs")
+    terminal = capsys.readouterr().out
+    assert f" in {runs} runs on sim" in terminal
+    assert f"seeds: {runs - 1}," in terminal and "earlier failures: 1 run" in terminal
+    assert (report / "summary.md").read_text().count(f"failure in {runs} runs") == 1
 
 
 def test_a_large_campaign_without_a_run_is_named_as_skipped(nightly, tmp_path, monkeypatch):
@@ -269,3 +272,13 @@ def test_the_examples_of_earlier_nights_reach_the_next_one(nightly, tmp_path, mo
     assert given == [{}, {law: 20}, {law: 40}]
     summary = (tmp_path / "nights/latest/report/summary.md").read_text()
     assert "✓ CRDT laws: kept" in summary and "◐ laws: some had no turn" in summary
+
+
+def test_load_beside_the_simulator_keeps_its_rate_out_of_the_trends(nightly, tmp_path, monkeypatch):
+    def look(meter):
+        meter.spent = ProcessorTime(total_s=100, idle_s=0, own_s=40)
+
+    monkeypatch.setattr(night.LoadMeter, "look", look)
+    nightly(TINY)
+    (record,) = read_lines(tmp_path / "nights" / NIGHTS, Night)
+    assert (record.load.beside_simulator, record.disturbed) == (0.6, ["seeds a second, simulator"])

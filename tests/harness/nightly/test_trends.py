@@ -1,6 +1,9 @@
 import pytest
 
-from harness.nightly.outside_load import ProcessorTime, outside_share
+from harness.backends.real.own_load import Usage
+from harness.backends.real.starvation import Ticks
+from harness.nightly import outside_load
+from harness.nightly.outside_load import LoadMeter, ProcessorTime, outside_share
 from harness.nightly.trends import night_figures
 from harness.run.measured import FULL_SHARE
 from harness.run.store import Counted, count_run
@@ -50,4 +53,17 @@ def test_the_rate_of_a_sweep_is_disturbed_by_the_load_during_that_sweep(tmp_path
 
 @pytest.mark.parametrize(("idle_s", "own_s", "share"), [(0, 100, 0), (0, 40, 0.6), (30, 20, 0)])
 def test_other_programs_count_only_if_they_fill_the_machine(idle_s, own_s, share):
-    assert outside_share(ProcessorTime(500, 50, 7), ProcessorTime(600, 50 + idle_s, 7 + own_s)) == share
+    assert outside_share(ProcessorTime(100, idle_s, own_s)) == share
+
+
+def test_the_work_of_a_process_that_nobody_inherits_stays_our_own(monkeypatch):
+    """A fork server works for 99 % of the time, and is then killed."""
+    machine = iter(Ticks(idle=0, total=100 * seconds) for seconds in (0, 100_000, 101_000))
+    harness = {1: Usage(0, 0, {})}
+    processes = iter([harness, harness | {2: Usage(1, 99_000 * 10**9, {})}, harness])
+    monkeypatch.setattr(outside_load, "processor_ticks", lambda processors: next(machine))
+    monkeypatch.setattr(outside_load, "_own_processes", lambda: next(processes))
+    meter = LoadMeter()
+    for _ in range(3):
+        meter.look()
+    assert outside_share(meter.spent) == 0.02

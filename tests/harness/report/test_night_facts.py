@@ -13,7 +13,6 @@ from harness.plan.reading import append_line
 from harness.report.nights import compared
 from harness.report.write import write_report
 from harness.run.store import HISTORY, count_run
-from harness.search.judge import stored_history
 from tests.harness.report.test_promises import CERTIFIED, answers, counted, real_run, simulated  # noqa: F401
 from tests.harness.report.test_report import HOSTILE, text_of
 
@@ -66,9 +65,8 @@ def test_only_outside_load_disturbs_a_stored_run(simulated, tmp_path, own):  # n
     run = real_run(simulated, tmp_path)
     end = 10**12
     full = NodeEvent(node=0, name="starved", monotonic=end, wall=0, t=end, data={"for_ns": end, "own": own})
-    history = stored_history(run / HISTORY)
-    events = [event for event in history.events if not isinstance(event, Phase)]  # so the run ends with `full`
-    (run / HISTORY).write_bytes(msgspec.json.Encoder().encode_lines([history.header, *events, full]))
+    with (run / HISTORY).open("ab") as history:
+        history.write(msgspec.json.Encoder().encode_lines([full, Phase(t=end, phase="done")]))
     disturbed = [] if own else ["ticks, times their specification: baseline on local over TCP"]
     assert night_figures(tmp_path, {}).disturbed == disturbed
 
