@@ -366,8 +366,8 @@ def subjects_line(overview: Overview) -> str:
     """The line that names all subjects of the report, and the commit of a nightly run."""
     names = overview.subjects.values()
     line = f"Subject{'s' if len(names) > 1 else ''}: {', '.join(names) or 'none'}"
-    if overview.night is not None:
-        line += f". Commit: {overview.night.commit or 'not recorded'}"
+    if overview.night is not None and overview.night.commit is not None:
+        line += f". Commit: {overview.night.commit}"
     return line
 
 
