@@ -28,7 +28,10 @@ class InFlight:
         self, now: int, peer: AgentId, round_trip_ns: int, commits: Iterable[Commit], wants: Collection[bytes]
     ) -> Iterator[Commit]:
         """The part of `commits` to send to `peer`: all that were not sent recently, or whose id is in `wants`."""
-        sent = self._sent.setdefault(peer, OrderedDict())
+        sent = self._sent.get(peer)
+        if sent is None:
+            yield from commits
+            return
         oldest = now - max(self._patience_ns, 2 * round_trip_ns)
         while sent and next(iter(sent.values())) <= oldest:
             sent.popitem(last=False)
@@ -38,7 +41,9 @@ class InFlight:
 
     def was_sent(self, now: int, peer: AgentId, ids: Iterable[bytes]) -> None:
         """Remember that these commits were sent to `peer` at the time `now`."""
-        sent = self._sent[peer]
+        sent = self._sent.get(peer)
+        if sent is None:
+            sent = self._sent[peer] = OrderedDict()
         for one in ids:
             sent[one] = now
             sent.move_to_end(one)

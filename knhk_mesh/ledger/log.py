@@ -135,7 +135,10 @@ class CommitLog:
         self._accusations += commit.accused is not None
         if commit.author in self.proofs:
             return []
-        newly = list(self._unaccepted_past_first(commit))
+        if all(map(self.accepted.__contains__, commit.parents)):
+            newly = [commit]
+        else:
+            newly = list(self._unaccepted_past_first(commit))
         for one in newly:
             self._accept(one)
         return newly

@@ -100,6 +100,8 @@ class PendingCommits:
         Each peer whose commits wait gets the same share, and the peers take turns.  So a peer that invents parents
         cannot prevent requests for the parents of others.
         """
+        if not self._roots:
+            return []
         asked: dict[bytes, None] = {}
         share = max(1, limit // max(1, len(self._roots)))
         for source in list(

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
+from itertools import filterfalse, islice
 from typing import NamedTuple
 
 from knhk_mesh.formats.commits import Commit, WireCommit
@@ -129,7 +129,8 @@ class HeadTable:
         """Compare `heads`, a peer's row, with this node's entries.  The order of the results is deterministic."""
         theirs = set(split_heads(heads))
         ours = self._entries
-        return Comparison([entry for entry in ours if entry not in theirs], sorted(theirs.difference(ours)), theirs)
+        only_ours = list(filterfalse(theirs.__contains__, ours))
+        return Comparison(only_ours, sorted(theirs.difference(ours)), theirs)
 
     def shown_by(self, comparison: Comparison) -> int:
         """The total bytes of this node's commits that the peer's heads include.  Side branches do not count.

@@ -15,6 +15,8 @@ Selecting k of n peers takes O(k), without a walk over n (27).  `selection` has 
 are the first k of a sorted list.  Peers of equal latency are in random order, because an attacker can choose its id and
 the time when it joins.  A measured latency below the floor counts as the floor, so an impossible round trip gains
 nothing.  `topology` decides how many places are for near peers.
+
+Most nodes never ask for the nearest peers or for a region.  So these two indexes are built when they are first needed.
 """
 
 from __future__ import annotations
@@ -87,11 +89,12 @@ class PeerRegistry:
         self._suspected: set[AgentId] = set()
         self._penalised: dict[AgentId, int] = {}  # peer -> time until which the recovery has been added
         self._selectable = ShuffledPeers(random)
-        self._regions: dict[str, ShuffledPeers] = {}
-        self._nearest: Any = SortedList()  # (latency_ms, random number, agent_id)
+        self._regions: dict[str, ShuffledPeers] | None = None
+        self._nearest: Any = None  # a SortedList of (latency_ms, random number, agent_id)
         self._lots: dict[AgentId, float] = {}
         # (a time at or before the peer's last frame, peer) of each awake peer.  So pruning only examines silent peers.
         self._watched: list[tuple[int, AgentId]] = []
+        self._unwatched: list[PeerInfo] = []  # registered without a frame, and not yet found by a pruning
         self._dormant = DialQueue(backoff_max_ns=dial_backoff_max_ns)
 
     # Members
@@ -109,15 +112,23 @@ class PeerRegistry:
             return
         if len(self._peers) >= self._peers_max:
             raise PeerRejected(f"registry: full, with {self._peers_max} peers")
-        own = msgspec.structs.replace(peer, latency_ms=max(peer.latency_ms, self._latency_floor_ms))
-        if own.agent_id in self._proven:
+        agent_id, own = peer.agent_id, msgspec.structs.replace(peer)
+        if own.latency_ms < self._latency_floor_ms:
+            own.latency_ms = self._latency_floor_ms
+        if agent_id in self._proven:
             own.reputation = 0
         elif own.reputation < REPUTATION_MAX:
-            self._penalised[own.agent_id] = NEVER
-        self._peers[own.agent_id] = own
-        self._lots[own.agent_id] = self._random.random()
-        heapq.heappush(self._watched, (own.last_seen, own.agent_id))
-        self._settle(own)
+            self._penalised[agent_id] = NEVER
+        self._peers[agent_id] = own
+        self._lots[agent_id] = self._random.random()
+        if own.last_seen == NEVER:
+            self._unwatched.append(own)
+        else:
+            heapq.heappush(self._watched, (own.last_seen, agent_id))
+        if own.reputation == REPUTATION_MAX:
+            self._make_selectable(own)
+        else:
+            self._settle(own)
 
     def set_left(self, agent_id: AgentId, left: bool) -> None:
         """Store whether the peer has left.  Such a peer is not selected, dialled or heard.  Raises UnknownPeer.
@@ -152,11 +163,13 @@ class PeerRegistry:
 
     def get_nearest_peers(self, k: int) -> list[PeerInfo]:
         """The min(k, selectable) peers with the lowest latency, nearest first."""
+        if self._nearest is None:
+            self._nearest = SortedList(map(self._order, self._selectable_peers()))
         return [self._peers[agent_id] for _, _, agent_id in self._nearest[: _count(k)]]
 
     def get_peers_by_region(self, region: str, k: int | None = None) -> list[PeerInfo]:
         """The selectable peers of a region.  With `k`, min(k, available) of them, chosen uniformly."""
-        inside = self._regions.get(region)
+        inside = self._by_region().get(region)
         if inside is None:
             return []
         return inside.sample(len(inside) if k is None else _count(k))
@@ -219,7 +232,7 @@ class PeerRegistry:
         peer = self._known(agent_id)
         _check_latency(latency_ms)
         latency_ms = max(latency_ms, self._latency_floor_ms)
-        if agent_id in self._selectable:
+        if self._nearest is not None and agent_id in self._selectable:
             self._nearest.remove(self._order(peer))
             peer.latency_ms = latency_ms
             self._nearest.add(self._order(peer))
@@ -235,13 +248,16 @@ class PeerRegistry:
             raise ValueError(f"timeout_ns: above 0, got {timeout_ns}")
         pruned = 0
         watched = self._watched
-        while watched and (watched[0][0] == NEVER or watched[0][0] + timeout_ns <= now):
+        for peer in self._unwatched:
+            heapq.heappush(watched, (now if peer.last_seen == NEVER else peer.last_seen, peer.agent_id))
+        self._unwatched.clear()
+        while watched and watched[0][0] + timeout_ns <= now:
             since, agent_id = heapq.heappop(watched)
             peer = self._peers[agent_id]
             if agent_id in self._proven:
                 continue  # excluded for ever, so neither selected nor dialled
-            if peer.last_seen > since or since == NEVER:
-                heapq.heappush(watched, (now if peer.last_seen == NEVER else peer.last_seen, agent_id))
+            if peer.last_seen > since:
+                heapq.heappush(watched, (peer.last_seen, agent_id))
                 continue
             self._dormant.add(agent_id, now)
             self._settle(peer)
@@ -314,17 +330,38 @@ class PeerRegistry:
         selectable = self._in_good_standing(peer) and peer.agent_id not in self._dormant
         if selectable == (peer.agent_id in self._selectable):
             return
-        region = self._regions.get(peer.region)
-        if region is None:
-            region = self._regions[peer.region] = ShuffledPeers(self._random)
+        # The order in a region decides its later draws.  Only until this change is it the order of registration.
+        regions = self._by_region()
         if selectable:
-            self._selectable.add(peer)
-            region.add(peer)
-            self._nearest.add(self._order(peer))
-        else:
-            self._selectable.remove(peer.agent_id)
-            region.remove(peer.agent_id)
+            self._make_selectable(peer)
+            return
+        self._selectable.remove(peer.agent_id)
+        regions[peer.region].remove(peer.agent_id)
+        if self._nearest is not None:
             self._nearest.remove(self._order(peer))
+
+    def _make_selectable(self, peer: PeerInfo) -> None:
+        self._selectable.add(peer)
+        if self._regions is not None:
+            self._add_to_region(self._regions, peer)
+        if self._nearest is not None:
+            self._nearest.add(self._order(peer))
+
+    def _selectable_peers(self) -> list[PeerInfo]:
+        """In the order of registration."""
+        return [peer for agent_id, peer in self._peers.items() if agent_id in self._selectable]
+
+    def _by_region(self) -> dict[str, ShuffledPeers]:
+        if self._regions is None:
+            self._regions = {}
+            for peer in self._selectable_peers():
+                self._add_to_region(self._regions, peer)
+        return self._regions
+
+    def _add_to_region(self, regions: dict[str, ShuffledPeers], peer: PeerInfo) -> None:
+        if peer.region not in regions:
+            regions[peer.region] = ShuffledPeers(self._random)
+        regions[peer.region].add(peer)
 
     def _recover(self, peer: PeerInfo, now: int) -> None:
         since = self._penalised.get(peer.agent_id)

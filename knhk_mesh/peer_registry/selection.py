@@ -19,7 +19,7 @@ NEVER = -1
 """The value of `PeerInfo.last_seen` before the first frame."""
 
 
-class PeerInfo(msgspec.Struct, kw_only=True):
+class PeerInfo(msgspec.Struct, kw_only=True, gc=False):
     """The record of a peer.  The registry returns its own records, so callers must not change them.
 
     `agent_id` is `public_key` (32 bytes, Ed25519).  `last_seen` is monotonic nanoseconds or NEVER.  `reputation` is 0

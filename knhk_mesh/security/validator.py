@@ -16,13 +16,16 @@ alone, a node that catches up would be too slow, or a node that asks without end
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping
+
+import msgspec
 
 from knhk_mesh.effects import Instant
 from knhk_mesh.errors import BadFrame
 from knhk_mesh.formats.frames import FREE_FRAMES, Frame, decode_frame
 from knhk_mesh.identity import AgentId
 from knhk_mesh.peer_registry.registry import PeerRegistry
-from knhk_mesh.security.quotas import TokenBucket
+from knhk_mesh.security.quotas import Quota
 
 WINDOW_BITS = 128
 SESSIONS_REMEMBERED = 8
@@ -52,6 +55,8 @@ The peer may have lost its disk and need the commits again.
 """
 
 _WINDOW = (1 << WINDOW_BITS) - 1
+_NO_SESSIONS: Mapping[int, tuple[int, int]] = {}
+"""Most peers never restart, so their windows share this table."""
 
 
 class ReplayWindow:
@@ -67,7 +72,7 @@ class ReplayWindow:
         self._session = -1
         self._greatest = -1
         self._seen = 0
-        self._past_sessions: dict[int, tuple[int, int]] = {}  # the greatest number and the window of each
+        self._past_sessions = _NO_SESSIONS  # the greatest number and the window of each
 
     def admit(self, session: int, sequence: int) -> bool:
         """Whether this number is new.  A new number is stored, so a second call returns False.
@@ -75,10 +80,12 @@ class ReplayWindow:
         A new session replaces the former one.  One of the last SESSIONS_REMEMBERED replaced sessions comes back only
         with a greater number than it had.  Sessions have no order, so a late frame can replace the peer's live one.
         """
-        if session != self._session:
-            past = self._past_sessions
-            if session in past and sequence <= past[session][0]:
+        if self._session == -1:
+            self._session = session
+        elif session != self._session:
+            if session in self._past_sessions and sequence <= self._past_sessions[session][0]:
                 return False
+            past = self._past_sessions = dict(self._past_sessions)
             window = past.pop(session, (-1, 0))
             past[self._session] = self._greatest, self._seen
             if len(past) > SESSIONS_REMEMBERED:
@@ -98,25 +105,12 @@ class ReplayWindow:
         return True
 
 
-class _Allowance:
-    """How much one peer may still ask of this node: a token bucket for each kind of work."""
+class _Shown(msgspec.Struct, gc=False):
+    """How many bytes of this node's commits a peer has shown to have, in the `session` that it has had `since`."""
 
-    __slots__ = ("answers", "bytes", "commits", "frames", "pulls", "pushes", "session", "shown", "since", "votes")
-
-    def __init__(self, now: int, share: float) -> None:
-        def bucket(rate: int, burst: int) -> TokenBucket:
-            return TokenBucket(rate=max(1, int(rate * share)), burst=max(1, int(burst * share)), now=now)
-
-        self.shown = 0  # how many bytes of this node's commits the peer has shown to have
-        self.session = -1
-        self.since = now
-        self.frames = bucket(FRAMES_A_SECOND, FRAMES_BURST)
-        self.bytes = bucket(BYTES_A_SECOND, BYTES_BURST)
-        self.commits = bucket(COMMITS_A_SECOND, COMMITS_BURST)
-        self.pulls = bucket(PULLS_A_SECOND, PULLS_BURST)
-        self.pushes = bucket(PUSHES_A_SECOND, PUSHES_BURST)
-        self.votes = bucket(VOTES_A_SECOND, VOTES_BURST)
-        self.answers = bucket(ANSWERS_A_SECOND, ANSWERS_BURST)
+    size: int
+    session: int
+    since: int
 
 
 class ByzantineValidator:
@@ -127,11 +121,21 @@ class ByzantineValidator:
     """
 
     def __init__(self, registry: PeerRegistry, *, frame_bytes_max: int, quota_share: float = 1.0) -> None:
+        def quota(rate: int, burst: int) -> Quota:
+            return Quota(rate=max(1, int(rate * quota_share)), burst=max(1, int(burst * quota_share)))
+
         self._registry = registry
         self._frame_bytes_max = frame_bytes_max
-        self._quota_share = quota_share
-        self._windows: dict[tuple[AgentId, bool], ReplayWindow] = {}
-        self._allowances: dict[AgentId, _Allowance] = {}
+        self._windows: dict[AgentId, ReplayWindow] = {}
+        self._free_windows: dict[AgentId, ReplayWindow] = {}  # free frames have their own sequence numbers
+        self._frames = quota(FRAMES_A_SECOND, FRAMES_BURST)
+        self._bytes = quota(BYTES_A_SECOND, BYTES_BURST)
+        self._commits = quota(COMMITS_A_SECOND, COMMITS_BURST)
+        self._pulls = quota(PULLS_A_SECOND, PULLS_BURST)
+        self._pushes = quota(PUSHES_A_SECOND, PUSHES_BURST)
+        self._votes = quota(VOTES_A_SECOND, VOTES_BURST)
+        self._answers = quota(ANSWERS_A_SECOND, ANSWERS_BURST)
+        self._shown: dict[AgentId, _Shown] = {}
         self.validated = 0
         self.decoded_bytes = 0
         self.rejected: Counter[str] = Counter()
@@ -155,49 +159,42 @@ class ByzantineValidator:
     def _open(self, now: int, peer: AgentId, data: bytes) -> Frame:
         if not self._registry.admits(peer):
             raise BadFrame("stranger" if self._registry.get_peer(peer) is None else "shunned")
-        allowance = self._allowance(now, peer)
-        if not (allowance.frames.take(now) and allowance.bytes.take(now, len(data))):
+        if not (self._frames.take(now, peer) and self._bytes.take(now, peer, len(data))):
             raise BadFrame("throttled")
         self.decoded_bytes += len(data)
         frame = decode_frame(data, bytes_max=self._frame_bytes_max)
-        kind = (peer, isinstance(frame, FREE_FRAMES))
-        window = self._windows.get(kind)
+        windows = self._free_windows if type(frame) in FREE_FRAMES else self._windows
+        window = windows.get(peer)
         if window is None:
-            window = self._windows[kind] = ReplayWindow()
+            window = windows[peer] = ReplayWindow()
         if not window.admit(frame.session, frame.sequence):
             raise BadFrame("replay")
         return frame
 
-    def _allowance(self, now: int, peer: AgentId) -> _Allowance:
-        allowance = self._allowances.get(peer)
-        if allowance is None:
-            allowance = self._allowances[peer] = _Allowance(now, self._quota_share)
-        return allowance
-
     def may_open(self, now: int, peer: AgentId) -> bool:
         """Whether one more commit or peer record from `peer` may be checked now.  If not, gossip sends it again."""
-        if self._allowance(now, peer).commits.take(now):
+        if self._commits.take(now, peer):
             return True
         self.rejected["commit-throttled"] += 1
         return False
 
     def may_pull(self, now: int, peer: AgentId) -> bool:
         """Whether a pull (request for commits) of `peer` may be answered now.  If not, the peer sends another."""
-        if self._allowance(now, peer).pulls.take(now):
+        if self._pulls.take(now, peer):
             return True
         self.rejected["pull-throttled"] += 1
         return False
 
     def may_push(self, now: int, peer: AgentId) -> bool:
         """Whether a push (hash of the peer's commits) may be answered now.  If not, the peer sends another."""
-        if self._allowance(now, peer).pushes.take(now):
+        if self._pushes.take(now, peer):
             return True
         self.rejected["push-throttled"] += 1
         return False
 
     def may_vote(self, now: int, peer: AgentId) -> bool:
         """Whether this node may vote for one more commit of `peer` now.  If not, the peer proposes it again."""
-        if self._allowance(now, peer).votes.take(now):
+        if self._votes.take(now, peer):
             return True
         self.rejected["vote-throttled"] += 1
         return False
@@ -207,21 +204,20 @@ class ByzantineValidator:
 
         If that is more than before, the peer may get more bytes of answers.
         """
-        allowance = self._allowance(now, peer)
-        if session != allowance.session and (allowance.session < 0 or now - allowance.since >= FORGOTTEN_NS):
-            allowance.session, allowance.since, allowance.shown = session, now, 0
-        if size > allowance.shown:
-            allowance.answers.give((size - allowance.shown) * EARNED_TIMES)
-            allowance.shown = size
+        shown = self._shown.get(peer)
+        if shown is None or (session != shown.session and now - shown.since >= FORGOTTEN_NS):
+            shown = self._shown[peer] = _Shown(0, session, now)
+        if size > shown.size:
+            self._answers.give(peer, (size - shown.size) * EARNED_TIMES)
+            shown.size = size
 
     def room_to_answer(self, now: int, peer: AgentId) -> int:
         """How many more bytes may be sent to `peer` in answer to its pulls."""
-        return self._allowance(now, peer).answers.available(now)
+        return self._answers.available(now, peer)
 
     def answered(self, now: int, peer: AgentId, size: int) -> None:
         """Count `size` bytes that were sent to `peer` in answer to a pull."""
-        answers = self._allowance(now, peer).answers
-        answers.take(now, min(size, answers.available(now)))
+        self._answers.take(now, peer, min(size, self._answers.available(now, peer)))
 
     def charge_vote(self, now: Instant, peer: AgentId, reason: str) -> None:
         """Reduce the score of `peer`, which sent an invalid vote or certificate.

@@ -41,8 +41,8 @@ def test_real_and_simulated_nodes_have_the_limits_of_the_campaign(tmp_path):
 
 def test_a_share_of_the_quota_is_a_share_of_the_frames():
     registry = PeerRegistry(bytes(32), random=None, dial_backoff_max_ns=1)
-    allowance = ByzantineValidator(registry, frame_bytes_max=65536, quota_share=0.25)._allowance(0, bytes(32))
-    assert allowance.frames.available(0) == FRAMES_BURST // 4
+    validator = ByzantineValidator(registry, frame_bytes_max=65536, quota_share=0.25)
+    assert validator._frames.available(0, bytes(32)) == FRAMES_BURST // 4
 
 
 def test_the_least_share_has_room_for_the_largest_commit():

@@ -333,6 +333,7 @@ def work(strategy: str, *, peers: int) -> tuple[int, int, int]:
     """(random draws, places of the array touched, lines executed) of one selection of 5."""
     random = CountingRandom(11)
     subject = registry(peers, random=random)
+    getattr(subject, strategy)(5)  # the first call may build an index
     subject._selectable._items = CountingList(subject._selectable._items)
     random.draws = 0
     lines = 0

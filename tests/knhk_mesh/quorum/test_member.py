@@ -14,6 +14,8 @@ from knhk_mesh.formats.commits import DEPENDENCIES_MAX, NO_COMMIT, make_commit
 from knhk_mesh.formats.frames import Ask, Certificates, Echo, Frontier, Probe, Propose, Votes
 from knhk_mesh.node import Node
 from knhk_mesh.requests import CertificateOf, Kept, Refusal, Status, Written
+from knhk_mesh.security.quotas import Quota
+from knhk_mesh.security.validator import BYTES_BURST
 from tests.commit_graphs import add, signer
 from tests.members import QUORUM_READ, inject, mesh, opened, result, roster
 from tests.mesh_shell import MS, Shell
@@ -169,7 +171,9 @@ BESET = mesh()
 @given(HOSTILE)
 def test_no_frame_of_a_member_makes_another_one_fall_or_believe_it(frame):
     """One mesh for all examples; the liar's standing and allowance are mended each time, so that it is heard."""
-    BESET.nodes[0].validator._allowances.clear()
+    for quota in vars(BESET.nodes[0].validator).values():
+        if isinstance(quota, Quota):
+            quota.give(BESET.ids[3], BYTES_BURST)
     BESET.nodes[0].registry.update_reputation(BESET.ids[3], 1000, now=BESET.now)
     BESET.frames.clear()
     held = len(BESET.nodes[0].member.ballots.certificates)

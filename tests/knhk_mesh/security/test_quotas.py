@@ -15,7 +15,7 @@ from knhk_mesh.ledger.pending import PendingCommits
 from knhk_mesh.ledger.replica import INCARNATION_SECONDS, INCARNATIONS_BURST
 from knhk_mesh.node import Node
 from knhk_mesh.requests import ClientOperation, Status, Write
-from knhk_mesh.security.quotas import SECOND, TokenBucket
+from knhk_mesh.security.quotas import SECOND, Quota, TokenBucket
 from knhk_mesh.security.validator import (
     ANSWERS_BURST,
     COMMITS_A_SECOND,
@@ -50,6 +50,23 @@ def test_a_bucket_lets_through_its_burst_and_its_rate_and_no_more_in_any_span(ra
         for at, amount in passed[first:]:
             total += amount
             assert total * SECOND <= burst * SECOND + rate * (at - since)
+
+
+STEPS = st.lists(st.tuples(st.integers(0, SECOND), st.sampled_from([b"a", b"b"]), st.integers(-12, 12)), max_size=60)
+
+
+@given(st.integers(1, 20), st.integers(1, 12), STEPS)
+def test_a_quota_decides_as_one_bucket_for_each_peer(rate, burst, steps):
+    quota, now = Quota(rate=rate, burst=burst), 0
+    buckets = {peer: TokenBucket(rate=rate, burst=burst, now=0) for peer in (b"a", b"b")}
+    for gap, peer, amount in steps:
+        now += gap
+        if amount < 0:
+            quota.give(peer, -amount)
+            buckets[peer].give(-amount)
+        else:
+            assert quota.take(now, peer, amount) == buckets[peer].take(now, amount)
+        assert quota.available(now, peer) == buckets[peer].available(now)
 
 
 @given(st.integers(1, 20), st.integers(1, 12), TAKES, st.data())
