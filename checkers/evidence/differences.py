@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from itertools import takewhile
 from typing import Any
 
@@ -18,10 +19,54 @@ def canonical(value: Any, type: str) -> str:
     return json.dumps(_unordered(value) if type in TYPES else value, sort_keys=True, ensure_ascii=False)
 
 
+def canonicals(values: dict[int, Any], type: str) -> dict[int, str]:
+    """Return the canonical form of each node's value.  Most nodes have the same set, which is encoded only once."""
+    known: dict[frozenset[Any], str] = {}
+    found = {}
+    for node, value in values.items():
+        elements = _as_set(value) if type in TYPES else None
+        if elements is None:
+            found[node] = canonical(value, type)
+            continue
+        if elements not in known:
+            known[elements] = canonical(value, type)
+        found[node] = known[elements]
+    return found
+
+
+def _as_set(value: Any) -> frozenset[Any] | None:
+    """None unless the value is a list of different integers and strings.  A set would take 1, 1.0 and True for one."""
+    if not isinstance(value, list) or not set(map(type, value)) <= {int, str}:
+        return None
+    elements = frozenset(value)
+    return elements if len(elements) == len(value) else None
+
+
 def _unordered(value: Any) -> Any:
     if isinstance(value, dict):
         return {key: _unordered(inner) for key, inner in value.items()}
     return sorted(value, key=repr) if isinstance(value, list) else value
+
+
+class LatestValues:
+    """The latest value of each node.  Whether they are equal is known without a walk over the nodes."""
+
+    def __init__(self) -> None:
+        self.of: dict[int, str] = {}
+        self._holders: Counter[str] = Counter()
+
+    def set(self, node: int, value: str) -> None:
+        if node in self.of:
+            former = self.of[node]
+            self._holders[former] -= 1
+            if not self._holders[former]:
+                del self._holders[former]
+        self.of[node] = value
+        self._holders[value] += 1
+
+    @property
+    def are_equal(self) -> bool:
+        return len(self._holders) == 1
 
 
 def grouped(values: dict[int, str]) -> dict[str, list[int]]:

@@ -290,10 +290,14 @@ class Evidence:
     def unread(self, name: str, answered: Collection[int]) -> list[int]:
         """The core nodes whose final read of an object is missing.  If followers refuse, one answer is enough."""
         missing = [node for node in self.header.core if node not in answered]
-        if 0 < len(missing) < len(self.header.core):
-            type = next((entry.type for entry in self.header.objects if entry.name == name), "")
-            return [] if self.serving(type, "read").followers_refuse else missing
+        if 0 < len(missing) < len(self.header.core) and self.is_one_read_enough(name):
+            return []
         return missing
+
+    def is_one_read_enough(self, name: str) -> bool:
+        """Whether followers refuse to read this object."""
+        type = next((entry.type for entry in self.header.objects if entry.name == name), "")
+        return self.serving(type, "read").followers_refuse
 
     @cached_property
     def correct(self) -> frozenset[int]:

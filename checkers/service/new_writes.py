@@ -19,7 +19,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from checkers.evidence.differences import canonical, differences, grouped
+from checkers.evidence.differences import canonicals, differences, grouped
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import ObjectEntry
@@ -44,6 +44,17 @@ class Lag(NamedTuple):
     waited_ns: int
 
 
+class _Before(NamedTuple):
+    """What happened to an object before the new writes.  It is looked up once, and not for the read of each node."""
+
+    final_values: dict[int, Any]
+    """The result of each node's last final operation."""
+    last_final_value: list[Any]
+    """The last of these, if there is one."""
+    timed_out: list[Operation]
+    has_skew: bool
+
+
 def must_spread(entry: ObjectEntry) -> bool:
     """Whether the object's type promises that a write reaches each node."""
     return bool(entry.compared) or _bundled_type(entry) == OWNED_KEYS
@@ -51,8 +62,9 @@ def must_spread(entry: ObjectEntry) -> bool:
 
 def lags(evidence: Evidence) -> Iterator[Lag]:
     """Yield what the nodes lacked at their last reads, whether their time was over or not."""
+    core = set(evidence.header.core)
     for entry in filter(must_spread, evidence.header.objects):
-        ending = [op for op in evidence.ending if op.object == entry.name and op.node in evidence.header.core]
+        ending = [op for op in evidence.ending if op.object == entry.name and op.node in core]
         finals = _last_reads([op for op in ending if op.final])
         if any(len(_values(entry, reads)) > 1 for reads in finals):
             continue
@@ -80,10 +92,17 @@ def _bundled_type(entry: ObjectEntry) -> str | None:
 
 def _last_round(entry: ObjectEntry, requests: list[Operation]) -> tuple[list[Operation], list[Operation]]:
     """Return all writes before the last read, and the reads that began after these writes had ended."""
-    last_read = max((op.invoked_at for op in requests if is_read(entry, op)), default=0)
-    writes = [op for op in requests if not is_read(entry, op) and op.invoked_at < last_read]
+    reads: list[Operation] = []
+    writes: list[Operation] = []
+    for op in requests:
+        if is_read(entry, op):
+            reads.append(op)
+        else:
+            writes.append(op)
+    last_read = max((read.invoked_at for read in reads), default=0)
+    writes = [write for write in writes if write.invoked_at < last_read]
     written_at = max((write.completed_at for write in writes), default=0)
-    return writes, [op for op in requests if is_read(entry, op) and op.invoked_at > written_at]
+    return writes, [read for read in reads if read.invoked_at > written_at]
 
 
 def _last_reads(reads: list[Operation]) -> list[list[Operation]]:
@@ -96,12 +115,23 @@ def _last_reads(reads: list[Operation]) -> list[list[Operation]]:
 
 
 def _values(entry: ObjectEntry, reads: list[Operation]) -> dict[str, list[int]]:
-    return grouped({read.node: canonical(read.result, entry.type) for read in reads})
+    return grouped(canonicals({read.node: read.result for read in reads}, entry.type))
+
+
+def _before(evidence: Evidence, entry: ObjectEntry) -> _Before:
+    finals = [op for op in evidence.ending if op.final and op.ok and op.object == entry.name]
+    return _Before(
+        final_values={op.node: op.result for op in finals},
+        last_final_value=[op.result for op in finals[-1:]],
+        timed_out=list(evidence.ops(outcome="info", object=entry.name)),
+        has_skew=bool(evidence.nodes_under("skew")),
+    )
 
 
 def _lag(evidence: Evidence, entry: ObjectEntry, writes: list[Operation], reads: list[Operation]) -> Lag | None:
     written_at = max(write.end_ns for write in writes)
-    lacked = {read.node: write for read in reads if (write := _lacked(evidence, entry, writes, read))}
+    before = _before(evidence, entry)
+    lacked = {read.node: write for read in reads if (write := _lacked(before, entry, writes, read))}
     if lacked:
         write = next(iter(lacked.values()))
         behind = [read for read in reads if read.node in lacked]
@@ -116,7 +146,7 @@ def _lag(evidence: Evidence, entry: ObjectEntry, writes: list[Operation], reads:
     return None
 
 
-def _lacked(evidence: Evidence, entry: ObjectEntry, writes: list[Operation], read: Operation) -> Operation | None:
+def _lacked(before: _Before, entry: ObjectEntry, writes: list[Operation], read: Operation) -> Operation | None:
     """Return an acknowledged write that the read must show, and does not."""
     bundled_type = _bundled_type(entry)
     if bundled_type is None:
@@ -126,12 +156,13 @@ def _lacked(evidence: Evidence, entry: ObjectEntry, writes: list[Operation], rea
     acknowledged = [write for write in writes if write.ok]
     shows = type_named(bundled_type).shows
     if shows == "number":
-        least = _least_count(evidence, entry, read.node, acknowledged)
+        least = _least_count(before, read.node, acknowledged)
         return acknowledged[-1] if least is not None and read.result < least else None
+    shown = _numbers(read.result)
     if shows == "elements" or bundled_type in KEEP_ALL:
-        return next((write for write in acknowledged if not _is_shown(write, read)), None)
-    if bundled_type in KEEP_ONE and not _may_be_replaced(evidence, entry, read):
-        return None if any(_is_shown(write, read) for write in writes) else acknowledged[-1]
+        return next((write for write in acknowledged if not _is_shown(write, read, shown)), None)
+    if bundled_type in KEEP_ONE and not _may_be_replaced(before, entry, read):
+        return None if any(_is_shown(write, read, shown) for write in writes) else acknowledged[-1]
     return None
 
 
@@ -145,29 +176,26 @@ def _numbers(value: Any) -> set[int]:
     return {value} if type(value) is int and value >= FIRST_VALUE else set()
 
 
-def _is_shown(write: Operation, read: Operation) -> bool:
-    """A transaction that reads other keys need not show the write."""
+def _is_shown(write: Operation, read: Operation, numbers: set[int]) -> bool:
+    """`numbers` are those in the read's result.  A transaction that reads other keys need not show the write."""
     if write.action != "txn":
-        return _numbers(write.value) <= _numbers(read.result)
+        return _numbers(write.value) <= numbers
     [(_, written_key, value)] = write.value
     shown = (found for _, key, found in read.result if key == written_key)
     return all(found == value or (isinstance(found, list) and value in found) for found in shown)
 
 
-def _least_count(evidence: Evidence, entry: ObjectEntry, node: int, increments: list[Operation]) -> int | None:
+def _least_count(before: _Before, node: int, increments: list[Operation]) -> int | None:
     """A decrement of the load that has timed out may take effect at any time."""
-    finals = [op.result for op in evidence.ending if op.final and op.ok and (op.object, op.node) == (entry.name, node)]
-    if not finals:
+    if node not in before.final_values:
         return None
-    pending = sum(op.value for op in evidence.ops("decrement", outcome="info", object=entry.name))
-    return int(finals[-1] + sum(increment.value for increment in increments) - pending)
+    pending = sum(op.value for op in before.timed_out if op.action == "decrement")
+    return int(before.final_values[node] + sum(increment.value for increment in increments) - pending)
 
 
-def _may_be_replaced(evidence: Evidence, entry: ObjectEntry, read: Operation) -> bool:
+def _may_be_replaced(before: _Before, entry: ObjectEntry, read: Operation) -> bool:
     """Whether a write of the load may win: it has timed out and comes late, or a skewed clock has dated it later."""
     may_use_clocks = entry.type == "lwwregister" or entry.checker == "transactions"
-    if may_use_clocks and evidence.nodes_under("skew"):
+    if may_use_clocks and before.has_skew:
         return True
-    timed_out = evidence.ops(outcome="info", object=entry.name)
-    finals = [op.result for op in evidence.ending if op.final and op.ok and op.object == entry.name]
-    return read.result not in finals[-1:] and any(op.writes for op in timed_out)
+    return read.result not in before.last_final_value and any(op.writes for op in before.timed_out)

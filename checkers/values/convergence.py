@@ -27,6 +27,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from checkers.checker import Checker, Options
+from checkers.evidence.differences import LatestValues
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
@@ -56,8 +57,9 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     if not evidence.header.deadline.interval_ns:
         return _by_reads(evidence)
     core, deadline = evidence.header.core, evidence.header.deadline
+    in_core = set(core)
     digests = [_digest(op) for op in evidence.operations if op.invoke.action == "digest" and op.ok]
-    final = {digest.node: digest for digest in digests if digest.final and digest.node in core}
+    final = {digest.node: digest for digest in digests if digest.final and digest.node in in_core}
     unknown: list[str | Doubt] = []
     if missing := [node for node in core if node not in final]:
         unknown.append(f"no final digest of core nodes {missing}")
@@ -76,7 +78,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     if heal is None:
         unknown.append("the run never came to its heal")
     else:
-        polls = [digest for digest in digests if digest.event > heal.event and digest.node in core]
+        polls = [digest for digest in digests if digest.event > heal.event and digest.node in in_core]
         equal_since = _one_root_since(polls, len(core))
         if equal_since is not None:
             took_ns = equal_since - heal.t
@@ -181,11 +183,11 @@ def _contradictions(digests: list[_Digest]) -> list[Anomaly]:
 
 def _one_root_since(digests: list[_Digest], nodes: int) -> int | None:
     """The time since which all nodes have had one root, or None."""
-    latest: dict[int, str] = {}
+    latest = LatestValues()
     since: int | None = None
     for one in digests:
-        latest[one.node] = one.root
-        if len(latest) < nodes or len(set(latest.values())) > 1:
+        latest.set(one.node, one.root)
+        if len(latest.of) < nodes or not latest.are_equal:
             since = None
         elif since is None:
             since = one.t
@@ -197,7 +199,10 @@ def _stuck(polls: list[_Digest], core: list[int], deadline: Deadline) -> bool:
 
     A node had a processor between two answers that are at most one round of gossip apart.
     """
-    steps = [list(pairwise(poll for poll in polls if poll.node == node)) for node in core]
+    polls_of: dict[int, list[_Digest]] = {node: [] for node in core}
+    for poll in polls:
+        polls_of[poll.node].append(poll)
+    steps = [list(pairwise(own)) for own in polls_of.values()]
     changed = max((new.t for pairs in steps for old, new in pairs if old.root != new.root), default=0)
     round_ns = deadline.interval_ns + deadline.exchange_ns
     return all(

@@ -6,7 +6,7 @@ from bisect import bisect_left
 from functools import cached_property
 from typing import Any
 
-from checkers.evidence.differences import canonical, differences, grouped
+from checkers.evidence.differences import LatestValues, canonical, differences, grouped
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import ObjectEntry
@@ -41,23 +41,24 @@ class EqualReads:
         return reads
 
     def _compare(self, entry: ObjectEntry, action: str, argument: Any) -> int | None:
-        core, heal = self._evidence.header.core, self._evidence.begun("heal") or 0
-        values: dict[int, str] = {}
+        core, heal = set(self._evidence.header.core), self._evidence.begun("heal") or 0
+        values = LatestValues()
         final: dict[int, Operation] = {}
         since: Operation | None = None
         for read in self._evidence.ops(action, outcome="ok", object=entry.name):
             if read.invoked_at < heal or read.node not in core or read.value != argument:
                 continue
-            values[read.node] = canonical(read.result, entry.type)
+            values.set(read.node, canonical(read.result, entry.type))
             if read.invoke.final:
                 final[read.node] = read
-            equal = len(set(values.values())) == 1 and not self._evidence.unread(entry.name, values)
+            are_enough = len(values.of) == len(core) or self._evidence.is_one_read_enough(entry.name)
+            equal = values.are_equal and are_enough
             since = (since or read) if equal else None
         if absent := self._evidence.unread(entry.name, final):
             self.missing.append(f"{entry.name}: no final {action} of core nodes {absent}")
         elif len(final) < len(core):
             self.alone.append(entry.name)
-        groups = grouped({node: values[node] for node in final})
+        groups = grouped({node: values.of[node] for node in final})
         if len(groups) > 1:
             message = f"{entry.name}: the final reads differ: {differences(groups)}"
             lines = [final[nodes[0]].number for nodes in groups.values()]
