@@ -7,7 +7,7 @@ an older reader can read a newer history of the same `format`.  A byte order mar
 accepted.
 
     header
-      format      1
+      format      1; 2 if a fault has its links as blocks
       campaign, seed, backend   the campaign's name, the seed, and the backend of the run
       nodes       [{index, agent (hex), region, byzantine}]; also {name}, such as "redis", if the nodes have names
       faulty      f, the greatest number of Byzantine nodes that the cluster must tolerate
@@ -27,7 +27,8 @@ accepted.
                   loss
       faults      [{id, fault, required, what, links, nodes, strategy, latency_ms, loss, rate_kb_s}]: `links` or `nodes`
                   are those of the fault. A Byzantine fault has a strategy. A link fault has a latency, a loss and a
-                  rate
+                  rate. `links` is [[source, target], ...], or for many links {blocks: [{sources, targets}]}: the link
+                  from each source of a block to each of its targets, except from a node to itself
       telemetry   {groups: [...]}: the schema of what the nodes export, in the format of OpenTelemetry Weaver; empty if
                   they export nothing
       capabilities, versions, plan   those of the backend; those of the software, and the machine; the whole plan
@@ -157,6 +158,8 @@ from msgspec.structs import force_setattr
 from checkers.effects import Effects, effects_of
 
 HISTORY_FORMAT = 1
+BLOCKS_FORMAT = 2
+"""The format of a history that has links as blocks.  All else is as in format 1."""
 FIRST_LINE = 2
 """The line of the first event.  The header is line 1."""
 LINE_BYTES_MAX = 256 << 20
@@ -258,6 +261,35 @@ class CheckEntry(msgspec.Struct, frozen=True):
     options: dict[str, Any] = {}
 
 
+class Block(msgspec.Struct, frozen=True):
+    """The link from each source to each target, except from a node to itself."""
+
+    sources: tuple[int, ...]
+    targets: tuple[int, ...]
+
+
+class LinkBlocks(msgspec.Struct, frozen=True):
+    """Many links in a short form.  It can be iterated and counted like the sorted tuple of its links."""
+
+    blocks: tuple[Block, ...]
+
+    def __iter__(self) -> Iterator[tuple[int, int]]:
+        targets_of = {source: block.targets for block in self.blocks for source in block.sources}
+        for source in sorted(targets_of):
+            yield from ((source, target) for target in sorted(targets_of[source]) if target != source)
+
+    def __len__(self) -> int:
+        pairs = sum(len(block.sources) * len(block.targets) for block in self.blocks)
+        to_themselves = sum(len(set(block.sources).intersection(block.targets)) for block in self.blocks)
+        return pairs - to_themselves
+
+    def __contains__(self, link: object) -> bool:
+        match link:
+            case (source, target) if source != target:
+                return any(source in block.sources and target in block.targets for block in self.blocks)
+        return False
+
+
 class FaultEntry(msgspec.Struct, frozen=True):
     """A fault of the plan, with the details that checkers need."""
 
@@ -265,7 +297,7 @@ class FaultEntry(msgspec.Struct, frozen=True):
     fault: str
     required: bool
     what: str = ""
-    links: tuple[tuple[int, int], ...] = ()
+    links: tuple[tuple[int, int], ...] | LinkBlocks = ()
     nodes: tuple[int, ...] = ()
     strategy: str = ""
     latency_ms: float = 0.0
@@ -596,8 +628,9 @@ def _header(lines: Iterator[tuple[int, bytes]], path: Path) -> Header:
         raise HistoryError(f"{path.name}: line 1: is no header: {error}") from None
     except MemoryError:
         raise HistoryError(f"{path.name}: line 1: is too large for the memory that this process may use") from None
-    if header.format != HISTORY_FORMAT:
-        raise HistoryError(f"{path.name}: line 1: format {header.format}, this reader knows {HISTORY_FORMAT}")
+    if header.format not in (HISTORY_FORMAT, BLOCKS_FORMAT):
+        known = f"{HISTORY_FORMAT} and {BLOCKS_FORMAT}"
+        raise HistoryError(f"{path.name}: line 1: format {header.format}, this reader knows {known}")
     return header
 
 

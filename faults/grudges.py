@@ -22,10 +22,6 @@ Links = tuple[tuple[int, int], ...]
 Grudge = Callable[[Sequence[int], Random], Links]
 
 
-def _both_ways(one: Sequence[int], other: Sequence[int]) -> list[tuple[int, int]]:
-    return [pair for a in one for b in other for pair in ((a, b), (b, a))]
-
-
 def _shuffled(nodes: Sequence[int], random: Random) -> list[int]:
     order = sorted(nodes)
     random.shuffle(order)
@@ -38,7 +34,12 @@ def _sorted(links: Iterable[tuple[int, int]]) -> Links:
 
 def groups(parts: Sequence[Sequence[int]]) -> Links:
     """The links between different groups, in both directions.  A node in no group keeps all its links."""
-    return _sorted(pair for i, one in enumerate(parts) for other in parts[i + 1 :] for pair in _both_ways(one, other))
+    targets_of: list[tuple[int, list[int]]] = []
+    for index, part in enumerate(parts):
+        others = sorted(node for other in (*parts[:index], *parts[index + 1 :]) for node in other)
+        targets_of += [(source, others) for source in part]
+    # The links are made in order, so the last sorting has little to do even for a million of them.
+    return _sorted([(source, target) for source, others in sorted(targets_of) for target in others])
 
 
 def halves(nodes: Sequence[int], random: Random) -> Links:

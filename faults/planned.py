@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import msgspec
+from msgspec.structs import replace
 
+from faults.blocks import LISTED_MAX, LinkBlocks, as_blocks
 from faults.kinds import KINDS, Fault
-from faults.kinds.kind import require
+from faults.kinds.kind import LinksFault, require
 from faults.kinds.reactive import Action as Action
 
 
@@ -72,6 +74,14 @@ class PlannedFault(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     def __post_init__(self) -> None:
         require(bool(self.id), "id: has a name")
         require(self.duration_ns is None or self.duration_ns > 0, "duration_ns: above 0")
+
+
+def in_short_form(planned: PlannedFault) -> PlannedFault:
+    """Return the same fault.  If it has more than LISTED_MAX links, they are blocks."""
+    fault = planned.fault
+    if not isinstance(fault, LinksFault) or isinstance(fault.links, LinkBlocks) or len(fault.links) <= LISTED_MAX:
+        return planned
+    return replace(planned, fault=replace(fault, links=as_blocks(fault.links)))
 
 
 def capabilities_needed(planned: PlannedFault) -> tuple[str, ...]:

@@ -19,21 +19,22 @@ count when an answer is possible, and do not count when an answer is required.
 A node that has left never comes back.  A node with a bad disk may or may not run.  A node with a twin is never surely
 stopped or cut off, because a fault may hit only one of its instances.
 
-Complexity: O(n^2) for each change of the faults.  Cannot see: losses without a fault, and a machine that is too busy.
+Complexity: for each change of the faults, O(n) operations on sets of n bits for each fault in force.
+Cannot see: losses without a fault, and a machine that is too busy.
 """
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Set
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import msgspec
 
+from checkers.evidence.link_set import LinkSet, bits
 from checkers.evidence.spans import FOREVER, Condition, Span
-from checkers.history import FaultEntry, FaultEvent, Header
+from checkers.history import Block, FaultEntry, FaultEvent, Header, LinkBlocks
 
 
 class _Probes(msgspec.Struct, frozen=True):
@@ -48,7 +49,7 @@ class Barrier(NamedTuple):
 
     since: int
     still: set[int]
-    held: set[tuple[int, int]]
+    held: Set[tuple[int, int]]
 
 
 @dataclass
@@ -79,18 +80,51 @@ class _Window:
         return Span(self.injected, FOREVER if told is None else told)
 
 
-@dataclass
+class _Change(NamedTuple):
+    """What one fault does while it is in force: it stops nodes, and blocks or slows links."""
+
+    away: Collection[int] = ()
+    held: LinkSet | None = None
+    slowed: LinkSet | None = None
+    delay_ns: int = 0
+
+
 class _State:
-    """The effect of all faults at one moment.  The counters allow overlapping faults."""
+    """The effect of the faults that are in force at one moment.  Sets of nodes are `bits`."""
 
-    away: Counter[int] = field(default_factory=Counter)
-    held: Counter[tuple[int, int]] = field(default_factory=Counter)
-    delay_ns: Counter[tuple[int, int]] = field(default_factory=Counter)
+    def __init__(self, changes: Collection[_Change]) -> None:
+        self.still = {node for change in changes for node in change.away}
+        self.away = bits(self.still)
+        self.held = LinkSet()
+        self._delays: list[tuple[LinkSet, int]] = []
+        for change in changes:
+            if change.held is not None:
+                self.held.update(change.held)
+            if change.slowed is not None:
+                self._delays.append((change.slowed, change.delay_ns))
+
+    def reached(self, node: int, among: int) -> int:
+        """The nodes that run, and have no blocked link to or from `node`.  A node always reaches itself."""
+        apart = self.away | self.held.targets[node] | self.held.sources[node]
+        return among & (~apart | 1 << node)
+
+    def hearing(self, node: int, among: int) -> int:
+        """The other nodes that run, and to which the link from `node` is not blocked.  A stopped node has none."""
+        if node in self.still:
+            return 0
+        return among & ~(self.away | self.held.targets[node] | 1 << node)
+
+    def near(self, node: int, among: int, slow_ns: int) -> int:
+        """The nodes to which the faults make the round trip from `node` longer by less than `slow_ns`."""
+        by_delay = {0: among}
+        for links, delay_ns in self._delays:
+            for slowed in (links.targets[node], links.sources[node]):
+                by_delay = _delayed(by_delay, slowed, delay_ns)
+        return sum(nodes for delay_ns, nodes in by_delay.items() if delay_ns < slow_ns)
 
 
-_Edit = Callable[[_State, int], None]
-_Timed = tuple[int, int, _Edit]  # time, +1 or -1, change
-_Reaches = Callable[[_State, int, int], bool]
+_Timed = tuple[Span, _Change]
+_Reached = Callable[[_State, int, int], int]
 _Step = tuple[int, int]
 
 
@@ -134,7 +168,7 @@ class Reach:
 
     def barriers(self) -> list[Barrier]:
         """The stopped nodes and blocked links after each change, without doubtful ones."""
-        return [Barrier(t, set(+state.away), set(+state.held)) for t, state in _states(self._surely())]
+        return [Barrier(t, state.still, state.held) for t, state in _states(self._surely())]
 
     def cut_off(self, size: int) -> dict[int, list[Span]]:
         """For each node, the times when it surely reached fewer than `size` nodes in total, itself included.
@@ -144,18 +178,19 @@ class Reach:
         itself ran.
         """
         found: dict[int, list[Span]] = {node: [] for node in self._nodes}
-        reached: dict[int, set[int]] = {}  # nodes that are cut off now -> those that they reached in this span
+        reached: dict[int, int] = {}  # nodes that are cut off now -> those that they reached in this span
+        everyone = bits(self._nodes)
         for t, state in _states(self._surely()):
             for node, spans in found.items():
-                others = {other for other in self._nodes if _reaches(state, node, other)}
+                others = state.reached(node, everyone)
                 known = reached.pop(node, None)
-                if known is not None and len(known | others) >= size:
+                if known is not None and (known | others).bit_count() >= size:
                     spans[-1] = Span(spans[-1].begin, t)
                     known = None
-                if len(others) < size:
+                if others.bit_count() < size:
                     if known is None:
                         spans.append(Span(t, FOREVER))
-                    reached[node] = others | (known or set())
+                    reached[node] = others | (known or 0)
         return found
 
     def may_have_begun(self, sure: int) -> int:
@@ -170,7 +205,7 @@ class Reach:
 
         One link that works in the direction away from the node is enough to be heard.
         """
-        steps = self._follow(self._surely(), self._correct, _is_heard_by)
+        steps = self._follow(self._surely(), self._correct, _State.hearing)
         return {node: _spans(found, lambda count: count == 0) for node, found in steps.items()}
 
     def connected(
@@ -183,19 +218,22 @@ class Reach:
         counts as cut if it loses frames, has a limited rate, has unknown effects, or makes the round trip longer by
         `slow_ns` or more.
         """
-        edits = _edits(Span(-FOREVER, settle_ns), _away(self._nodes))
+        changes = [(Span(-FOREVER, settle_ns), _Change(away=self._nodes))]
         for window in self._windows:
             entry, (begin, end) = window.entry, window.possibly()
             whole = entry.effects.network == "degraded" and not entry.loss and not entry.rate_kb_s
             merely_slow = slow_ns is not None and whole and entry.latency_ms > 0
-            edits += _edits(Span(begin, end + settle_ns), _slows(entry) if merely_slow else self._stops(entry))
-        edits += self._endings()
+            change = self._slows(entry) if merely_slow else self._stops(entry)
+            changes.append((Span(begin, end + settle_ns), change))
+        changes += self._endings()
 
-        def reaches(state: _State, node: int, other: int) -> bool:
-            delay = state.delay_ns[node, other] + state.delay_ns[other, node]
-            return state.away[node] <= 0 and _reaches(state, node, other) and (slow_ns is None or delay < slow_ns)
+        def reached(state: _State, node: int, among: int) -> int:
+            if node in state.still:
+                return 0
+            others = state.reached(node, among)
+            return others if slow_ns is None else state.near(node, others, slow_ns)
 
-        steps = self._follow(edits, self._correct.difference(but), reaches)
+        steps = self._follow(changes, self._correct.difference(but), reached)
         return {node: _spans(found, lambda count: count >= size) for node, found in steps.items()}
 
     def still(self, node: int) -> list[Span]:
@@ -219,62 +257,71 @@ class Reach:
 
     def _surely(self) -> list[_Timed]:
         """The changes of everything that surely separates nodes."""
-        edits = self._endings(but=self._twinned)
+        changes = self._endings(but=self._twinned)
         for window in self._windows:
             if window.entry.effects.stops or window.entry.effects.cuts:
-                nodes = tuple(node for node in window.entry.nodes if node not in self._twinned)
-                links = tuple(filter(self._twinned.isdisjoint, window.entry.links))
-                entry = msgspec.structs.replace(window.entry, nodes=nodes, links=links)
-                edits += _edits(window.surely(), self._stops(entry))
-        return edits
+                changes.append((window.surely(), self._stops(window.entry, but=self._twinned)))
+        return changes
 
     def _endings(self, but: Collection[int] = ()) -> list[_Timed]:
-        ended = [(node, t) for node, t in self._ended.items() if node not in but]
-        return [edit for node, t in ended for edit in _edits(Span(t, FOREVER), _away((node,)))]
+        return [(Span(t, FOREVER), _Change(away=(node,))) for node, t in self._ended.items() if node not in but]
 
-    def _follow(self, edits: list[_Timed], counted: Collection[int], reaches: _Reaches) -> dict[int, list[_Step]]:
+    def _follow(self, changes: list[_Timed], counted: Collection[int], reached: _Reached) -> dict[int, list[_Step]]:
         """For each node, the number of nodes in `counted` that it reaches, as (time, number) for each change."""
         steps: dict[int, list[_Step]] = {node: [] for node in self._nodes}
-        for t, state in _states(edits):
+        among = bits(counted)
+        for t, state in _states(changes):
             for node, found in steps.items():
-                count = sum(reaches(state, node, other) for other in counted)
+                count = reached(state, node, among).bit_count()
                 if not found or found[-1][1] != count:
                     found.append((t, count))
         return steps
 
-    def _stops(self, entry: FaultEntry) -> _Edit:
+    def _stops(self, entry: FaultEntry, but: Collection[int] = ()) -> _Change:
         """The change that `entry` makes while it is in force: it stops nodes, or blocks links.
 
-        A node without a network still runs, but all its links are blocked.
+        A node without a network still runs, but all its links are blocked.  The fault does not hit the nodes `but`.
         """
+        exposed = set(self._nodes).difference(but)
+        nodes = tuple(node for node in entry.nodes if node in exposed)
         if entry.effects.may_stop:
-            return _away(entry.nodes)
+            return _Change(away=nodes)
         if entry.effects.network == "isolated":
-            return _holds([(node, other) for node in entry.nodes for other in self._nodes if other != node])
-        return _holds(entry.links)
+            from_these_nodes = LinkBlocks((Block(nodes, tuple(self._nodes)),))
+            return _Change(held=LinkSet.of(from_these_nodes, among=self._nodes))
+        return _Change(held=LinkSet.of(entry.links, among=exposed))
+
+    def _slows(self, entry: FaultEntry) -> _Change:
+        return _Change(slowed=LinkSet.of(entry.links, among=self._nodes), delay_ns=int(entry.latency_ms * 1e6))
 
 
-def _states(edits: list[_Timed]) -> Iterator[tuple[int, _State]]:
-    """(time, state from then on) for each change.  The same state object is changed and yielded again."""
-    state = _State()
-    moments: dict[int, list[tuple[int, _Edit]]] = {-FOREVER: []}
-    for t, sign, edit in edits:
-        moments.setdefault(t, []).append((sign, edit))
+def _states(changes: list[_Timed]) -> Iterator[tuple[int, _State]]:
+    """(time, state from then on) for each time at which a change begins or ends."""
+    moments: dict[int, list[int]] = {-FOREVER: []}
+    for index, (span, _) in enumerate(changes):
+        if span.end <= span.begin:
+            continue
+        moments.setdefault(span.begin, []).append(index)
+        if span.end < FOREVER:
+            moments.setdefault(span.end, []).append(index)
+    in_force: dict[int, _Change] = {}
     for t in sorted(moments):
-        for sign, edit in moments[t]:
-            edit(state, sign)
-        yield t, state
+        for index in moments[t]:
+            if index in in_force:
+                del in_force[index]
+            else:
+                in_force[index] = changes[index][1]
+        yield t, _State(in_force.values())
 
 
-def _reaches(state: _State, node: int, other: int) -> bool:
-    """Whether `other` runs and no link between the two is blocked.  A node always reaches itself."""
-    held = state.held[node, other] > 0 or state.held[other, node] > 0
-    return node == other or (state.away[other] <= 0 and not held)
-
-
-def _is_heard_by(state: _State, node: int, other: int) -> bool:
-    """Whether both nodes run and the link from `node` to `other` is not blocked.  A node does not count for itself."""
-    return node != other and state.away[node] <= 0 and state.away[other] <= 0 and state.held[node, other] <= 0
+def _delayed(by_delay: dict[int, int], slowed: int, delay_ns: int) -> dict[int, int]:
+    """The sets of nodes by their delay, after `delay_ns` was added to that of the nodes `slowed`."""
+    after: dict[int, int] = {}
+    for before_ns, nodes in by_delay.items():
+        for total_ns, part in ((before_ns, nodes & ~slowed), (before_ns + delay_ns, nodes & slowed)):
+            if part:
+                after[total_ns] = after.get(total_ns, 0) | part
+    return after
 
 
 def spare_ns(header: Header) -> int:
@@ -293,42 +340,10 @@ def spare_ns(header: Header) -> int:
     return most_ns - int(2 * header.network.latency_ms * 1e6)
 
 
-def _edits(span: Span, edit: _Edit) -> list[_Timed]:
-    if span.end <= span.begin:
-        return []
-    return [(span.begin, 1, edit), *([(span.end, -1, edit)] if span.end < FOREVER else [])]
-
-
-def _away(nodes: Iterable[int]) -> _Edit:
-    def edit(state: _State, sign: int) -> None:
-        for node in nodes:
-            state.away[node] += sign
-
-    return edit
-
-
-def _holds(links: Iterable[tuple[int, int]]) -> _Edit:
-    def edit(state: _State, sign: int) -> None:
-        for link in links:
-            state.held[link] += sign
-
-    return edit
-
-
-def _slows(entry: FaultEntry) -> _Edit:
-    delay = int(entry.latency_ms * 1e6)
-
-    def edit(state: _State, sign: int) -> None:
-        for link in entry.links:
-            state.delay_ns[link] += sign * delay
-
-    return edit
-
-
 def _touches(entry: FaultEntry, nodes: Collection[int]) -> bool:
     if entry.effects.may_stop or entry.effects.network == "isolated":
         return any(node in nodes for node in entry.nodes)
-    return any(source in nodes and target in nodes for source, target in entry.links)
+    return bool(LinkSet.of(entry.links, among=nodes))
 
 
 def _spans(steps: list[_Step], holds: Callable[[int], bool]) -> list[Span]:

@@ -27,6 +27,7 @@ from typing import Any, NamedTuple
 from msgspec import Struct
 
 from checkers.evidence.evidence import Evidence
+from checkers.evidence.link_set import LinkSet
 from checkers.evidence.reach import Barrier
 from checkers.evidence.spans import FOREVER
 from checkers.history import Element, as_set_read
@@ -152,9 +153,8 @@ class Ways:
         # nodes that do not run, and the nodes that each node's links lead to
         self._steps: list[tuple[int, dict[int, int]]] = []
         for one in barriers:
-            links = dict.fromkeys(nodes, self._everywhere)
-            for source, target in one.held:
-                links[source] &= ~(1 << target)
+            held = one.held if isinstance(one.held, LinkSet) else LinkSet.of(one.held, among=nodes)
+            links = {node: self._everywhere & ~held.targets[node] for node in nodes}
             self._steps.append((sum(1 << node for node in one.still), links))
         self._known: dict[tuple[int, int, int], int] = {}
 

@@ -32,8 +32,9 @@ class Cut(LinksFault, frozen=True, tag="cut"):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        both = {(b, a) for a, b in self.links} <= set(self.links)
-        require(self.by == "relay" or both, "by: a packet filter cuts both ways, and a link has no counterpart")
+        if self.by == "filter":
+            both = {(b, a) for a, b in self.links} <= set(self.links)
+            require(both, "by: a packet filter cuts both ways, and a link has no counterpart")
 
     @classmethod
     def capabilities(cls) -> tuple[str, ...]:

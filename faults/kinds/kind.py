@@ -15,6 +15,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 from msgspec import Meta
 
+from faults.blocks import LinkBlocks
 from faults.fault import Fault, Nemesis, Proof
 from faults.grudges import GRUDGES, Links, groups
 
@@ -76,17 +77,23 @@ class LinksFault(BaseFault, frozen=True):
 
     Over TCP, the relay counts no effects.  So `shows` looks for the effect in what the dialling node reports about the
     peer in GET /status.
+
+    A plan has many links as blocks.  Both forms can be iterated and counted.
     """
 
-    links: Links
+    links: Links | LinkBlocks
 
     def __post_init__(self) -> None:
         require(bool(self.links), "links: at least one")
+        if isinstance(self.links, LinkBlocks):
+            return  # blocks check the other rules themselves
         require(all(a >= 0 and b >= 0 for a, b in self.links), "links: nodes are numbered from 0")
         require(all(a != b for a, b in self.links), "links: a node has no link to itself")
         require(len(set(self.links)) == len(self.links), "links: each at most once")
 
     def touches(self) -> list[int]:
+        if isinstance(self.links, LinkBlocks):
+            return self.links.nodes()
         return sorted({node for link in self.links for node in link})
 
     def wiring(self) -> Wiring | None:
@@ -258,7 +265,7 @@ def raised(node: int, by: int, count: int) -> int:
     return (node + by) % count if node < count else node
 
 
-def rotated(links: Links, by: int, count: int) -> Links:
+def rotated(links: Iterable[tuple[int, int]], by: int, count: int) -> Links:
     """The links after both their ends were `raised`."""
     return tuple(sorted((raised(source, by, count), raised(target, by, count)) for source, target in links))
 

@@ -10,6 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 from itertools import chain
 from operator import attrgetter
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from checkers.checker import Run
@@ -24,7 +25,7 @@ from faults.kinds.leave import Leave
 from faults.kinds.link import LinkSpec
 from faults.kinds.operator import OperatorSpec
 from faults.kinds.twins import TwinsSpec
-from faults.planned import PlannedFault
+from faults.planned import PlannedFault, in_short_form
 from faults.roles import Role, loaded, read_finally, size_of
 from faults.schedule import compile_faults
 from harness.plan import limits
@@ -58,6 +59,9 @@ from harness.support.named import is_reference, portable, search_in
 
 PROBE_SAMPLE = 2
 """The default of a real reference node, so that simulated ones probe as much."""
+SMALL_CLUSTER_NODES_MAX = 100
+IDLE_WRITERS_MAX = 16
+"""For a cluster that is not small.  Each write goes to each node, so a write on all of n nodes costs n² merges."""
 
 
 def compile_campaign(
@@ -149,7 +153,7 @@ def compile_campaign(
         takes=("long-strings",) if long_strings else (),
         adapter=adapter,
         machines=SWARM_MACHINES if campaign.is_swarm else MACHINES,
-        recovery=Recovery(new_objects="objects" in takes, each_write=True, awaits_writes=True, reads_new_writes=True),
+        recovery=_recovery(cluster, takes),
         quick_set_up=cluster.disk_sync_ns_max > Cluster().disk_sync_ms_max * MILLISECOND,
         work=work_budget(cluster.nodes, swarm=campaign.is_swarm),
         python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
@@ -159,6 +163,17 @@ def compile_campaign(
     if not outline:
         check_plan(plan, source)
     return plan
+
+
+def _recovery(cluster: PlannedCluster, takes: Collection[Takes]) -> Recovery:
+    is_small = cluster.nodes <= SMALL_CLUSTER_NODES_MAX
+    return Recovery(
+        new_objects="objects" in takes,
+        each_write=True,
+        awaits_writes=True,
+        reads_new_writes=True,
+        idle_writers_max=UNSET if is_small else IDLE_WRITERS_MAX,
+    )
 
 
 def _for_subject(campaign: Campaign, roles: tuple[Role, ...], stand_ins: Mapping[str, str]) -> Campaign:
@@ -310,7 +325,7 @@ def _faults(
         if isinstance(spec, CustomSpec):
             fault_of(spec, source, f"faults[{index}]")
     _check_assumption(campaign, cluster, planned, source)
-    return tuple(planned)
+    return tuple(map(in_short_form, planned))
 
 
 def _with_actions(table: FaultSpec, operator_actions: tuple[str, ...]) -> FaultSpec:

@@ -171,6 +171,8 @@ class Recovery(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """
     reads_new_writes: bool = False
     """Whether all nodes are read until they show the new writes."""
+    idle_writers_max: Annotated[int, Meta(ge=1)] | msgspec.UnsetType = msgspec.UNSET
+    """How many of the nodes that took no such write during the load get a new one.  Without a number, all do."""
 
 
 class Quiet(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

@@ -12,7 +12,9 @@ from typing import Any
 import msgspec
 
 from checkers.compose import CHECKERS
-from checkers.history import Header, NetworkEntry, NodeEntry, SubjectEntry
+from checkers.history import BLOCKS_FORMAT, HISTORY_FORMAT, Header, NetworkEntry, NodeEntry, SubjectEntry
+from faults.blocks import LinkBlocks
+from faults.kinds.kind import LinksFault
 from faults.roles import names_of
 from harness.backends.backend import Backend
 from harness.backends.registry import has_virtual_time
@@ -42,6 +44,7 @@ def header_for(
     liars = byzantine_seats(plan)
     names = dict(enumerate(names_of(plan.roles)))
     return Header(
+        format=_format_for(plan),
         campaign=plan.campaign,
         seed=plan.seed,
         backend=backend.name,
@@ -63,6 +66,14 @@ def header_for(
         plan=raw,
         **observation_named(plan.adapter).header(plan, network=backend.network_name, allowance=backend.allowance),
     )
+
+
+def _format_for(plan: Plan) -> int:
+    """The lowest format that holds the run, so that older readers can read as many histories as possible."""
+    for planned in plan.faults:
+        if isinstance(planned.fault, LinksFault) and isinstance(planned.fault.links, LinkBlocks):
+            return BLOCKS_FORMAT
+    return HISTORY_FORMAT
 
 
 def subject_entry(subject: Subject) -> SubjectEntry:

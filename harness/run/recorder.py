@@ -11,6 +11,7 @@ from typing import Any, TextIO
 
 from checkers.evidence.excuses import Excuses
 from checkers.history import (
+    Block,
     Complete,
     Event,
     FaultEntry,
@@ -19,10 +20,12 @@ from checkers.history import (
     History,
     HistoryWriter,
     Invoke,
+    LinkBlocks,
     NodeEvent,
     Phase,
     SetReadEncoder,
 )
+from faults import blocks
 from faults.fault import Proof
 from faults.kinds import kind_of
 from faults.planned import PlannedFault
@@ -39,6 +42,9 @@ def fault_entry(planned: PlannedFault) -> FaultEntry:
     """Return what checkers need to know of a planned fault.  A fault at the leader has no nodes until it begins."""
     fault = planned.fault
     fields = {} if planned.leader else fault.entry()
+    links = fields.get("links")
+    if isinstance(links, blocks.LinkBlocks):  # the checkers have their own types
+        fields["links"] = LinkBlocks(tuple(Block(block.sources, block.targets) for block in links.blocks))
     return FaultEntry(id=planned.id, fault=kind_of(fault), required=planned.required, what=planned.what, **fields)
 
 

@@ -3,6 +3,9 @@
 Each node must take a write and answer a read.  Then all nodes must show the new writes.  The other kinds of write come
 last, because they may undo these.
 
+In a large cluster, the plan limits the writes on idle nodes, which took no such write during the load.  The checker
+demands a successful write only of the other nodes.  All nodes are still read.
+
 `checkers.service.recovery` judges them.  The steps end as soon as that checker has nothing to report.
 """
 
@@ -12,6 +15,7 @@ from collections.abc import Iterator
 from functools import partial
 from itertools import count
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from checkers.evidence.evidence import Evidence
@@ -19,6 +23,7 @@ from checkers.evidence.spans import Span
 from checkers.history import RECOVERY, Complete, History, Invoke, ObjectEntry, Phase
 from checkers.service.new_writes import FIRST_VALUE, lags, must_spread
 from checkers.service.recovery import NAME, not_recovered
+from faults.streams import stream
 from harness.backends.backend import Answer, Op
 from harness.plan.custom import workload_of
 from harness.plan.limits import SECOND
@@ -101,7 +106,7 @@ class Recovery:
         observer, backend = self._observer, self._backend
         # The final reads may have used up the deadline, and a single request can fail by chance.
         until = max(self._healed + observer.deadline_ns, backend.now() + observer.deadline_ns // 2)
-        waiting = [(entry, step, self._observer.core) for entry, step in steps]
+        waiting = [(entry, step, self._nodes_for(entry, step)) for entry, step in steps]
         is_prolonged = False
         for rounds in count(1):
             waiting = [(entry, step, await self._try(entry, step, nodes)) for entry, step, nodes in waiting if nodes]
@@ -118,6 +123,24 @@ class Recovery:
                 until, is_prolonged = backend.now() + observer.busy_extra_ns, True
             await sleep(backend, max(observer.poll_ns, observer.deadline_ns // 50))
         return False
+
+    def _nodes_for(self, entry: ObjectEntry, step: str) -> tuple[int, ...]:
+        """Return the core nodes that get this step.  Among the idle nodes, those that a fault has hit come first."""
+        core = self._observer.core
+        idle_max = self._plan.recovery.idle_writers_max if self._plan.recovery else UNSET
+        if step == READ or idle_max is UNSET:
+            return core
+        evidence = Evidence(self._recorder.history)
+        action = workload_of(entry).a_write[0] if step == WRITE else step
+        serving = evidence.serving(entry.type, action)
+        if not serving.side_by_side:  # only the leader may take the write, and any node may lead now
+            return core
+        idle = [node for node in core if node not in serving.nodes]
+        stream(self._plan.seed, "idle writers").shuffle(idle)
+        hit = {node for fault in evidence.header.faults for node in fault.nodes}
+        idle.sort(key=lambda node: node not in hit)
+        writers = serving.nodes.union(idle[:idle_max])
+        return tuple(node for node in core if node in writers)
 
     def _others(self, entry: ObjectEntry) -> list[str]:
         """Return the other kinds of writes that have succeeded on an object of this type."""

@@ -15,7 +15,7 @@ from faults.kinds.kind import BaseFault, LinksFault
 from faults.kinds.old_messages import OldMessages, old_messages
 from faults.kinds.pause import Pause, PauseSpec
 from faults.moments import moment_of
-from faults.planned import At, PlannedFault, Trigger
+from faults.planned import At, PlannedFault, Trigger, in_short_form
 from harness.backends.simulator.disk import SYNC_NS_MAX
 from harness.plan.campaign import Network
 from harness.plan.limits import MILLISECOND
@@ -128,7 +128,7 @@ def _sparing(planned: PlannedFault, node: int) -> PlannedFault | None:
     links = tuple(link for link in planned.fault.links if node not in link)
     if not links:
         return None
-    planned = replace(planned, fault=replace(planned.fault, links=links))
+    planned = in_short_form(replace(planned, fault=replace(planned.fault, links=links)))
     return planned if planned.leader else reworded(planned)
 
 

@@ -162,7 +162,7 @@ def test_a_line_too_few_is_an_error(written):
         (b"\n", "is no header"),
         (b"{", "is no header"),
         (b'{"kind":"phase","phase":"done","t":1}\n', "is no header"),
-        (text_of(small()).replace('"format":1', '"format":2').encode(), "format 2, this reader knows 1"),
+        (text_of(small()).replace('"format":1', '"format":3').encode(), "format 3, this reader knows 1 and 2"),
     ],
     ids=["empty", "blank", "torn", "an event", "another format"],
 )

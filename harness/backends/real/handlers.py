@@ -15,6 +15,7 @@ from functools import partial
 from typing import cast
 
 from checkers.evidence.excuses import EXCUSED
+from faults.blocks import LinkBlocks
 from faults.fault import Proof
 from faults.grudges import Links
 from faults.kinds.byzantine import Byzantine
@@ -111,7 +112,7 @@ class OnCuts(OnLinks):
         else:
             await super().take_back(name, fault)
 
-    async def _allow(self, name: str, links: Links) -> int:
+    async def _allow(self, name: str, links: Links | LinkBlocks) -> int:
         """Remove the packet filters' rules for the fault `name`.  Return how many packets they have dropped."""
         peers, dropped = _peers(links), []
 
@@ -347,7 +348,7 @@ def _is_by_filter(fault: Cut | Link) -> bool:
     return isinstance(fault, Cut) and fault.by == "filter"
 
 
-def _peers(links: Links) -> dict[int, list[int]]:
+def _peers(links: Links | LinkBlocks) -> dict[int, list[int]]:
     """Return, for each node, the peers whose packets it must drop."""
     found: dict[int, list[int]] = {}
     for source, target in links:

@@ -9,23 +9,24 @@ from heapq import heappush
 from typing import Any
 
 from faults.fault import Proof
-from faults.grudges import Links
 from faults.kinds.join import Join
 from faults.kinds.leave import Leave
 from faults.kinds.old_messages import OldMessages
 from faults.kinds.restart import Restart
+from faults.link import LinkPolicy
 from faults.planned import Action, PlannedFault, Trigger
 from faults.streams import stream
 from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
 from harness.backends.disk_watch import UNUSED
 from harness.backends.simulator.disk import sync_ns_max_of
 from harness.backends.simulator.faults import SimulatedFaults
+from harness.backends.simulator.garbage import rare_collections
 from harness.backends.simulator.heap import sample_times, tell_heaps
 from harness.backends.simulator.host import Host, Mesh
 from harness.backends.simulator.invariants import KEY, Invariants
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.messages import MessageRecorder, Messages, reference_label, text_label
-from harness.backends.simulator.network import SimulatedNetwork
+from harness.backends.simulator.network import Edge, SimulatedNetwork
 from harness.backends.simulator.python_mesh import PythonMesh, stranger_name
 from harness.backends.simulator.reference_mesh import NETWORK, ReferenceMesh
 from harness.backends.simulator.steps import Steps
@@ -72,7 +73,8 @@ class SimulatorBackend:
         self.frames_delivered = 0
         self._traffic = [0] * plan.cluster.nodes
         self._plan, self._nodes = plan, plan.cluster.nodes
-        self._short_ways = {} if self.network.frame_limit else self.network.links  # unless each frame is looked at
+        self._short_ways: dict[int, LinkPolicy] = {}
+        self._open_short_ways()
         self.ended = False
         self._has_quick_disks = False
         self._meter = plan.work and Meter(self.loop, plan.work)
@@ -98,6 +100,11 @@ class SimulatorBackend:
         )
         self.steps = Steps(plan)
         self._wiretap = Wiretap(self.steps, self._mesh.content_of) if needs_wiretap(plan) else None
+
+    def _open_short_ways(self) -> None:
+        """Let frames on plain links bypass `network.send`, unless the size of each frame must be looked at."""
+        if not self.network.frame_limit:
+            self._short_ways = self.network.links
 
     def agents(self) -> list[str]:
         return [agent.hex() for agent in self._ids]
@@ -152,7 +159,8 @@ class SimulatorBackend:
         A storm ends the run, too.  Raises BadInput if an invariant is itself wrong.
         """
         try:
-            guarded(work) if isinstance(self._mesh, PythonMesh) else work()
+            with rare_collections(self._nodes):
+                guarded(work) if isinstance(self._mesh, PythonMesh) else work()
         except Storm as storm:
             self.ended = True
             node, data = storm_event(storm, self._work_in(storm), self._label)
@@ -235,6 +243,8 @@ class SimulatorBackend:
             arrivals = self.network.send(loop.now, source, target, frame)
             if self.recorder is not None:
                 self.recorder.sent(loop.now, source, target, frame, arrivals)
+                if self.recorder.record.full_at is not None:
+                    self._open_short_ways()
             for at, arriving in arrivals:
                 loop.at(at, self._deliver, source, target, arriving)
         if self._wiretap is not None:
@@ -263,7 +273,7 @@ class SimulatorBackend:
         """Yield the source, the target and the bytes of each frame that is under way."""
         return (arguments for _, _, call, arguments in self.loop.heap if call == self._deliver)
 
-    def _drop_in_flight(self, links: Links) -> int:
+    def _drop_in_flight(self, links: Collection[Edge]) -> int:
         """Lose the frames that are under way on these links.  Return how many there were."""
         cut = set(links)
         lost = [sent for sent in self._in_flight() if sent[:2] in cut]
@@ -342,9 +352,9 @@ class SimulatorBackend:
     def lift(self, planned: PlannedFault, done: FaultDone) -> None:
         done(self.faults.lift(planned), None)
 
-    def _settle(self, links: Links) -> None:
+    def _settle(self, links: Collection[Edge]) -> None:
         """Deliver frames sooner on links from which a fault was lifted, if this fault had delayed them."""
-        by = {link: (link, self.network.link(*link).settle(self.loop.now)) for link in links}
+        by = {link: (link, self.network.link(*link).settle(self.loop.now)) for link in self.network.used(links)}
         self.loop.hasten(self._deliver, lambda source, target, frame: by.get((source, target)))
 
     def drift(self) -> None:

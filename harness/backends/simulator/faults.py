@@ -6,13 +6,12 @@ skews in force.  So the end of one fault never undoes another.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any, NamedTuple
 
 from checkers.evidence.excuses import EXCUSED
 from faults.byzantine import STRATEGIES, Liar
 from faults.fault import Proof
-from faults.grudges import Links
 from faults.kinds.byzantine import Byzantine
 from faults.kinds.cut import Cut
 from faults.kinds.disconnect import Disconnect
@@ -41,7 +40,7 @@ from harness.backends.simulator.host import Host
 from harness.backends.simulator.lags import LagWatch
 from harness.backends.simulator.lifecycle import Lifecycle
 from harness.backends.simulator.loop import Loop
-from harness.backends.simulator.network import SimulatedNetwork
+from harness.backends.simulator.network import Edge, SimulatedNetwork
 from harness.backends.simulator.strangers import Strangers
 from harness.backends.simulator.twins import SimulatedTwins
 from harness.plan.plan import Plan
@@ -71,8 +70,8 @@ class SimulatedFaults(Lifecycle):
         network: SimulatedNetwork,
         loop: Loop,
         *,
-        settle: Callable[[Links], None],
-        drop_in_flight: Callable[[Links], int],
+        settle: Callable[[Collection[Edge]], None],
+        drop_in_flight: Callable[[Collection[Edge]], int],
         deliver_old: Callable[[OldMessages], int],
         strangers: Strangers,
         twins: SimulatedTwins,

@@ -81,6 +81,8 @@ class MessageRecorder:
         return self.record.full_at is not None
 
     def arrived(self, now: int, source: int, target: int, frame: bytes, host: Host | None) -> None:
+        if not self._in_flight:  # as for most frames of a large run, because the record is full
+            return
         key = source, target, id(frame)
         if waiting := self._in_flight.get(key):
             _, index = heappop(waiting)

@@ -3,10 +3,16 @@
 Our UDP relay uses the same policy (`faults.link`) for datagrams; the simulator uses it for frames.  A frame comes
 through an authenticated channel, so the fault `corrupt` is only for datagrams.  `replay` and `alter` act inside the
 channel, as a Byzantine sender would.
+
+A link gets its policy when it is first needed.  A fault on blocks of links makes no policies: most links of a large
+cluster carry no frame while it is in force.  A policy that is made during that time gets the fault then.
 """
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
+from faults.blocks import LinkBlocks
 from faults.kinds.cut import Cut
 from faults.kinds.link import Link
 from faults.link import LinkPolicy
@@ -28,6 +34,7 @@ class SimulatedNetwork:
         self.links: dict[int, LinkPolicy] = {}  # by source * nodes + target
         self._nodes = cluster.nodes
         self._ordinary: dict[tuple[str, str], Link] = {}  # by the regions of source and target
+        self._on_blocks: dict[str, Cut | Link] = {}  # the faults in force whose links are blocks, the oldest first
 
     def drops(self, size: int) -> bool:
         """Count a frame under `frame_limit`, and return whether it is too large."""
@@ -49,18 +56,29 @@ class SimulatedNetwork:
 
     def apply(self, name: str, fault: Cut | Link) -> None:
         """Start the fault with the id `name` on its links."""
-        for source, target in fault.links:
-            self.link(source, target).apply(name, fault)
+        if isinstance(fault.links, LinkBlocks):
+            self._on_blocks[name] = fault
+        for link in self._policies(fault):
+            link.apply(name, fault)
 
     def lift(self, name: str, fault: Cut | Link) -> dict[str, int]:
         """End a fault on its links.  Return how often it had each kind of effect."""
         total: dict[str, int] = {}
-        for source, target in fault.links:
-            link = self.link(source, target)
-            for kind, times in link.counts(name).items():
+        for link in self._policies(fault):
+            for kind, times in link.forget(name).items():
                 total[kind] = total.get(kind, 0) + times
-            link.lift(name)
+        self._on_blocks.pop(name, None)
         return total
+
+    def used(self, links: Collection[Edge]) -> list[Edge]:
+        """Return those of the links that may have carried a frame, in the order of `links`."""
+        if not isinstance(links, LinkBlocks):
+            return list(links)
+        edges = (divmod(key, self._nodes) for key in sorted(self.links))
+        return [edge for edge in edges if edge in links]
+
+    def _policies(self, fault: Cut | Link) -> list[LinkPolicy]:
+        return [self.link(source, target) for source, target in self.used(fault.links)]
 
     def link(self, source: int, target: int) -> LinkPolicy:
         """Return the policy of one directed link.  The policy decides when, and how often, a frame arrives."""
@@ -72,4 +90,7 @@ class SimulatedNetwork:
             if base is None:
                 base = self._ordinary[regions] = ordinary_link(self._cluster, source, target)
             link = self.links[key] = LinkPolicy(source, target, seed=self._seed, base=base, few=self.few_links)
+            for name, fault in self._on_blocks.items():
+                if (source, target) in fault.links:
+                    link.apply(name, fault)
         return link
