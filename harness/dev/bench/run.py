@@ -205,6 +205,7 @@ def _later(module: str) -> Callable[[], Iterable[str]]:
 BENCHES: dict[str, Callable[[], Iterable[str]]] = {
     "simulator": bench_simulator,
     "campaign": bench_campaign,
+    "large": _later("harness.dev.bench.large"),
     "asyncio": _later("harness.dev.bench.event_loop"),
     "runs": _later("harness.dev.bench.runs"),
     "virtual_time": _later("harness.dev.bench.virtual_time"),

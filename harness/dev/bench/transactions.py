@@ -119,11 +119,11 @@ def _build_peer(directory: Path) -> str | None:
 
 
 def _median(command: list[str], repeats: int) -> Measured:
-    return sorted(_measure(command) for _ in range(repeats))[repeats // 2]
+    return sorted(measure_command(command) for _ in range(repeats))[repeats // 2]
 
 
-def _measure(command: list[str]) -> Measured:
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+def measure_command(command: list[str], *, cwd: str | None = None) -> Measured:
+    with subprocess.Popen(command, cwd=cwd, stdout=subprocess.DEVNULL) as process:
         try:
             _, status, usage = os.wait4(process.pid, 0)
         except BaseException:
