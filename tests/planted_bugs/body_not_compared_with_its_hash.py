@@ -1,7 +1,7 @@
 """A node that verifies the signature of a commit's header, but not that the body has the signed hash."""
 
 SHOWS = "campaign altered-frames.toml"
-SEED = 2
+SEED = 3
 
 
 def plant():
