@@ -1,6 +1,7 @@
 """A node that charges whoever a bad commit names as its author, and not who delivered it: anyone can frame anyone."""
 
 SHOWS = "campaign forgers.toml"
+SEED = 1
 SHOWS_LOCAL = "forgers.toml"
 
 

@@ -135,7 +135,8 @@ class Workshop:
     ) -> Any:
         """Make a container with limits and without privileges, but do not start it.
 
-        Its user is USER_ID, whatever the image says.
+        Its user is USER_ID, whatever the image says.  The image's health check is off: the harness asks the node
+        itself, and the check's processes would count as load from outside the run.
         """
         self._check_open()
         api = self.client.api
@@ -160,6 +161,7 @@ class Workshop:
             name=self.name(name),
             user=USER,
             labels={**self.labels, PART: name},
+            healthcheck={"test": ["NONE"]},
             host_config=host,
             networking_config=api.create_networking_config({self.name("mesh"): endpoint}),
         )

@@ -364,6 +364,10 @@ def test_a_relay_that_ends_leaves_the_run_unknown_and_says_so(tmp_path: Path) ->
         wait_for_the_pause(harness, tmp_path)
         relays = client.containers.list(filters={"label": f"{PART}=relay"}, ignore_removed=True)
         (relay,) = (relay for relay in relays if relay.labels[OWNER].startswith(f"{harness.pid}:"))
+        ours = [
+            one for one in client.containers.list(ignore_removed=True) if one.labels.get(OWNER) == relay.labels[OWNER]
+        ]
+        assert len(ours) > 1 and not any("Health" in one.attrs["State"] for one in ours)  # they would be outside load
         relay.kill()
         said, _ = harness.communicate(timeout=PATIENCE_S)
         assert harness.returncode == EXIT_UNKNOWN and "the harness failed, not the mesh: the relay ended" in said, said
