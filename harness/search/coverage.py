@@ -200,7 +200,7 @@ class Coverage(msgspec.Struct):
         if len(reasons) == 1:
             statements.append(Statement(FAULTS, reasons[0]))
         elif reasons:
-            lines = tuple(f"{FAULTS}: {words}" for words in reasons)
+            lines = tuple(f"{IMPOSSIBLE}: {words}" for words in reasons)
             statements.append(Statement(IMPOSSIBLE, _fault_words(impossible_kinds), lines))
         return statements
 

@@ -60,4 +60,4 @@ def test_the_summary_of_pytest_folds_impossible_faults_unless_it_is_verbose():
     toxic = "toxic on a named server port"  # "toxic" alone would deny the faults that Toxiproxy puts on links
     reports = [SimpleNamespace(knhk_coverage=msgspec.json.encode(coverage), user_properties=[])]
     assert summary_lines(reports, verbose=False)[2:] == [f"faults not possible here: {toxic}, upgrade"]
-    assert f"faults not tested: {toxic}: no ports" in summary_lines(reports, verbose=True)
+    assert f"faults not possible here: {toxic}: no ports" in summary_lines(reports, verbose=True)
