@@ -22,6 +22,7 @@ from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
 from harness.run.nemesis import AS_PLANNED
+from harness.run.reactive.crash_points.crasher import NO_HIT
 from harness.search.smallest import find_smallest
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program, starting_with
@@ -129,6 +130,14 @@ def test_a_sweep_skips_a_program_without_files(tmp_path, capsys):
     options = ["--seeds", "0", "--jobs", "1", "--subject", str(subject), "--store", str(tmp_path / "store")]
     main(["sweep", "swarm-crashes", *options])
     assert "no crash points: the nodes have not" in capsys.readouterr().out
+
+
+def test_a_sweep_skips_a_seed_whose_crashes_miss_the_only_site(tmp_path, capsys):
+    source = starting_with("import tempfile; file = tempfile.NamedTemporaryFile(); file.write(b'a key'); file.close()")
+    subject = a_program(tmp_path, source, toml="nodes = 1\ndurable = false")
+    options = ["--seeds", "0-15", "--jobs", "1", "--subject", str(subject), "--store", str(tmp_path / "store")]
+    assert main(["sweep", "swarm-crashes", *options]) == 0
+    assert NO_HIT in capsys.readouterr().out
 
 
 def test_real_nodes_have_no_crash_points():

@@ -32,6 +32,7 @@ LOOK_EVERY = 0.25
 NEXT_STEP_CHANCE = 0.3
 """The chance at each step of a node that is to die.  So any of its frequent points can be hit."""
 NO_FILES = "no crash points: the nodes have not created, truncated, synced, renamed or removed a file in node.data"
+NO_HIT = "no crash came at a crash point: the nodes came to one too seldom, for example only while they start"
 
 
 class Crasher:
@@ -60,6 +61,8 @@ class Crasher:
         if not self._points.visits:
             return {"bites": 0, "skipped": NO_FILES}
         hit = self._points_hit
+        if not hit:
+            return {"bites": 0, "skipped": NO_HIT}
         return {"bites": len(hit), "points": len(self._points.visits), "points_hit": len(set(hit))}
 
     async def _play(self) -> None:
