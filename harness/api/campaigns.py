@@ -17,8 +17,8 @@ from harness.project import find_project
 from harness.run.execution import Result, execute
 from harness.run.store import RunDirectory, read_verdict
 from harness.run.where import read_replay, where_to
-from harness.search.shrink import BUDGET_S
-from harness.search.smallest import find_smallest
+from harness.shrink.shrink import BUDGET_S
+from harness.shrink.smallest import find_smallest
 from harness.support.errors import Unsupported
 from harness.support.named import reference_to
 

@@ -41,7 +41,7 @@ from harness.run.recorder import Recorder
 from harness.run.runner import Runner
 from harness.run.store import RunDirectory
 from harness.run.where import is_replayable
-from harness.search.smallest import AT_ONCE_S, knhk, smallest_lines, unshrunk_lines
+from harness.shrink.smallest import AT_ONCE_S, knhk, smallest_lines, unshrunk_lines
 from harness.support.errors import HostError, RunBroken, require
 from harness.support.output import plain_lines
 

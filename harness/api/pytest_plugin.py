@@ -31,8 +31,8 @@ from harness.run.execution import execute
 from harness.run.where import read_replay, where_to
 from harness.search.corpus import CORPUS, caveat, entry_files, read_entry, relapse, where_of
 from harness.search.coverage import Coverage
-from harness.search.smallest import AT_ONCE_S, unshrunk_lines
 from harness.search.sweep import sweep_campaign
+from harness.shrink.smallest import AT_ONCE_S, unshrunk_lines
 from harness.support.errors import BadInput
 from harness.support.output import plain, plain_lines
 

@@ -39,7 +39,7 @@ from harness.run.store import (
 )
 from harness.run.where import NOT_FIXED, is_replayable, predates_corrections, read_replay
 from harness.search.judge import Imports, expected, judge, judge_all, stored_history
-from harness.search.smallest import (
+from harness.shrink.smallest import (
     AT_ONCE_S,
     SMALLEST,
     UNFINISHED,

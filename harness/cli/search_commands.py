@@ -24,10 +24,10 @@ from harness.search.coverage import fold_by_reason
 from harness.search.ending import advice_lines, ending_lines, omissions
 from harness.search.results import SweepResult, SweepTotals, distinct
 from harness.search.search import search
-from harness.search.smallest import AT_ONCE_S, smallest_size, stored_lines
 from harness.search.sweep import explain
 from harness.search.timed_sweep import SweepOptions, campaigns_to_sweep, sweep_for
 from harness.search.work import CampaignProgress, Until, Work
+from harness.shrink.smallest import AT_ONCE_S, smallest_size, stored_lines
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput
 from harness.support.output import json_output, record, say

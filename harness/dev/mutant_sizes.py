@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from harness.dev.launcher import Launcher
 from harness.dev.mutants import PlantedBug, chosen_bugs, sweep_planted
-from harness.search.smallest import Found
+from harness.shrink.smallest import Found
 from harness.support.errors import EXIT_VALID, BadInput
 from harness.support.output import record, say, say_table
 

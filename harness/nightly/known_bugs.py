@@ -18,7 +18,7 @@ from harness.run.execution import execute
 from harness.run.store import COUNTED, PLAN, Counted, RunDirectory, read_verdict
 from harness.run.where import predates_corrections, where_to
 from harness.search.corpus import CORPUS, caveat, entry_files, read_entry, relapse, where_of
-from harness.search.smallest import SMALLEST, UNFINISHED
+from harness.shrink.smallest import SMALLEST, UNFINISHED
 from harness.support.errors import BadInput
 from harness.support.output import say
 

@@ -53,13 +53,13 @@ from harness.run.header import subject_entry
 from harness.run.store import LATEST
 from harness.run.where import NOT_FIXED, where_to
 from harness.search.coverage import Coverage
-from harness.search.pool import Pool, end_pools
 from harness.search.results import NOT_STARTED, SweepTotals
 from harness.search.timed_sweep import SweepOptions, campaigns_to_sweep, sweep_for
 from harness.search.workers import CLEAN_UP_S
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_VALID, BadInput
 from harness.support.output import say
+from harness.workers.pool import Pool, end_pools
 
 STORES_KEPT = 7
 """So many stores of earlier nights are kept.  The lines of all nights stay."""

@@ -11,7 +11,7 @@ from harness.nightly.night import Night
 from harness.nightly.night_facts import full_machine, why_ticks_are_missed
 from harness.run.store import safe_name
 from harness.search.coverage import Statement
-from harness.search.smallest import SMALLEST, shown_plans, smallest_size, stored_lines
+from harness.shrink.smallest import SMALLEST, shown_plans, smallest_size, stored_lines
 
 
 def night_lines(night: Night, store: Path, *, verbose: bool = False) -> Iterator[str]:

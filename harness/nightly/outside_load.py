@@ -19,7 +19,7 @@ import psutil
 
 from harness.backends.real.own_load import Usage, used_between
 from harness.backends.real.starvation import IDLE_MIN, Ticks, processor_ticks
-from harness.search.room import TICKS_PER_S
+from harness.workers.room import TICKS_PER_S
 
 EVERY_S = 0.5
 MEASURED_S_MIN = 2.0

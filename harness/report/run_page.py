@@ -35,7 +35,7 @@ from harness.report.ticks import ticks_of, ticks_section
 from harness.run.log import log_lines
 from harness.run.measured import transport_of
 from harness.run.store import HISTORY, LOG, NODES, PLAN, VERDICT, read_messages
-from harness.search.smallest import knhk
+from harness.shrink.smallest import knhk
 from harness.support.errors import BadInput
 
 EXAMPLES = 5

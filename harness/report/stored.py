@@ -33,7 +33,7 @@ from harness.run.store import (
     verdict_in,
 )
 from harness.search.judge import stored_history
-from harness.search.smallest import SMALLEST, UNFINISHED, knhk
+from harness.shrink.smallest import SMALLEST, UNFINISHED, knhk
 from harness.subjects.subject import REFERENCE
 from harness.support.errors import BadInput, require
 

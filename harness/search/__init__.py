@@ -1,4 +1,4 @@
-"""Searches for failures over many seeds, makes them small, and keeps them.
+"""Searches for failures over many seeds, and keeps them.
 
 To follow a sweep, read these modules in this order:
 
@@ -10,6 +10,5 @@ To follow a sweep, read these modules in this order:
     seed         one run, in a worker
     results      the totals, and the exit code
 
-To follow the shrinking of a failure, begin with `smallest`.  It calls `shrink` for the simulator, and `real_shrink` for
-real nodes.  `corpus` keeps the result as a regression test.
+`harness.shrink` makes a failure small, and `corpus` keeps the result as a regression test.
 """

@@ -23,10 +23,10 @@ from harness.search.breadth import broadest_first
 from harness.search.results import NOT_STARTED, SweepTotals, distinct
 from harness.search.search import search
 from harness.search.seed import SeedResult
-from harness.search.smallest import AT_ONCE_S, smallest_size
 from harness.search.sweep import explain, simulated_then_real
 from harness.search.work import CampaignProgress, Job, Until, Work
 from harness.search.workers import CORES_A_RUN, GRACE_S
+from harness.shrink.smallest import AT_ONCE_S, smallest_size
 from harness.support.output import record, say, say_table
 from harness.support.places import in_checkout
 

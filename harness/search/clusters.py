@@ -21,13 +21,13 @@ from harness.run.store import Retried, RetryReason, mark_retried
 from harness.search.loop import Loop
 from harness.search.machines import Machine, Machines, ThisMachine
 from harness.search.remote import RemoteMachines
-from harness.search.room import ClusterSlot, Room
 from harness.search.seed import SeedResult, Try
 from harness.search.turns import START_AND_STOP_S
 from harness.search.work import CampaignProgress, Job, Until, Work
 from harness.search.workers import Cluster, Workers, has_result
 from harness.support.errors import BadInput
 from harness.support.output import say
+from harness.workers.room import ClusterSlot, Room
 
 
 class _RunSize(NamedTuple):

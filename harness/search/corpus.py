@@ -43,7 +43,7 @@ from harness.project import Project, find_project
 from harness.run.execution import Result, execute, meets, store_outcome
 from harness.run.store import PLAN, VERDICT, RunDirectory, read_verdict, safe_name
 from harness.run.where import NOT_FIXED, predates_corrections, read_replay, where_to
-from harness.search.smallest import AT_ONCE_S, SMALLEST, find_smallest
+from harness.shrink.smallest import AT_ONCE_S, SMALLEST, find_smallest
 from harness.subjects.subject import REFERENCE
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference

@@ -11,7 +11,7 @@ from harness.fit.improvements import Improvement
 from harness.search.coverage import Omission, some_of
 from harness.search.results import NO_RUN_ENDED, SEEDS_SHOWN, SweepTotals, reached_line
 from harness.search.seed import IDLE
-from harness.search.smallest import knhk
+from harness.shrink.smallest import knhk
 
 ADVICE_SHOWN = 2
 TIME_FACTOR_MAX = 10

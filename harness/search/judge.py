@@ -23,12 +23,12 @@ from harness.project import find_project
 from harness.run.execution import meets
 from harness.run.header import contradiction
 from harness.run.store import HISTORY, VERDICT, read_verdict, verdict_in
-from harness.search.pool import worker_pool
-from harness.search.smallest import SMALLEST
+from harness.shrink.smallest import SMALLEST
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, search_in
 from harness.support.progress import progress
 from harness.support.system import has_posix
+from harness.workers.pool import worker_pool
 
 Imports = Literal["none", "project", "all"]
 

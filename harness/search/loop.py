@@ -37,9 +37,9 @@ from harness.fit.fit import Where
 from harness.run.measured import had_full_machine
 from harness.search.results import NOT_STARTED, count_situations
 from harness.search.seed import SeedResult, not_started, run_batch
-from harness.search.smallest import knhk_program
 from harness.search.work import CampaignProgress, Job, Until, Work
 from harness.search.workers import FINISH_S, GRACE_S, REAL_GRACE_S, Inline, Processes, Workers, dask_cluster, has_result
+from harness.shrink.smallest import knhk_program
 from harness.support.errors import BadInput, NotStarted
 from harness.support.output import say
 from harness.support.progress import state_of

@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from typing import Any, Protocol
 
-from harness.search.room import Room, read_machine
 from harness.search.workers import Workers
+from harness.workers.room import Room, read_machine
 
 CampaignOn = tuple[str, str]
 """The name of a campaign, and a backend."""

@@ -29,11 +29,11 @@ from harness.run.store import point_latest
 from harness.search.machines import CampaignOn, Machine
 from harness.search.remote_worker import Abilities, Parcel, digests, examine, in_own_process, run_and_pack
 from harness.search.results import SweepTotals
-from harness.search.room import Reading, Room, read_machine
 from harness.search.seed import SeedResult
 from harness.search.workers import CONNECT_S
 from harness.support.errors import BadInput
 from harness.support.output import say
+from harness.workers.room import Reading, Room, read_machine
 
 
 def _is_not_about_measuring(record: logging.LogRecord) -> bool:

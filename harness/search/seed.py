@@ -48,12 +48,12 @@ from harness.run.store import (
 )
 from harness.search import single_node
 from harness.search.neighbours import needs_try_alone
-from harness.search.pool import tell_past_heal
 from harness.search.restarts import restart_time
 from harness.search.shards import KEYS_HAVE_LEFT, keys_have_left
 from harness.search.skipped_runs import mark_skipped
 from harness.search.unfinished import keep_interrupted
 from harness.support.errors import LOG_FOLLOWS, BadInput, NotStarted
+from harness.workers.pool import tell_past_heal
 
 IDLE = "too few operations succeeded under its faults"
 CLIENTS_WAITED = "most of its load never began, because clients waited for answers under its faults"

@@ -14,8 +14,8 @@ from harness.search.coverage import Coverage
 from harness.search.results import SweepResult, SweepTotals
 from harness.search.search import search
 from harness.search.seed import SeedResult
-from harness.search.smallest import REPEAT, run_command, smallest_lines, unshrunk_lines
 from harness.search.work import CampaignProgress, Until, Work
+from harness.shrink.smallest import REPEAT, run_command, smallest_lines, unshrunk_lines
 
 
 def sweep_campaign(

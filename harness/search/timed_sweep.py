@@ -40,10 +40,10 @@ from harness.run.store import PLAN, RunDirectory, read_verdict, remove_run, seed
 from harness.search.results import SweepTotals, failure_of
 from harness.search.search import search
 from harness.search.seed import SeedResult, count_result
-from harness.search.shrink import BUDGET_S
-from harness.search.smallest import AT_ONCE_S, SMALLEST, find_smallest, knhk, needed_faults, shown_plans
 from harness.search.turns import in_opening, next_campaign, unfinished_opening
 from harness.search.work import CampaignProgress, Job, Until, Work
+from harness.shrink.shrink import BUDGET_S
+from harness.shrink.smallest import AT_ONCE_S, SMALLEST, find_smallest, knhk, needed_faults, shown_plans
 from harness.support.errors import EXIT_INVALID
 from harness.support.output import say
 

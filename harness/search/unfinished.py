@@ -19,7 +19,7 @@ from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.run.log import load_begins, log_lines
 from harness.run.store import HISTORY, LOG, PLAN, VERDICT, remove_run, safe_name, stamp
-from harness.search.draft import clear_drafts
+from harness.shrink.draft import clear_drafts
 from harness.support.system import local_backend
 
 FOLDER = "unfinished"

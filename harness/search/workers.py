@@ -7,9 +7,9 @@ from concurrent.futures import BrokenExecutor, Future
 from contextlib import ExitStack, contextmanager
 from typing import Any, Protocol
 
-from harness.search.pool import Pool, end_pools
 from harness.support.ending import ENDING_S
 from harness.support.errors import BadInput
+from harness.workers.pool import Pool, end_pools
 
 CORES_A_RUN = 2
 """A run on real nodes gets so many cores, because a node without a processor is late with everything."""

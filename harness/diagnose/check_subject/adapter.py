@@ -38,7 +38,7 @@ from harness.run.clients import ANSWERED_FALSE
 from harness.run.execution import Result, execute, until_decided
 from harness.run.store import HISTORY, RunDirectory
 from harness.run.store import NODES as NODES_FOLDER
-from harness.search.smallest import knhk
+from harness.shrink.smallest import knhk
 from harness.subjects.adapter.adapter import NO_CAS
 from harness.subjects.adapter.dials import read_dials
 from harness.subjects.compose.project import ComposeProject

@@ -1,7 +1,7 @@
 """Carries out the reactive faults.  Each kind has an actor, which listens to the nodes' steps and starts other faults.
 
 An actor calls `Injection.listen` and `Injection.strike`, and draws only from the plan.  So its run replays.
-`harness.search.frozen` turns what it did into ordinary steps of a plan, which shrink as any others.
+`harness.shrink.frozen` turns what it did into ordinary steps of a plan, which shrink as any others.
 """
 
 from __future__ import annotations

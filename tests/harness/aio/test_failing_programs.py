@@ -10,8 +10,8 @@ from harness.explain.program_log import exception_lines
 from harness.explain.render import causes, failing_anomalies
 from harness.run.execution import execute
 from harness.run.where import where_to
-from harness.search import shrink
-from harness.search.smallest import find_smallest
+from harness.shrink import shrink
+from harness.shrink.smallest import find_smallest
 from tests.harness.aio.programs_here import ACTIONS, a_program, run_alone
 
 DIES = f"""import threading
@@ -92,7 +92,7 @@ def test_a_hang_has_the_line_of_its_loop_and_the_messages_of_the_load_and_shrink
 
     limits = []
     monkeypatch.setattr(shrink, "execute", lambda *_, spin_s, **__: limits.append(spin_s) or run)
-    monkeypatch.setattr("harness.search.smallest.execute", lambda *_, **options: limits.append(options) or run)
+    monkeypatch.setattr("harness.shrink.smallest.execute", lambda *_, **options: limits.append(options) or run)
     find_smallest(run.plan, failing_anomalies(run.verdict), where=where_to("sim", subject), beside=run.path)
     assert set(limits[:-1]) == {shrink.SPIN_S} and "spin_s" not in limits[-1]
 

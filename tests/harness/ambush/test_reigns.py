@@ -13,9 +13,9 @@ from harness.run.execution import execute
 from harness.run.header import header_for
 from harness.run.recorder import Recorder
 from harness.run.runner import Runner
-from harness.search.frozen import frozen, is_reactive
 from harness.search.seed import seed_result
-from harness.search.smallest import find_smallest
+from harness.shrink.frozen import frozen, is_reactive
+from harness.shrink.smallest import find_smallest
 from tests.harness.ambush.rafts import ambush_plan, raft, scripted
 
 RIVALS = {"writes": 1, "restarts": 0.4, "old_messages": 0.3}

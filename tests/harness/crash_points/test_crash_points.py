@@ -23,7 +23,7 @@ from harness.plan.limits import MILLISECOND
 from harness.run.execution import execute
 from harness.run.nemesis import AS_PLANNED
 from harness.run.reactive.crash_points.crasher import NO_HIT
-from harness.search.smallest import find_smallest
+from harness.shrink.smallest import find_smallest
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program, starting_with
 from tests.harness.lockstep.odd_subject import needs_virtual_time

@@ -18,7 +18,7 @@ from harness.plan.campaign import campaign_from
 from harness.plan.scheduling import Scheduling
 from harness.run.execution import execute
 from harness.run.store import PRESENTED, VERDICT, RunDirectory, note_presented, passed_since
-from harness.search.smallest import where_messages_are
+from harness.shrink.smallest import where_messages_are
 from tests.checkers.histories import Book, header
 
 KILLS = [{"fault": "kill", "nodes": [1], "start_s": 0.01 + 0.02 * n, "duration_s": 0.01} for n in range(15)]

@@ -15,7 +15,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan, PlannedOperation, encode_plan
 from harness.run.chain import TRIALS
 from harness.run.execution import execute
-from harness.search.shrink import Shrinker
+from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import read_subject
 from harness.support.places import ROOT
 

@@ -9,7 +9,7 @@ from harness.plan.stored_plan import read_plan
 from harness.run.header import contradiction
 from harness.run.leader import elected
 from harness.run.where import where_to
-from harness.search.shrink import Shrinker
+from harness.shrink.shrink import Shrinker
 from harness.support.errors import BadInput
 from tests.harness.run.led_runs import planned, result_of, run, subject
 

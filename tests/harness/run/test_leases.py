@@ -9,7 +9,7 @@ from harness.fit.fit import Where, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
-from harness.search.shrink import Shrinker
+from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program
 from tests.harness.run.test_recovery import result_of

@@ -14,7 +14,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.workloads.transactions import WRITES_PER_KEY
 from harness.report.cycle import finding
 from harness.run.execution import execute
-from harness.search import clues
+from harness.shrink import clues
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
 

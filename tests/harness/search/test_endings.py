@@ -13,9 +13,9 @@ from harness.nightly import night
 from harness.run.store import VERDICT, RunDirectory
 from harness.search import all_campaigns, loop, timed_sweep, workers
 from harness.search.coverage import LEFT_OUT
-from harness.search.pool import worker_pool
 from harness.search.seed import run_seed
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN
+from harness.workers.pool import worker_pool
 from tests.harness.search.test_timed_sweep import TINY, WRONG
 
 ADAPTER = """

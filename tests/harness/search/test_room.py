@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.search.room import CLUSTERS_MAX, FIRST_S, ClusterSlot, Reading, Room, read_machine
+from harness.workers.room import CLUSTERS_MAX, FIRST_S, ClusterSlot, Reading, Room, read_machine
 
 GB = 10**9
 

@@ -7,8 +7,8 @@ from harness.explain.schedule import schedule_lines
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import campaign_obstacles
 from harness.search.seed import run_seed
-from harness.search.shrink import Shrinker
 from harness.search.single_node import DOES_NOT_SERVE
+from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import read_subject
 from tests.harness.search.test_swarms import campaign, totals
 

@@ -12,7 +12,7 @@ row.  Faults by the clock seldom hit one.  An ambush listens to all messages, an
     stage.py      puts each fault in force, as far as the subject must tolerate it
 
 `faults.ambush_script` has the scenes that the seed draws.  Each act is an ordinary fault or operation, at a nanosecond
-of its own.  So `harness.search.frozen` can replace the ambush by fixed steps, and the run stays the same.
+of its own.  So `harness.shrink.frozen` can replace the ambush by fixed steps, and the run stays the same.
 """
 
 from __future__ import annotations

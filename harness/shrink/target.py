@@ -20,7 +20,7 @@ from harness.plan.campaign import Expect
 from harness.plan.check import check_plan
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.search.clues import anomalies_named
+from harness.shrink.clues import anomalies_named
 from harness.support.errors import BadInput
 
 SHARES_OF_THE_LOAD = ("ok_min", "info_max")

@@ -14,8 +14,8 @@ from harness.plan.stored_plan import read_plan
 from harness.run.execution import execute
 from harness.search import sweep
 from harness.search.seed import SeedResult
-from harness.search.shrink import Shrinker
-from harness.search.smallest import SMALLEST
+from harness.shrink.shrink import Shrinker
+from harness.shrink.smallest import SMALLEST
 from knhk_mesh.crdt.lwwregister import LWWRegister
 
 ANOMALY = "visibility/wrong-value"

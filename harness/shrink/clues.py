@@ -23,7 +23,7 @@ from harness.plan.plan import Plan, PlannedOperation, nodes_under
 from harness.plan.steps import with_core
 from harness.run.execution import Result
 from harness.run.log import load_begins
-from harness.search.other_leader import turned
+from harness.shrink.other_leader import turned
 
 AFTER_ANOMALY_NS = 1000 * MILLISECOND
 """Another run on real nodes may show the anomaly a little later."""

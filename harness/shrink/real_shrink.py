@@ -27,11 +27,11 @@ from harness.fit.obstacles import plan_obstacles
 from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
-from harness.search.cuts import Cut, cuts_of
-from harness.search.pool import Pool, end_pools
-from harness.search.room import ClusterSlot, Room, read_machine
-from harness.search.target import Target, judged_only_for, needs_recovery, traits_for
+from harness.shrink.cuts import Cut, cuts_of
+from harness.shrink.target import Target, judged_only_for, needs_recovery, traits_for
 from harness.support.errors import BadInput
+from harness.workers.pool import Pool, end_pools
+from harness.workers.room import ClusterSlot, Room, read_machine
 
 TRIES = 2
 POLL_S = 0.5

@@ -12,9 +12,9 @@ from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.run.store import RunDirectory, read_verdict
-from harness.search import smallest
-from harness.search.real_shrink import RealShrinker
-from harness.search.smallest import SMALLEST, find_smallest, found_lines
+from harness.shrink import smallest
+from harness.shrink.real_shrink import RealShrinker
+from harness.shrink.smallest import SMALLEST, find_smallest, found_lines
 from harness.subjects.subject import read_subject
 
 REPEATED_ID = "unique_ids/duplicate-id"

@@ -9,7 +9,7 @@ from harness.fit.fit import SIMULATOR, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.where import where_to
-from harness.search.smallest import find_smallest, found_lines
+from harness.shrink.smallest import find_smallest, found_lines
 
 ADAPTER = """
 import asyncio, os, time

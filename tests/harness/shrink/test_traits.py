@@ -14,10 +14,10 @@ from harness.run.execution import execute
 from harness.run.store import RunDirectory, read_verdict
 from harness.search.judge import judge
 from harness.search.neighbours import needs_try_alone
-from harness.search.smallest import find_smallest
-from harness.search.target import Target
+from harness.shrink.smallest import find_smallest
+from harness.shrink.target import Target
 from harness.subjects.subject import read_subject
-from tests.harness.search.test_certain_links import SENDS_ONCE
+from tests.harness.shrink.test_certain_links import SENDS_ONCE
 
 CHECKERS = """
 import knhk

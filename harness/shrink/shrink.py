@@ -40,15 +40,15 @@ from harness.plan.campaign import Expect
 from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan, encode_plan
 from harness.run.execution import Result, execute
-from harness.search import clues, simpler
-from harness.search.certain_links import with_one_certain_link
-from harness.search.frozen import frozen, is_reactive
-from harness.search.other_leader import with_other_leaders
-from harness.search.parts import T as T
-from harness.search.parts import without_parts
-from harness.search.simpler import LOAD_NS_MIN as LOAD_NS_MIN
-from harness.search.smaller_ambush import has_ambush, with_smaller_ambush
-from harness.search.target import (
+from harness.shrink import clues, simpler
+from harness.shrink.certain_links import with_one_certain_link
+from harness.shrink.frozen import frozen, is_reactive
+from harness.shrink.other_leader import with_other_leaders
+from harness.shrink.parts import T as T
+from harness.shrink.parts import without_parts
+from harness.shrink.simpler import LOAD_NS_MIN as LOAD_NS_MIN
+from harness.shrink.smaller_ambush import has_ambush, with_smaller_ambush
+from harness.shrink.target import (
     Target,
     checker_of,
     judged_only_for,

@@ -8,8 +8,8 @@ from harness.explain.schedule import size
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
-from harness.search.certain_links import with_one_certain_link
-from harness.search.smallest import find_smallest, found_lines
+from harness.shrink.certain_links import with_one_certain_link
+from harness.shrink.smallest import find_smallest, found_lines
 from harness.subjects.subject import read_subject
 
 TARGET = "durability/lost-write"

@@ -8,7 +8,7 @@ import knhk
 from faults.kinds.kill import Kill
 from harness.cli.parser import main
 from harness.run.where import where_to
-from harness.search.shrink import Shrinker
+from harness.shrink.shrink import Shrinker
 
 SOURCE = (Path(__file__).parents[3] / "docs/examples/gossip-log/gossip_log.py").read_text()
 

@@ -20,8 +20,8 @@ from faults.words import ONE_LINK
 from harness.plan.plan import Plan
 from harness.run.execution import Result
 from harness.run.log import load_begins
-from harness.search.clues import cited_operations, first_anomaly
-from harness.search.target import traits_for
+from harness.shrink.clues import cited_operations, first_anomaly
+from harness.shrink.target import traits_for
 
 CANDIDATES_MAX = 8
 

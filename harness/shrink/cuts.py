@@ -35,8 +35,8 @@ from harness.plan.limits import SECOND
 from harness.plan.network import poor_links
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.search import clues, simpler
-from harness.search.witness import FEW_STEPS, Witness
+from harness.shrink import clues, simpler
+from harness.shrink.witness import FEW_STEPS, Witness
 
 FEW_OPERATIONS_MIN = 4
 MANY_OPERATIONS = 60

@@ -42,11 +42,11 @@ from harness.project import find_project
 from harness.run.execution import Result, execute, store_outcome
 from harness.run.store import HISTORY, MESSAGES, PLAN, RunDirectory, messages_if_readable, read_verdict
 from harness.run.where import is_replayable
-from harness.search.draft import SMALLEST as SMALLEST
-from harness.search.draft import draft_beside, publish
-from harness.search.real_shrink import RealShrinker
-from harness.search.shrink import BUDGET_S, Shrinker
-from harness.search.target import leading_anomaly
+from harness.shrink.draft import SMALLEST as SMALLEST
+from harness.shrink.draft import draft_beside, publish
+from harness.shrink.real_shrink import RealShrinker
+from harness.shrink.shrink import BUDGET_S, Shrinker
+from harness.shrink.target import leading_anomaly
 from harness.support.errors import BadInput
 from harness.support.places import in_checkout
 from harness.support.progress import share_of

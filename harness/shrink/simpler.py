@@ -22,7 +22,7 @@ from harness.plan.network import poor_links
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, PlannedOperation, fault_nodes
 from harness.plan.workloads import BY_TYPE, WORKLOADS
-from harness.search.parts import without_parts
+from harness.shrink.parts import without_parts
 
 LOAD_NS_MIN = 100 * MILLISECOND
 """After a shorter load, the final reads could come before the last write is on disk, and find another bug."""

@@ -15,10 +15,10 @@ from harness.explain.steps import Step, step_lines
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
-from harness.search import clues
-from harness.search.other_leader import turned, with_other_leaders
-from harness.search.shrink import Shrinker
-from harness.search.smallest import find_smallest, found_lines
+from harness.shrink import clues
+from harness.shrink.other_leader import turned, with_other_leaders
+from harness.shrink.shrink import Shrinker
+from harness.shrink.smallest import find_smallest, found_lines
 from harness.subjects.subject import read_subject
 
 TARGET = "linearizable/not-linearizable"

@@ -18,7 +18,7 @@ from faults.ambush_script import Reign, Trap
 from faults.kinds.ambush import Ambush
 from faults.planned import At, PlannedFault
 from harness.plan.plan import Plan
-from harness.search.parts import without_parts
+from harness.shrink.parts import without_parts
 
 Scene = Reign | Trap
 Best = Callable[[], Plan]

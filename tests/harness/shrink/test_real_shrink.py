@@ -11,11 +11,11 @@ from harness.explain.schedule import size
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
-from harness.search import real_shrink
-from harness.search.cuts import cuts_of
-from harness.search.pool import worker_pool
-from harness.search.real_shrink import RealShrinker
+from harness.shrink import real_shrink
+from harness.shrink.cuts import cuts_of
+from harness.shrink.real_shrink import RealShrinker
 from harness.subjects.subject import read_subject
+from harness.workers.pool import worker_pool
 
 STALE, LOST = "linearizable/not-linearizable", "durability/lost-write"
 ADAPTER = """

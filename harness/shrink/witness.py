@@ -17,7 +17,7 @@ from faults.kinds.kill import Kill
 from faults.planned import At, PlannedFault
 from harness.plan.plan import Plan, PlannedOperation
 from harness.run.execution import Result
-from harness.search import clues
+from harness.shrink import clues
 
 FEW_STEPS = 10
 """A reader takes in so many operations and faults at a glance."""
