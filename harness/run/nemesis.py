@@ -35,7 +35,8 @@ from harness.run.lag import LaggingNode
 from harness.run.leader import SEARCH_NS, aimed, find_leader
 from harness.run.members import MemberChange, wait_for_turn
 from harness.run.operator import OperatorAction
-from harness.run.reactive import ACTORS, Actor
+from harness.run.reactive import ACTORS
+from harness.run.reactive.actor import Actor
 from harness.run.recorder import Recorder, fault_entry
 from harness.run.tasks import Future, sleep, spawn
 from harness.support.errors import NotDone as NotDone
@@ -115,6 +116,8 @@ def _call(method: M) -> M:
 
 class Injection:
     """One fault from its start to its end.  To the fault itself, this object is the `faults.fault.Nemesis`.
+
+    To a reactive fault it is the `ReactiveNemesis`.  The actors know only such protocols, and never import this module.
 
     `started` gives the problem if the fault could not be put in force, else None.
     """

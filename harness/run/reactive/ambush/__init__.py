@@ -17,30 +17,26 @@ of its own.  So `harness.shrink.frozen` can replace the ambush by fixed steps, a
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from faults.fault import Proof
 from faults.kinds.ambush import Ambush
+from harness.run.reactive.actor import ReactiveNemesis, RunParts
 from harness.run.reactive.ambush.reigns import Reigns
 from harness.run.reactive.ambush.stage import Stage
 from harness.run.reactive.ambush.traps import Traps
-
-if TYPE_CHECKING:
-    from harness.run.nemesis import Faults, Injection
 
 NO_MESSAGES = "no ambush: the nodes that it may strike have exchanged no new message with a peer"
 
 
 class Ambusher:
-    def __init__(self, ambush: Ambush, injection: Injection, faults: Faults) -> None:
-        self._stage = Stage(ambush, injection, faults)
+    def __init__(self, ambush: Ambush, nemesis: ReactiveNemesis, run: RunParts) -> None:
+        self._stage = Stage(ambush, nemesis, run)
         self._director = Reigns(ambush.reigns, self._stage) if ambush.reigns else Traps(ambush.traps, self._stage)
 
-    async def start(self, injection: Injection) -> Proof:
+    async def start(self, nemesis: ReactiveNemesis) -> Proof:
         self._director.begin()
         return {}
 
-    async def stop(self, injection: Injection) -> Proof:
+    async def stop(self, nemesis: ReactiveNemesis) -> Proof:
         self._stage.is_over = True
         if isinstance(self._director, Traps) and not self._director.played:
             return {"scenes": 0, "skipped": NO_MESSAGES}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from itertools import permutations
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from faults.kinds.ambush import Ambush
 from faults.kinds.cut import partition
@@ -16,9 +16,7 @@ from faults.roles import POWER_LOSS, exposed
 from faults.words import node_words
 from harness.backends.steps import Step
 from harness.plan.limits import MILLISECOND
-
-if TYPE_CHECKING:
-    from harness.run.nemesis import Faults, Injection
+from harness.run.reactive.actor import ReactiveNemesis, RunParts, Strike
 
 Link = tuple[int, int]
 MOMENT_NS = 1
@@ -33,16 +31,16 @@ def links_between(groups: Sequence[Sequence[int]]) -> list[Link]:
 class Stage:
     """`cut` has the links of the present partition, and `paused` the node that is paused with it."""
 
-    def __init__(self, ambush: Ambush, injection: Injection, faults: Faults) -> None:
-        self.plan, self.clients, self.listen = faults.plan, faults.clients, injection.listen
+    def __init__(self, ambush: Ambush, nemesis: ReactiveNemesis, run: RunParts) -> None:
+        self.plan, self.clients, self.listen = run.plan, run.clients, nemesis.listen
         self.round_ns = ambush.round_ns
-        self.now = faults.backend.now
+        self.now = run.backend.now
         self.is_over = False
         self.cut: set[Link] = set()
         self.paused: int | None = None
         self._means = ambush.means
-        self._injection, self._backend = injection, faults.backend
-        self._in_force: list[Injection] = []
+        self._nemesis, self._backend = nemesis, run.backend
+        self._in_force: list[Strike] = []
         self._acted_at = 0
 
     def soon(self, act: Callable[..., object], *arguments: Any) -> None:
@@ -51,7 +49,7 @@ class Stage:
         With equal gaps, an act would often fall on the nanosecond in which an earlier request arrives.  These two
         might then change places in a frozen plan.
         """
-        gap_ns = self._injection.random.randint(2 * MOMENT_NS, GAP_NS_MAX)
+        gap_ns = self._nemesis.random.randint(2 * MOMENT_NS, GAP_NS_MAX)
         self._acted_at = max(self._acted_at, self.now()) + gap_ns
         self._at(self._acted_at, act, arguments)
 
@@ -76,15 +74,15 @@ class Stage:
             self.soon(self._hold, Pause(nodes=(self.paused,)), f"pause node {self.paused}", self._in_force)
         self.soon(self._end, ending)
 
-    def _hold(self, fault: BaseFault, what: str, in_force: list[Injection]) -> None:
-        in_force.append(self._injection.strike(fault, what))
+    def _hold(self, fault: BaseFault, what: str, in_force: list[Strike]) -> None:
+        in_force.append(self._nemesis.strike(fault, what))
 
-    def _end(self, ending: list[Injection]) -> None:
-        for injection in ending:
-            if isinstance(injection.planned.fault, Pause):  # a read that was just sent shall wait at the node
-                self._at(self.now() + MILLISECOND, injection.end, ())
+    def _end(self, ending: list[Strike]) -> None:
+        for strike in ending:
+            if isinstance(strike.planned.fault, Pause):  # a read that was just sent shall wait at the node
+                self._at(self.now() + MILLISECOND, strike.end, ())
             else:
-                self.soon(injection.end)
+                self.soon(strike.end)
 
     def cut_for(self, rounds: float, links: Iterable[Link], *, in_flight: bool) -> bool:
         """Return whether that is allowed, as the next two methods do."""
@@ -121,7 +119,7 @@ class Stage:
 
     def _strike_for(self, rounds: float, fault: BaseFault, what: str) -> None:
         duration_ns = max(MOMENT_NS, int(rounds * self.round_ns))
-        self.soon(lambda: self._injection.strike(fault, what, duration_ns=duration_ns))
+        self.soon(lambda: self._nemesis.strike(fault, what, duration_ns=duration_ns))
 
     def _may(self, capability: str, word_of_roles: str, node: int) -> bool:
         roles = self.plan.roles

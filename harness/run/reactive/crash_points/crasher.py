@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from checkers.history import Complete, Invoke
 from faults.fault import Proof
 from faults.kinds.crash_points import CrashPoints
 from faults.kinds.kill import POWER_LOSSES, KillSpec
 from faults.moments import moment_of
 from harness.backends.steps import Step
+from harness.run.reactive.actor import ReactiveNemesis, RunParts
 from harness.run.reactive.crash_points.points import Point, Points, is_site
 from harness.run.tasks import sleep, spawn
-
-if TYPE_CHECKING:
-    from harness.run.nemesis import Faults, Injection
 
 BURST_A_NODE = 2
 """A burst has at most so many crashes for each node."""
@@ -36,12 +32,12 @@ NO_HIT = "no crash came at a crash point: the nodes came to one too seldom, for 
 
 
 class Crasher:
-    def __init__(self, fault: CrashPoints, injection: Injection, faults: Faults) -> None:
+    def __init__(self, fault: CrashPoints, nemesis: ReactiveNemesis, run: RunParts) -> None:
         self._fault = fault
-        self._injection = injection
-        self._backend = faults.backend
-        self._events = faults.recorder.history.events
-        self._random = injection.random
+        self._nemesis = nemesis
+        self._backend = run.backend
+        self._events = run.recorder.history.events
+        self._random = nemesis.random
         self._nodes = fault.nodes
         self._points = Points(self._random, fault.nodes, loses_power=fault.disk in POWER_LOSSES)
         self._restarts_at: dict[int, int] = {}
@@ -51,12 +47,12 @@ class Crasher:
         self._points_hit: list[Point] = []
         self._is_over = False
 
-    async def start(self, injection: Injection) -> Proof:
-        injection.listen(self._fault.listens_to, self._see)
+    async def start(self, nemesis: ReactiveNemesis) -> Proof:
+        nemesis.listen(self._fault.listens_to, self._see)
         spawn(self._play())
         return {}
 
-    async def stop(self, injection: Injection) -> Proof:
+    async def stop(self, nemesis: ReactiveNemesis) -> Proof:
         self._is_over = True
         if not self._points.visits:
             return {"bites": 0, "skipped": NO_FILES}
@@ -140,8 +136,8 @@ class Crasher:
         self._left_in_burst = max(0, self._left_in_burst - 1)
         self._crashes += 1
 
-        regions = [""] * len(self._injection.nodes)
+        regions = [""] * len(self._nemesis.nodes)
         kill, what = KillSpec(nodes=nodes, disk=self._fault.disk).draw(regions, random)
         if step is not None:
             what = f"{what} {moment_of(step.trigger(), nodes)}"
-        self._injection.strike(kill, what, duration_ns=down_ns, step=step)
+        self._nemesis.strike(kill, what, duration_ns=down_ns, step=step)
