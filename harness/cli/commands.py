@@ -13,6 +13,7 @@ from checkers.history import FIRST_LINE, History
 from checkers.verdict import Verdict
 from checkers.words import counted
 from harness.backends.registry import has_virtual_time
+from harness.explain import probes
 from harness.explain.maelstrom_words import claim_text, words_of_run
 from harness.explain.program_log import exception_lines
 from harness.explain.render import failing_anomalies, fitted_lines, outcome_line, verdict_lines
@@ -23,6 +24,7 @@ from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan
+from harness.plan.stored_plan import read_plan
 from harness.project import find_project
 from harness.run.execution import Result, execute, meets
 from harness.run.store import (
@@ -73,10 +75,19 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
     if instead is not None:
         say(instead)
     run = find(path, PLAN).parent
+    if _is_of_probe(run):
+        say(probes.NOTE)
+        store = probes.store_of_probes(store)  # anywhere else, the new run would count as a failure
     earlier: list[str] = []
     with suppress(BadInput):  # a plan can be replayed without its verdict
         earlier = failing_anomalies(read_verdict(run))
     return _execute(plan, where=where, store=store, verbose=verbose, earlier=earlier)
+
+
+def _is_of_probe(run: Path) -> bool:
+    """Whether `run` is a probe of `check-subject`, or the smallest schedule of a probe."""
+    run = run.resolve()
+    return probes.is_probe(run.parent if run.name == SMALLEST else run)
 
 
 def _comparison(earlier: Sequence[str], outcome: Result, where: Where) -> list[str]:
@@ -174,6 +185,8 @@ def shrink(path: Path, *, budget_s: float, as_json: bool = False) -> int:
         with json_output():
             record(found)
         return EXIT_VALID
+    if _is_of_probe(stored.parent):
+        say(probes.NOTE)
     if _passes_now(plan, anomalies, where):
         say("the run does not fail any more. The search for a similar one that fails goes on; Ctrl-C ends it")
     if small := find_smallest(plan, anomalies, where=where, beside=stored.parent, budget_s=budget_s, on_servers=True):
@@ -224,7 +237,10 @@ def check(
     """Judge a stored history again with the current checkers, or all histories below a directory."""
     if path.is_dir() and not (path / HISTORY).is_file():
         return _check_all(path, names, imports, verbose)
-    history, verdict = _judged(find(path, HISTORY), names, imports)
+    file = find(path, HISTORY)
+    history, verdict = _judged(file, names, imports)
+    if _is_of_probe(file.parent):
+        say(probes.NOTE)
     _print_verdict(history, verdict, verbose=verbose, all_figures=all_figures)
     as_expected = verdict.validity == "valid" if names else meets(expected(history), verdict)
     record({**run_record(history, verdict), "as_expected": as_expected, "run": path})
@@ -248,11 +264,19 @@ def _judged(path: Path, names: Sequence[str] = (), imports: Imports = "none") ->
 def _check_all(store: Path, names: Sequence[str], imports: Imports, verbose: bool) -> int:
     """Judge all histories below `store`.  Print those with an unexpected verdict, or with another one than before."""
     counts = Counter[str]()
+    left_out = 0
     for one in judge_all(store, names, jobs=os.cpu_count() or 1, imports=imports):
+        if probes.is_probe(one.run):
+            left_out += 1
+            continue
         counts["as expected" if one.as_expected else one.validity] += 1
         record(one._asdict())
         if verbose or not one.as_expected or one.before not in (None, one.validity):
             say(one.line())
+    if not counts:
+        raise BadInput(str(store), "", "has only probes of check-subject; name the directory of a run")
+    if left_out:
+        say(f"left out: {counted(left_out, 'run')} with probes of check-subject, which break claims on purpose")
     say(", ".join([f"{counts.total()} histories", *(f"{count} {what}" for what, count in sorted(counts.items()))]))
     return EXIT_INVALID if counts["invalid"] + counts["valid"] else EXIT_UNKNOWN if counts["unknown"] else EXIT_VALID
 
@@ -283,6 +307,8 @@ def show(path: Path, *, event: int | None) -> int:
     header = history.header
     record({**run_record(history, verdict), "run": shown.parent})
     say(f"{header.campaign} seed {header.seed}: {verdict.validity}")
+    if _is_of_probe(shown.parent):
+        say(probes.NOTE)
     try:
         messages = read_messages(shown.parent)
     except BadInput as error:  # the verdict does not depend on this file
@@ -318,9 +344,14 @@ def _failure_to_show(store: Path) -> Path:
 
 def keep(path: Path, bug: str) -> int:
     """Add the smallest schedule of a run to the corpus, with one sentence about its bug."""
+    from harness.report.stored import run_to_keep
     from harness.search import corpus
 
-    file = corpus.keep(path, bug)
+    run = run_to_keep(path)
+    if _is_of_probe(run) and probes.fails_on_purpose(read_plan(run / PLAN), read_verdict(run)):
+        problem = "is a probe of check-subject that wipes all disks on purpose, so its lost data is no bug to keep"
+        raise BadInput(str(run), "", problem)
+    file = corpus.keep(run, bug)
     say(f"kept: {file}")
     for line in corpus.measure(file):
         say(line)

@@ -16,6 +16,7 @@ from checkers.history import FIRST_LINE, Header, History, HistoryError, SubjectE
 from checkers.service.crashes import TASK_FAILED
 from checkers.verdict import Anomaly, CheckResult, Verdict
 from harness.explain.event_words import EventWords
+from harness.explain.probes import is_probe
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import EVENTS_SHOWN, final_lines, fingerprint, schedule_lines, size
 from harness.plan.plan import Plan
@@ -132,8 +133,16 @@ def unknown_notes(verdict: Verdict) -> list[str]:
 
 
 def run_directories(store: Path) -> list[Path]:
-    """The directories of all runs in a store."""
-    return [plan.parent for plan in sorted(store.glob(f"*/*/{PLAN}")) if not _is_alias(plan.parent)]
+    """The directories of all runs in a store, without the probes of `check-subject`."""
+    runs = [plan.parent for plan in sorted(store.glob(f"*/*/{PLAN}"))]
+    return [run for run in runs if not _is_alias(run) and not is_probe(run)]
+
+
+def _judged_runs(store: Path) -> list[Path]:
+    """The runs with a verdict at any depth below `store`, the newest first.  Probes of `check-subject` are left out."""
+    runs = [path.parent for path in store.rglob(VERDICT) if path.parent.name != SMALLEST]
+    runs = [run for run in runs if not _is_alias(run) and not is_probe(run)]
+    return sorted(runs, key=lambda run: run.name, reverse=True)
 
 
 def newest_failure(store: Path) -> Path:
@@ -141,9 +150,8 @@ def newest_failure(store: Path) -> Path:
 
     An unknown run is chosen only if there is no other failure.
     """
-    runs = [path.parent for path in store.rglob(VERDICT) if path.parent.name not in (SMALLEST, LATEST)]
     unknown = []
-    for run in sorted(runs, key=lambda run: run.name, reverse=True):
+    for run in _judged_runs(store):
         with suppress(BadInput):
             verdict = _verdict(run / VERDICT)
             if not (run / RETRIED).exists() and not meets(read_plan(run / PLAN).expect, verdict):
@@ -152,6 +160,23 @@ def newest_failure(store: Path) -> Path:
                 unknown.append(run)
     require(bool(unknown), str(store), "", "has no failed run; name the directory of a run")
     return unknown[0]
+
+
+def run_to_keep(named: Path) -> Path:
+    """The run itself, or the newest run of a store with an anomaly that its campaign does not expect.
+
+    Raises BadInput.
+    """
+    if (named / PLAN).is_file():
+        return named
+    for run in _judged_runs(named):
+        verdict = verdict_in(run / VERDICT)
+        if verdict.validity != "invalid":
+            continue
+        allowed = read_plan(run / PLAN).expect.allowed
+        if any(anomaly.name not in allowed for result in verdict.results for anomaly in result.anomalies):
+            return run
+    raise BadInput(str(named), "", "is no failed run, and has none below it")
 
 
 def _is_alias(run: Path) -> bool:

@@ -28,6 +28,7 @@ from harness.backends.namespaces.control import CLIENT_LOG
 from harness.diagnose.check_subject import absence, data, pace, words
 from harness.diagnose.check_subject.steps import Note, record_step, say_step, tell
 from harness.diagnose.check_subject.trial import Trial, is_lock, read_action
+from harness.explain.probes import CHECK_SUBJECT, PROBES, store_of_probes
 from harness.explain.summary import summary_lines
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import plan_obstacles
@@ -55,7 +56,7 @@ from harness.support.errors import (
 from harness.support.named import search_in
 from harness.support.output import record, say
 
-NAME = "check-subject"
+NAME = CHECK_SUBJECT
 NODES, LOAD_S, TIMEOUT_MS = 3, 3.0, 5000
 QUESTIONS = ("leader", "members")
 MISTAKES = ("NameError", "UnboundLocalError", "AttributeError", "TypeError", "ImportError", "ModuleNotFoundError")
@@ -304,7 +305,7 @@ class _Check:
         return {"pace": pace.spread} if readable and spreads_writes else {}
 
     def _probes_pass(self, calm: Result) -> bool:
-        """The probes break the subject's claims on purpose.  So their runs lie where reports do not look."""
+        """The probes break the subject's claims on purpose.  So their runs lie apart: see `harness.explain.probes`."""
         if (probes := self._probes(calm)) and not self._try(calm, probes)[0]:
             return False
         if self._subject.kind.judged_by_protocol:  # its services answer even while all links are down
@@ -317,11 +318,11 @@ class _Check:
 
     def _try(self, calm: Result, probes: Probes, last: Callable[[Trial], None] | None = None) -> tuple[bool, Trial]:
         """Run the probes on one cluster, until one fails."""
-        where, store = self._where, self._store / NAME
+        where, store = self._where, store_of_probes(self._store)
         timeout_ms = max(TIMEOUT_MS, 1000 * self._subject.timeout_s)
-        self.logs = store / "probes"
+        self.logs = store / PROBES
         options: dict[str, Any] = {"subject": self._subject.file, "backend": where.backend, "store": store}
-        cluster = Cluster(self._nodes, name="probes", operation_timeout_ms=timeout_ms, **options)
+        cluster = Cluster(self._nodes, name=PROBES, operation_timeout_ms=timeout_ms, **options)
         self.logs = cluster.path
         trial = Trial(cluster, _writer(calm), [node.agent for node in calm.history.header.nodes])
         what, passed = "", True
