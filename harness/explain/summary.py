@@ -100,7 +100,10 @@ def run_record(history: History, verdict: Verdict) -> dict[str, Any]:
 
 
 def summary_lines(history: History, verdict: Verdict) -> list[str]:
-    """Return the summary.  Unless the verdict is valid, the valid checkers share one line."""
+    """Return the summary.  Unless the verdict is valid, the valid checkers have no figures.
+
+    Each checker has a line that begins with its validity and its name.  docs/commands.md promises that to scripts.
+    """
     lines = [f"verdict: {verdict.validity}{reservation(verdict)}", *tested_lines(history, verdict)]
     if expected := history.header.plan.get("expect", {}).get("anomalies"):
         lines.append(f"  the campaign expects: {', '.join(expected)}")
@@ -115,8 +118,7 @@ def summary_lines(history: History, verdict: Verdict) -> list[str]:
         return [*lines, *raised]
     lines += _second_run(history)
     lines += _notes(notes, "  ", NOTES_SHOWN)
-    if valid := [result.checker for result in verdict.results if result.validity == "valid"]:
-        lines.append(f"  valid    {counted(len(valid), 'checker')} found nothing: {', '.join(valid)}")
+    lines += [_head(result, "found nothing") for result in verdict.results if result.validity == "valid"]
     return [*lines, *_unknown(verdict), *_invalid(verdict, history.header), *raised]
 
 

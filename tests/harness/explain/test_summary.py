@@ -72,10 +72,13 @@ def test_a_standing_latency_is_named_with_the_faults(knhk):
     assert "faults: none, besides the standing 30 ms latency" in knhk("run", "slow.toml")
 
 
-def test_beside_an_anomaly_the_valid_checkers_share_one_line():
+def test_beside_an_anomaly_the_valid_checkers_have_short_lines():
     results = [result("crashes", []), result("exposure", []), result("echo", [Anomaly("wrong", "x", [])])]
     lines = summary_lines(History(header(), []), Verdict("invalid", results))
-    assert [line for line in lines if " valid" in line] == ["  valid    2 checkers found nothing: crashes, exposure"]
+    assert [line for line in lines if " valid" in line] == [
+        "  valid    crashes        found nothing",
+        "  valid    exposure       found nothing",
+    ]
 
 
 def test_json_is_alone_on_standard_output(knhk):

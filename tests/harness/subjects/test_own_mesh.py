@@ -230,4 +230,4 @@ def test_a_write_that_takes_effect_during_the_final_reads_is_not_called_lost(cap
         CAMPAIGN + 'objects = 6\n[[faults]]\nfault = "pause"\nnodes = [0, 1, 2]\nrequired = false\n'
     )
     _, said = run(capsys, tmp_path, tmp_path / "paused.toml", EXAMPLE / "subject.toml", "--seed", str(seed))
-    assert re.search(r"found nothing: .*set_full", said) and "invalid" not in said, said
+    assert re.search(r"\bvalid +set_full", said) and "invalid" not in said, said
