@@ -141,6 +141,9 @@ def check(history: History, *, names: Sequence[str] | None = None, custom: Mappi
                 asked.setdefault(checker.name, checker.options())
     if failures := [_why_broken(event.data) for event in evidence.told("harness-failed")]:
         return Verdict("unknown", [result("run", [], unknown=failures)])
+    if any(evidence.told(crashes.START_FAILED)):  # the load never began, so other checkers would only miss evidence
+        found = _result(crashes.CHECKER, evidence, crashes.CHECKER.options())
+        return names_for(history).in_verdict(Verdict(found.validity, [found]))
     results = _results(history, evidence, asked, custom)
     problems = _problems(evidence, results)
     notes = _left_out(evidence)

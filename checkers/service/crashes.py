@@ -3,6 +3,8 @@
     `node-crashed`  a node died, and no fault of the harness killed it. The backend reports it as the event "crashed",
                     with the last output of the process.  A node may refuse a restart until the adapter's `recover`.
                     A node may end while a fault excuses it (`checkers.evidence.excuses`).
+                    A simulated node that ends or never becomes ready at its first start has crashed, too, if the
+                    nodes start with another seed (the event "start-failed").  No other checker judges such a run.
                     If a restart has lost files of the node (the event "files-lost"), the message names them.
                     An exit under a restart policy is only a note, unless no fault explains it (`restarts`).
     `bad-exit`      after the run, a node was asked to end, and did so with an error or too late
@@ -38,6 +40,7 @@ TASK_FAILED = "task-failed"
 DEADLOCK = "deadlock"
 STORM = "storm"
 FILES_LOST = "files-lost"
+START_FAILED = "start-failed"
 PROGRAM_EVENTS = ("exception", "awaited", DEADLOCK)
 """What `unhandled` reads."""
 
@@ -88,6 +91,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     anomalies += [_failed_task(found) for found in raised if found.is_anomaly]
     notes = [f"exception in {found.where}: {found.error}" for found in raised if not found.is_anomaly]
     notes += restart_notes(evidence)
+    for failure in evidence.told(START_FAILED):
+        notes.append(f"the load never began; with seed {failure.data.get('starting_seed')}, all nodes start")
     if loss := next((loss for loss in losses if loss.data.get("disk_idle")), None):
         notes.append(f"a restart of node {loss.node} lost {lost_files(loss)}")
     starts = len([*evidence.told("started")])
@@ -108,6 +113,8 @@ def _anomaly(end: Told, losses: Sequence[Told]) -> Anomaly:
     name, how = ENDS[end.name]
     error = str(end.data.get("error", "no reason is known"))
     events = [end.number]
+    if end.data.get("at_start"):
+        how = "failed to start"
     if earlier := [loss for loss in losses if loss.node == end.node and loss.number < end.number]:
         how += f" after a restart had lost {lost_files(earlier[-1])}"
         events.append(earlier[-1].number)

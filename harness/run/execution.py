@@ -30,6 +30,7 @@ from harness.plan.campaign import Expect
 from harness.plan.custom import checkers_named, fault_of, workload_of
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan
+from harness.run.failed_start import record_failed_start, seed_that_starts
 from harness.run.forked import run_plan
 from harness.run.header import header_for
 from harness.run.histograms import latency_log
@@ -39,7 +40,7 @@ from harness.run.recorder import HistoryFull, Recorder
 from harness.run.repeat import SAMPLE, SparesDiffer, blame_spares, check_spares, difference_of_second_run
 from harness.run.store import RETRY_WORDS, Retried, RetryReason, RunDirectory
 from harness.subjects.subject import REFERENCE, Subject
-from harness.support.errors import BadInput, CannotFollow, HostError, RunBroken
+from harness.support.errors import BadInput, CannotFollow, FailedStart, HostError, RunBroken
 from harness.support.named import search_in
 from harness.support.output import say
 
@@ -161,7 +162,8 @@ def execute(
 
     The caller must check `plan_obstacles` first.  Faults that the backend cannot do are skipped, as the history says.
     `progress` is called each second with the share of the load that is over.  A file that cannot be stored does not
-    change the verdict.  Raises BadInput if the nodes cannot be started, or if the run has too many events.
+    change the verdict.  Raises BadInput if the nodes cannot be started, or if the run has too many events.  But a
+    simulated start that fails only for some seeds makes the run invalid (`failed_start`).
     `begun` gets the history before its first event, so the caller has it even if the run is interrupted.  `healed` is
     called when the faults are lifted.
     """
@@ -218,6 +220,12 @@ def _execute(
             why = names_in(header).in_error(str(error))
             recorder.broken(why, cluster.now(), cannot_follow=isinstance(error, CannotFollow))
             is_broken = True
+        except FailedStart as failure:
+            blame_spares(cluster)
+            seed = seed_that_starts(failure, runnable, subject, lambda other: kind.make(other, subject, None))
+            if seed is None:
+                raise
+            record_failed_start(recorder, failure, seed)
         recorder.flush()
         verdict = check(recorder.history, custom=custom)
         if isinstance(cluster, ForkedBackend):

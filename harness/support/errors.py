@@ -34,6 +34,30 @@ class NotReady(HostError):
         self.__notes__ = [f"  | {line}" for line in log]
 
 
+class FailedStart(NotReady):
+    """A simulated node has ended during the set-up, or has `timed_out`.  The simulator has not refused the program.
+
+    `problem` says what went wrong, without the node's number.  `absent_calls` are the node's system calls that the
+    simulator lacks.
+    """
+
+    def __init__(
+        self,
+        message: str,
+        log: Sequence[str] = (),
+        *,
+        node: int = 0,
+        problem: str = "",
+        timed_out: bool = False,
+        absent_calls: Sequence[str] = (),
+    ) -> None:
+        super().__init__(message, log)  # pickle passes only the message, and then sets the attributes
+        self.node = node
+        self.problem = problem
+        self.timed_out = timed_out
+        self.absent_calls = absent_calls
+
+
 class RunBroken(Exception):
     """A part of the harness itself has failed during a run, such as its relay.  The message is one line.
 
@@ -73,7 +97,7 @@ class BadInput(Exception):
 
 
 class NotStarted(BadInput):
-    """The nodes of a run did not start.  Those of another seed may."""
+    """The nodes of a run did not start, and nothing shows a bug of the subject.  Those of another seed may start."""
 
 
 def require(holds: bool, source: str, place: str, problem: str) -> None:

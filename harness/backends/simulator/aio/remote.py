@@ -25,7 +25,7 @@ from harness.backends.simulator.invariants import KEY, Invariants
 from harness.backends.simulator.tcpip.stack import label
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
-from harness.support.errors import BadInput, NotReady, RunBroken
+from harness.support.errors import BadInput, FailedStart, NotReady, RunBroken
 
 SPIN_S = 10.0
 """A step hangs after so much processor time."""
@@ -126,13 +126,17 @@ class AsyncioRemote(Remote):
                 if not node.life.alive:
                     self._fail_to_start(node, "ended while starting")
             if self._loop.now > start_s * 1e9:
-                self._fail_to_start(late[0], f"is not ready after {start_s:g} s (start_s)")
+                self._fail_to_start(late[0], f"is not ready after {start_s:g} s (start_s)", timed_out=True)
             self._wait_a_little()
 
-    def _fail_to_start(self, node: Calls, what: str) -> NoReturn:
+    def _fail_to_start(self, node: Calls, what: str, *, timed_out: bool = False) -> NoReturn:
         number = node.life.place.number
         lines = node.traceback or self._log_of_set_up(number)
-        self._fail(NotReady(f"node {number} {what}: {node.problem}", lines[-8:]))
+        problem = f"{what}: {node.problem}"
+        self._close_logs()
+        self._fail(
+            FailedStart(f"node {number} {problem}", lines[-8:], node=number, problem=problem, timed_out=timed_out)
+        )
 
     def _close_logs(self) -> None:
         for host in self._backend.hosts:

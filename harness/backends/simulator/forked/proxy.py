@@ -122,6 +122,20 @@ class ForkedBackend:
         self._finished = True
         self._serve(take, answer)
 
+    def try_start(self) -> list[str] | None:
+        """In place of a run, only start the nodes.  Return their `Remote.absent_calls`, or None if a node has crashed.
+
+        Raises what `start` raises.
+        """
+        reports: list[list[str]] = []
+
+        def take(absent_calls: list[str]) -> int:
+            reports.append(absent_calls)
+            return 0
+
+        self.carry_out(_only_start, imports=[__name__], take=take, answer=lambda *_: None)
+        return reports[0] if reports else None
+
     def _launch(self, job: Job, imports: Sequence[str]) -> None:
         self._imports = imports
         self._fork().send((self.plan, self._messages is not None, self.spin_s, job))
@@ -252,6 +266,13 @@ class ForkedBackend:
         callback = self._callbacks[number] if number in self._listeners else self._callbacks.pop(number)
         callback(*arguments)
         return self._new_commands()
+
+
+def _only_start(remote: Remote) -> None:
+    events: set[str] = set()
+    remote.start(lambda node, name, *_: events.add(name))
+    if "crashed" not in events:
+        remote.append(remote.absent_calls())
 
 
 def _obey(remote: Remote) -> None:

@@ -81,6 +81,10 @@ class Remote:
         """Record the last lines of each node's log."""
         raise NotImplementedError
 
+    def absent_calls(self) -> list[str]:
+        """Return the system calls that the running nodes have made, and that the simulator lacks."""
+        return []
+
     def _processor_time(self) -> float:
         return process_time()
 

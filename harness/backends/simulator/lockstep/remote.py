@@ -14,7 +14,7 @@ from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.plan.scheduling import Scheduling
 from harness.subjects.subject import Subject
-from harness.support.errors import CannotFollow, HostError, NotReady
+from harness.support.errors import CannotFollow, FailedStart, HostError, NotReady
 
 LOG_LINES_SHOWN = 8
 
@@ -57,8 +57,19 @@ class LockstepRemote(Remote):
         if log and log[-1] == host.crash:
             log.pop()
         host.log_account()
-        message = "; ".join([f"node {host.number} {what}", *host.account().clauses()])
-        self._fail(NotReady(message, log[-LOG_LINES_SHOWN:]))
+        account = host.account()
+        failure = FailedStart(
+            "; ".join([f"node {host.number} {what}", *account.clauses()]),
+            log[-LOG_LINES_SHOWN:],
+            node=host.number,
+            problem=what,
+            timed_out=host.crash is None,
+            absent_calls=account.absent_calls,
+        )
+        self._fail(failure)
+
+    def absent_calls(self) -> list[str]:
+        return [call for host in self._hosts for call in host.account().absent_calls]
 
     def _fail(self, error: Exception) -> NoReturn:
         if isinstance(error, Stuck):
