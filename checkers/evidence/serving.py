@@ -32,11 +32,13 @@ class Serving(NamedTuple):
     """The nodes that served one action during the load.
 
     `followers_refuse`: only one node served at a time, it seldom changed, and each other one refused.
+    `asked`: the nodes to which the load has sent the action, whatever they answered.
     """
 
     nodes: frozenset[int]
     side_by_side: bool
     followers_refuse: bool
+    asked: frozenset[int] = frozenset()
 
 
 def serving(load: Sequence[Operation], action: str, core: Iterable[int], first_fault: int, *, elects: bool) -> Serving:
@@ -55,7 +57,8 @@ def serving(load: Sequence[Operation], action: str, core: Iterable[int], first_f
     never_refused = set(core) - refusing
     if elects and refusing:  # a node that nobody has asked could not refuse
         never_refused &= {op.node for op in tries}
-    return Serving(served, together, has_terms and not together and len(never_refused) <= 1)
+    asked = frozenset(op.node for op in load if op.action == action)
+    return Serving(served, together, has_terms and not together and len(never_refused) <= 1, asked)
 
 
 def _telling_tries(load: Sequence[Operation], action: str) -> list[Operation]:

@@ -1,7 +1,9 @@
-"""Recovery: after the heal, the nodes that served before take writes, answer reads, and show the new writes.
+"""Recovery: after the heal, the nodes take writes, answer reads, and show the new writes.
 
     `not-recovered`   by the deadline, a core node that had acknowledged writes takes none, or one that had answered
                       reads answers none.  If only the leader served (`evidence.serving`), one node is enough.
+                      Or a node never serves although others of its role do, or a follower does not come back from a
+                      restart (`absent_nodes`).
                       Or no node answers a read, although writes were acknowledged, and no read failed before a fault.
                       Or a core node that answers reads lacks a new write after a deadline (`new_writes`).
 
@@ -13,8 +15,8 @@ Unknown: `recover` failed, or the machine had no idle processor for half of the 
 excuse nodes that are `evidence.stuck`.  If no node answers a final read, only outside load can excuse that.
 Also unknown: the requests only timed out, on a network that loses a tenth of its frames or more even after the heal.
 
-Complexity: O(1) an operation.  Cannot see: writes of a workload without `example`; a node that never served; whether
-new writes spread, if the plan is older than `recovery.reads_new_writes`.
+Complexity: O(1) an operation.  Cannot see: writes of a workload without `example`; a node to which the load sent no
+such request; whether new writes spread, if the plan is older than `recovery.reads_new_writes`.
 """
 
 from __future__ import annotations
@@ -29,6 +31,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.serving import Serving
 from checkers.evidence.spans import Span
+from checkers.service.absent_nodes import have_had_their_time, never_served, never_started
 from checkers.service.errors import frequent_errors
 from checkers.service.lateness import TIME_OUTS
 from checkers.service.new_writes import is_read, lags
@@ -43,19 +46,23 @@ HEAVY_LOSS = 0.1
 
 
 class _Finding(NamedTuple):
-    """An anomaly with the `requests` that show it, in the time `waited`.  `is_total`: no node answered a final read."""
+    """An anomaly with the `requests` that show it, in the time `waited`.  `is_total`: no node answered a final read.
+
+    `is_early`: the harness has not waited for these nodes until the deadline, so nothing is shown yet.
+    """
 
     anomaly: Anomaly
     requests: list[Operation]
     waited: Span
     is_total: bool = False
+    is_early: bool = False
 
 
 def check(evidence: Evidence, options: Options) -> CheckResult:
     """Invalid if a node does not serve again, or does not get new writes."""
     if evidence.healed is None:
         return result(NAME, [], unknown=["the run never came to its heal"])
-    findings = [*_unserved(evidence), *_behind(evidence)]
+    findings = [finding for finding in (*_unserved(evidence), *_behind(evidence)) if not finding.is_early]
     unknown: list[str | Doubt] = []
     notes = []
     for call in evidence.told("recover"):
@@ -90,13 +97,17 @@ def _loss_explains(finding: _Finding, evidence: Evidence) -> bool:
 
 
 def not_recovered(evidence: Evidence) -> Iterator[Anomaly]:
-    """Yield an anomaly for each type whose writes do not succeed, and for each object that cannot be read."""
+    """Yield an anomaly for each type whose writes do not succeed, and for each object that cannot be read.
+
+    The harness goes on asking while there is one, so the deadline need not be over.
+    """
     return (finding.anomaly for finding in _unserved(evidence))
 
 
 def _unserved(evidence: Evidence) -> Iterator[_Finding]:
     crashed = {crash.node for crash in evidence.crashes}
     core, since_the_heal = evidence.header.core, Span(evidence.healed or 0, evidence.end)
+    named = set(crashed)  # the nodes that have an anomaly already
     for (type, action, name), tries in _tries(evidence).items():
         serving = evidence.serving(type, action)
         if any(op.final for op in tries):  # a read may have succeeded only while we waited for equal nodes
@@ -110,6 +121,30 @@ def _unserved(evidence: Evidence) -> Iterator[_Finding]:
             failed = [op for op in tries if op.node in stuck and not op.ok]
             anomaly = _anomaly(evidence, action, failed, serving, tries, only_wrote=only_wrote)
             yield _Finding(anomaly, failed, since_the_heal, is_total=unread.issuperset(core))
+            named |= stuck
+        if absent := never_served(evidence, serving, tries) - crashed:
+            failed = [op for op in tries if op.node in absent]
+            others = nodes({op.node for op in tries if op.ok})
+            yield _absence(evidence, failed, f"no {action} succeeded on {nodes(absent)}", f"it did on {others}")
+            named |= absent
+    for requests in never_started(evidence):
+        if (node := requests[0].node) not in named:
+            what = f"node {node} has not come back from its restart: it answered nothing"
+            yield _absence(evidence, requests, what, "another node serves")
+
+
+def _absence(evidence: Evidence, failed: list[Operation], what: str, although: str) -> _Finding:
+    """Return the finding about nodes of `absent_nodes`, whose requests have all `failed`."""
+    last = {op.node: op for op in failed}
+    absent, waited = sorted(last), Span(evidence.healed or 0, evidence.end)
+    seconds = (max(op.end_ns for op in failed) - waited.begin) / 1e9
+    message = (
+        f"{failed[0].object}: {what} in the {seconds:.1f} s after the heal, although {although}; "
+        f"clients got {frequent_errors(failed)}"
+    )
+    data = {"object": failed[0].object, "action": failed[0].action, "nodes": absent}
+    anomaly = Anomaly(NOT_RECOVERED, message, [last[node].number for node in absent], data)
+    return _Finding(anomaly, failed, waited, is_early=not have_had_their_time(evidence, failed, absent))
 
 
 def _serving_writes(evidence: Evidence, type: str, read: str) -> Serving:

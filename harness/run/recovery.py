@@ -3,8 +3,8 @@
 Each node must take a write and answer a read.  Then all nodes must show the new writes.  The other kinds of write come
 last, because they may undo these.
 
-In a large cluster, the plan limits the writes on idle nodes, which took no such write during the load.  The checker
-demands a successful write only of the other nodes.  All nodes are still read.
+In a large cluster, the plan limits the writes on idle nodes, which took no such write during the load.  All nodes are
+still read.
 
 `checkers.service.recovery` judges them.  The steps end as soon as that checker has nothing to report.
 """
@@ -22,6 +22,7 @@ from checkers import client_errors
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.spans import Span
 from checkers.history import RECOVERY, Complete, History, Invoke, ObjectEntry, Phase
+from checkers.service.absent_nodes import TRIES_MIN
 from checkers.service.new_writes import FIRST_VALUE, lags, must_spread
 from checkers.service.recovery import NAME, not_recovered
 from faults.streams import stream
@@ -34,7 +35,7 @@ from harness.run.observer import PAUSES_IN_WAIT, Observer
 from harness.run.tasks import Future, sleep
 from harness.subjects.adapter.adapter import RECOVER, RECOVER_SECONDS
 
-ROUNDS_MIN, SENDS_MAX = 3, 8
+ROUNDS_MIN, SENDS_MAX = TRIES_MIN, 8
 WRITE, READ = "(write)", "(read)"
 
 
