@@ -119,6 +119,7 @@ accepted.
                     processor. Each is false if it is missing
         files-lost  {paths, files, disk_idle}: a restart has lost so many files that the node wrote outside its disk.
                     `paths` are the newest. disk_idle: the node went on writing them, and left its disk alone
+        disk-idle   {}: the node never wrote to its disk after the set-up, but another node did
         exited      {error, starting}: a service has ended, and its restart policy starts it again. starting: the
                     service had not been ready yet
         stays-down  {error}: after the run, such a service still ended each time that it was started

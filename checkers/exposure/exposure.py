@@ -9,6 +9,8 @@ This checker is never invalid.  It is unknown if one of these is true:
       A fault that the option `drawn` names may hit nothing, and with `services` so may each fault of links.
     - A required fault of links had no effect, and each link has a node that sent no packet in the whole run.
     - A required power loss hit only disks to which the subject never wrote after its set-up (`disk-unused`).
+      But if another node has written, a power loss, a failing or slow disk and damage to files may all hit idle disks
+      (`disk-idle`).  That is only a note, and counts as no effect.
     - A node ran without a fault that was in force, required or not. The evidence `fault_lost` says how.
     - A Byzantine node could reach no correct node while its required fault lasted (`evidence.reach`).
     - Under required twins, an instance got no write.
@@ -34,6 +36,7 @@ from checkers.checker import Checker, Count, Options
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Condition, Span
+from checkers.evidence.wipes import DAMAGES
 from checkers.exposure.crossing import Shown, crossings
 from checkers.exposure.situations import reached
 from checkers.exposure.snapshots import snapshot_notes
@@ -168,6 +171,8 @@ def _judge_faults(
                 notes.append(f"{name}: {_nodes(fault.unused)} never wrote to the disk")
         elif options.services and fault.met_no_message:
             notes.append(f"{name}: in force, but no node used its links")
+        elif fault.missed_only_idle_disks:
+            notes.append(f"{name}: {_nodes(fault.idle_disks)} never wrote to the disk, but other nodes did")
         elif not entry.required:
             notes.append(f"opportunistic {name}: {problem}")
         elif entry.id in options.drawn and fault.hit_nothing:
@@ -247,6 +252,12 @@ class _Fault:
         lost_power = any(event.evidence.get("disk") in POWER_LOSSES for event in self._events)
         lost_records = any(event.evidence.get("records_lost") for event in self._events)
         self.unused = unused.intersection(entry.nodes if lost_power and not lost_records else ())
+        damages = any(event.evidence.get("disk") in DAMAGES for event in self._events)
+        aims_at_disks = lost_power or damages or entry.fault in ("disk", "slow-disk")
+        idle_disks = {event.node for event in evidence.told("disk-idle")}
+        self.idle_disks = idle_disks.intersection(entry.nodes if aims_at_disks else ())
+        """Those of its nodes that leave their disks unused, while other nodes write."""
+        self._lost_power = lost_power
         self.impossible = self._stages["lifted"].evidence.get("skipped") if "lifted" in self._stages else None
         """Why the backend could not carry out the fault, as it found only during the run."""
         self.missed = self._missed(silent, len(evidence.header.nodes))
@@ -287,6 +298,17 @@ class _Fault:
         """Whether the fault was in force on a subject that could feel it, and only its targets were idle."""
         bypassed = self.short and self.entry.links and not self.entry.nodes
         return not (self.missed or bypassed) and self.problem() in (self.short or NO_EFFECT, NO_EFFECT)
+
+    @property
+    def missed_only_idle_disks(self) -> bool:
+        """Whether the fault was in force and was lifted, and has had its effect on each of its disks that is in use."""
+        if not self.idle_disks:
+            return False
+        in_use = len(self.entry.nodes) - len(self.idle_disks)
+        if self._lost_power:  # it must still have ended each of its nodes
+            return not in_use and not self.short and self.problem() == self.missed
+        bit = max(int(event.evidence.get("bit", 0)) for event in self._events) if self._events else 0
+        return bit >= in_use and self.problem() in (self.short or NO_EFFECT, NO_EFFECT)
 
     @property
     def met_no_message(self) -> bool:

@@ -9,12 +9,21 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
 UNUSED = "disk-unused"
 """The event, at the end of a run, of a node that has lost power and has never written to its disk."""
+IDLE = "disk-idle"
+"""The event, at the end of a run with faults of disks, of a node that has never written although another node has."""
+
+
+def idle_disks(written: Mapping[int, bool]) -> list[int]:
+    """Return the nodes that get the event IDLE.  `written` has the disks that were watched."""
+    if not any(written.values()):
+        return []
+    return [node for node in sorted(written) if not written[node]]
 
 
 class DiskWatch:

@@ -104,6 +104,7 @@ class ContainerMachines(LocalMachines):
             mounts.share(directory)
         for node in self._with_images if self.plan.machines.flush_setup else ():
             self._disk_watches[node] = DiskWatch(self.home(node) / DATA, partial(self._sync, node))
+        self._watch_other_disks()
 
     # What a maker calls.
 

@@ -13,8 +13,9 @@ from pathlib import Path, PurePath
 from typing import IO
 
 from faults.kinds.disk import Disk
-from faults.kinds.kill import Kill
+from faults.kinds.kill import DAMAGES, POWER_LOSSES, Kill
 from faults.kinds.operator import Operator
+from faults.kinds.slow_disk import SlowDisk
 from harness.backends.local.disk_image import disk_images
 from harness.backends.local.slow_syncs import why_no_slow_disk
 from harness.backends.real.disk_copy import DATA_BYTES_MAX
@@ -48,6 +49,14 @@ def nodes_with_images(plan: Plan) -> list[int]:
         if isinstance(planned.fault, Kill | Disk | Operator) and needs_image.intersection(planned.fault.needs()):
             nodes.update(range(plan.cluster.nodes) if planned.leader else planned.fault.nodes)
     return sorted(nodes) if nodes and disk_images().ok else []
+
+
+def has_faults_of_disks(plan: Plan) -> bool:
+    """Return whether the plan has a fault that has its effect only on a disk to which the subject writes."""
+    fates = DAMAGES if plan.spares_disks else (*POWER_LOSSES, *DAMAGES)
+    faults = [planned.fault for planned in plan.faults]
+    harms_files = any(isinstance(fault, Kill) and fault.disk in fates for fault in faults)
+    return harms_files or any(isinstance(fault, Disk | SlowDisk) for fault in faults)
 
 
 def pack(data: Path, archive: IO[bytes], *, volumes: Sequence[Path] = ()) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path, PurePath
 from typing import IO
 
 from harness.backends.damage import damage
-from harness.backends.disk_watch import DiskWatch
+from harness.backends.disk_watch import DiskWatch, idle_disks
 from harness.backends.local import disks, mounts
 from harness.backends.local.assertions import AssertionFiles, Event
 from harness.backends.local.disk_image import DiskImage
@@ -97,6 +97,13 @@ class LocalMachines(Machines):
             await asyncio.to_thread(self._disk_images[node].format)
             if self.plan.machines.flush_setup:
                 self._disk_watches[node] = DiskWatch(self.home(node) / DATA, self._disk_images[node].sync)
+        self._watch_other_disks()
+
+    def _watch_other_disks(self) -> None:
+        """A disk without an image loses nothing, so it needs no flush.  But it shows whether the subject writes."""
+        if self.plan.machines.flush_setup and disks.has_faults_of_disks(self.plan):
+            for node in range(self._cluster.nodes):
+                self._disk_watches.setdefault(node, DiskWatch(self.home(node) / DATA, flush=lambda: None))
 
     def is_in_setup(self, node: int) -> bool:
         return node in self._disk_watches and self._disk_watches[node].awaits_ready
@@ -250,9 +257,11 @@ class LocalMachines(Machines):
 
     async def stop(self) -> dict[int, str]:
         await asyncio.gather(*(self.delay_syncs(node, 0) for node in [*self._slow_syncs]), return_exceptions=True)
-        if self._directory is not None and self.plan.machines.must_write:  # a node may write when it gets SIGTERM
-            watches = self._disk_watches
-            self.unused_disks = [node for node in sorted(self._lost_power & {*watches}) if not watches[node].written()]
+        if self._directory is not None:  # now, because a node may write when it gets SIGTERM
+            written = {node: watch.written() for node, watch in self._disk_watches.items()}
+            self.idle_disks = idle_disks(written)
+            if self.plan.machines.must_write:
+                self.unused_disks = [node for node in sorted(self._lost_power & {*written}) if not written[node]]
         running = {node: one for node, one in self.processes.items() if one.exit_code() is None}
         self.processes.clear()
         codes = await self._end(*running.values())

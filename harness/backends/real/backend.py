@@ -18,7 +18,7 @@ from faults.fault import Proof
 from faults.kinds.join import Join
 from faults.planned import At, PlannedFault, Trigger
 from harness.backends.backend import Answer, Drift, FaultDone, NodeObserver, Op
-from harness.backends.disk_watch import UNUSED
+from harness.backends.disk_watch import IDLE, UNUSED
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.contract import ContractControl
 from harness.backends.real.disk_faults import is_served, is_write
@@ -339,6 +339,8 @@ class RealBackend:
                     self._tell(*event)
                 for node in self._machines.unused_disks:
                     self._tell(node, UNUSED, {})
+                for node in self._machines.idle_disks:
+                    self._tell(node, IDLE, {})
             finally:
                 if self._receiver is not None:
                     await self._receiver.stop()

@@ -44,6 +44,8 @@ class Machines(ABC):
         """By node.  A sync is counted when the delays end."""
         self.unused_disks: list[int] = []
         """After `stop`: the nodes that have lost power, and have never written to their disks."""
+        self.idle_disks: list[int] = []
+        """After `stop`: the nodes that have never written to their disks, although another node has."""
 
     def folder(self, instance: int) -> str:
         """Return the name of the instance's folder, such as "twin3"."""

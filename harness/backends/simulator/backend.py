@@ -17,7 +17,7 @@ from faults.link import LinkPolicy
 from faults.planned import Action, PlannedFault, Trigger
 from faults.streams import stream
 from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
-from harness.backends.disk_watch import UNUSED
+from harness.backends.disk_watch import IDLE, UNUSED, idle_disks
 from harness.backends.simulator.disk import sync_ns_max_of
 from harness.backends.simulator.faults import SimulatedFaults
 from harness.backends.simulator.garbage import rare_collections
@@ -317,6 +317,9 @@ class SimulatorBackend:
             host.tell("traffic", {"bytes": self._traffic[host.number]})
             if self._plan.machines.must_write and host.number in self.faults.lost_power and not host.disk.written():
                 host.tell(UNUSED, {})
+        if self.faults.has_hit_disks:
+            for node in idle_disks({host.number: host.disk.written() for host in self.hosts}):
+                self.hosts[node].tell(IDLE, {})
         if self.invariants is not None and not self.ended:
             self.invariants.report()
         done()

@@ -163,6 +163,7 @@ class SimulatedFaults(Lifecycle):
 
     def kill(self, fault: str, kill: Kill) -> None:
         alive = [node for node in kill.nodes if self._hosts[node].node is not None]
+        self.has_hit_disks |= kill.disk in (*POWER_LOSSES, *DAMAGES)
         spared = kill.disk in POWER_LOSSES and self._plan.spares_disks
         if kill.disk in POWER_LOSSES and not spared:
             self.lost_power.update(kill.nodes)

@@ -39,6 +39,7 @@ class Lifecycle:
         self._holders: dict[int, set[str]] = {}  # node -> the faults that hold it dead or paused
         self._copies: dict[str, dict[int, list[bytes]]] = {}
         self._were_running: dict[str, list[bool]] = {}  # restart -> whether each of its nodes ran when it began
+        self.has_hit_disks = False
 
     def stop(self, fault: str, stopping: NodesFault) -> None:
         for node in stopping.nodes:
@@ -115,6 +116,7 @@ class Lifecycle:
         return _proof(changed)
 
     def break_disks(self, fault: str, disk: Disk) -> None:
+        self.has_hit_disks = True
         for node in disk.nodes:
             self._hosts[node].disk.errors[fault] = disk.error
             self._hosts[node].on_disk_exit = partial(self._supervise, node)
@@ -133,6 +135,7 @@ class Lifecycle:
         return _proof(failures) | self._skipped("no disk errors", disk.nodes)
 
     def slow_disks(self, fault: str, slow: SlowDisk) -> None:
+        self.has_hit_disks = True
         for node in slow.nodes:
             self._hosts[node].disk.delays_ns[fault] = int(slow.delay_ms * 1e6)
 

@@ -56,7 +56,7 @@ class Machines(Hosts):
     """Nodes that always answer, until `fate` or `end` say otherwise."""
 
     def __init__(self) -> None:
-        machines = Mock(LocalMachines, plan=plan(), unused_disks=[], memory=dict, containers=frozenset)
+        machines = Mock(LocalMachines, plan=plan(), unused_disks=[], idle_disks=[], memory=dict, containers=frozenset)
         machines.unseen_processor_ns.return_value = 0
         machines.take_events = list
         machines.configure_mock(name="machines", ended=self.ended, pause=self.pause, paused=lambda node: False)

@@ -1,0 +1,75 @@
+"""Some nodes may leave their disks unused, but not all nodes of a durable subject."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+import knhk
+from harness.backends.local.disks import disk_images
+from harness.explain.summary import hits_on_subject
+from tests.harness.aio.programs_here import a_program
+from tests.harness.namespaces.servers_here import needs_namespaces
+
+PROGRAM = """
+import os
+from one_copy import *
+
+class Subject(OneCopy):
+    async def serve(self, reader, writer):
+        if self.node.number == 0 and {writes}:
+            with suppress(OSError), open(self.node.data / "journal", "a") as file:
+                print(self.now, file=file, flush=True)
+                os.fsync(file)
+        await super().serve(reader, writer)
+
+async def start(node):
+    return await Subject.on(node)
+"""
+FAULTS = {
+    "power loss": {"fault": "kill", "disk": "lose-unsynced"},
+    "errors": {"fault": "disk", "error": "io"},
+    "slow": {"fault": "slow-disk", "delay_ms": 10},
+    "damage": {"fault": "kill", "disk": "bit-flip"},
+}
+
+
+def run(directory, fault, *, writes=True, nodes=(2,), backend="sim"):
+    shutil.copy(Path(__file__).with_name("one_copy.py"), directory)
+    subject = a_program(directory, PROGRAM.format(writes=writes), type="register", toml='data_files = ["journal"]')
+    campaign = knhk.campaign(
+        "x",
+        cluster={"nodes": 3},
+        load={"duration_s": 1},
+        workloads=[{"type": "register", "rate": 40, "objects": 1}],
+        faults=[FAULTS[fault] | {"nodes": list(nodes), "start_s": 0.3, "duration_s": 0.3}],
+    )
+    return knhk.run(campaign, seed=1, subject=subject, backend=backend, store=directory).verdict
+
+
+def exposure(verdict):
+    return next(result.validity for result in verdict.results if result.checker == "exposure")
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_fault_on_an_idle_disk_is_valid_and_has_no_effect(tmp_path, fault):
+    verdict = run(tmp_path, fault)
+    assert verdict.validity == "valid"
+    assert not any(hits_on_subject(verdict).values())
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_it_is_unknown_if_no_node_writes(tmp_path, fault):
+    assert exposure(run(tmp_path, fault, writes=False)) == "unknown"
+
+
+@pytest.mark.parametrize(("writes", "validity"), [("True", "valid"), ("self.now > 0.8", "unknown")])
+def test_a_fault_must_still_hit_each_disk_in_use(tmp_path, writes, validity):
+    assert exposure(run(tmp_path, "slow", writes=writes, nodes=(0, 2))) == validity
+
+
+@needs_namespaces
+@pytest.mark.skipif(not disk_images().ok, reason=disk_images().seen)
+@pytest.mark.parametrize(("writes", "validity"), [(True, "valid"), (False, "unknown")])
+def test_real_nodes_may_have_idle_disks(tmp_path, writes, validity):
+    assert exposure(run(tmp_path, "power loss", writes=writes, backend="local")) == validity
