@@ -78,6 +78,7 @@ accepted.
         started     {held}: the node's process has started. held is the number of commits that it had then, if known
         crashed, bad-exit   {error}: the process ended by itself; it did not end well when it was asked to. `hangs` is
                     true if the simulator ended a program that never waited, and `at_start` if it never became ready
+        stopped     {error}: the process ended by itself under a skew, which the plan allows. The harness restarts it
         start-failed   {starting_seed}: the simulated nodes did not start, although they do with that seed
         recover     {error}: the adapter's `recover` has returned, or has failed with this error
         backlog     {}: acknowledged writes were still arriving at the deadline, which begins again

@@ -35,6 +35,7 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.reach import Reach
 from checkers.evidence.serving import Serving, serving
 from checkers.evidence.spans import FOREVER, Condition, Span
+from checkers.evidence.stops import Stops
 from checkers.evidence.stuck import are_stuck
 from checkers.evidence.wipes import Wipes
 from checkers.history import (
@@ -169,10 +170,13 @@ class Evidence:
         permanent = {entry.id for entry in self.header.faults if entry.fault == "small-frames"}
         done: int | None = None
         end = 0
+        stops = Stops()
         for index, event in enumerate(self.events, FIRST_LINE):
             if type(event) is NodeEvent:
                 self._tell(index, event)
-                continue
+                if (kill := stops.as_fault(index, event)) is None:
+                    continue
+                event = kill
             if event.t > end:
                 end = event.t
             if type(event) is Invoke:

@@ -36,6 +36,7 @@ from checkers.checker import Checker, Count, Options
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Condition, Span
+from checkers.evidence.stops import is_stop
 from checkers.evidence.wipes import DAMAGES
 from checkers.exposure.crossing import Shown, crossings
 from checkers.exposure.situations import reached
@@ -144,7 +145,8 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
 def _faults_of(evidence: Evidence) -> list[_Fault]:
     silent = {event.node for event in evidence.told("traffic") if event.data.get("bytes") == 0}
     unused = {event.node for event in evidence.told("disk-unused")}
-    return [_Fault(entry, evidence, silent=silent, unused=unused) for entry in evidence.header.faults]
+    entries = [entry for entry in evidence.header.faults if not is_stop(entry)]
+    return [_Fault(entry, evidence, silent=silent, unused=unused) for entry in entries]
 
 
 def _load_during(fault: Span, evidence: Evidence) -> Doubt | None:

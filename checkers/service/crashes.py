@@ -3,6 +3,7 @@
     `node-crashed`  a node died, and no fault of the harness killed it. The backend reports it as the event "crashed",
                     with the last output of the process.  A node may refuse a restart until the adapter's `recover`.
                     A node may end while a fault excuses it (`checkers.evidence.excuses`).
+                    A stop under a skew is only a note, if the subject claims nothing about wrong clocks.
                     A simulated node that ends or never becomes ready at its first start has crashed, too, if the
                     nodes start with another seed (the event "start-failed").  No other checker judges such a run.
                     If a restart has lost files of the node (the event "files-lost"), the message names them.
@@ -28,11 +29,13 @@ import msgspec
 
 from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence, Told
+from checkers.evidence.stops import STOPPED
 from checkers.history import NodeEvent
 from checkers.service.causes import cause
 from checkers.service.restarts import Unexplained, restart_notes, unexplained_exits
 from checkers.traits import Traits
 from checkers.verdict import Anomaly, CheckResult, result
+from checkers.words import counted, nodes
 
 NAME = "crashes"
 ENDS = {"crashed": ("node-crashed", "crashed"), "bad-exit": ("bad-exit", "did not end well when it was asked to")}
@@ -73,9 +76,9 @@ def unhandled(events: Sequence[tuple[int, NodeEvent]]) -> list[Unhandled]:
         error = str(data.get("error"))
         new = Unhandled(cause(error), str(data.get("in")), error, list(map(str, data["traceback"])), fails, number)
         first = found.setdefault((new.cause, fails), msgspec.structs.replace(new, kind=event.name))
-        for nodes in (first.nodes, first.nodes_by_where.setdefault(new.where, [])):
-            if event.node not in nodes:
-                nodes.append(event.node)
+        for numbers in (first.nodes, first.nodes_by_where.setdefault(new.where, [])):
+            if event.node not in numbers:
+                numbers.append(event.node)
     return sorted(found.values(), key=lambda exception: not exception.is_anomaly)
 
 
@@ -87,10 +90,13 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     anomalies += map(_unexplained, unexplained_exits(evidence))
     anomalies += map(_storm, evidence.told(STORM))
     exceptions = (told for told in evidence.told(*PROGRAM_EVENTS) if told.number not in evidence.excused_ends)
-    raised = unhandled([(told.number, told.event) for told in exceptions])
+    stops = [*evidence.told(STOPPED)]
+    raised = unhandled([(told.number, told.event) for told in exceptions if not _is_exit_of(stops, told)])
     anomalies += [_failed_task(found) for found in raised if found.is_anomaly]
     notes = [f"exception in {found.where}: {found.error}" for found in raised if not found.is_anomaly]
     notes += restart_notes(evidence)
+    if stops:
+        notes.append(_stops_note(stops))
     for failure in evidence.told(START_FAILED):
         notes.append(f"the load never began; with seed {failure.data.get('starting_seed')}, all nodes start")
     if loss := next((loss for loss in losses if loss.data.get("disk_idle")), None):
@@ -98,6 +104,20 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     starts = len([*evidence.told("started")])
     unknown = [] if starts else ["no node was seen to start"]
     return result(NAME, anomalies, unknown=unknown, notes=notes, figures={"starts": starts})
+
+
+def _is_exit_of(stops: Sequence[Told], exception: Told) -> bool:
+    """A task that calls `sys.exit` also ends by an exception."""
+    is_exit = str(exception.data.get("error")).startswith("SystemExit")
+    return is_exit and any(stop.node == exception.node for stop in stops)
+
+
+def _stops_note(stops: Sequence[Told]) -> str:
+    stopped = nodes({stop.node for stop in stops})
+    return (
+        f"{stopped} stopped under a skew ({counted(len(stops), 'time')}), first by {stops[0].data.get('error')}; "
+        'with offers = ["clock"], that is a crash'
+    )
 
 
 def lost_files(loss: Told) -> str:

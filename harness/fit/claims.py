@@ -14,10 +14,12 @@ from checkers.history import CheckEntry
 from checkers.service import invariants
 from faults.descriptions import redescribed
 from faults.kinds import kind_of
+from faults.kinds.custom import Custom
 from faults.kinds.disk import Disk
 from faults.kinds.kill import POWER_LOSSES, Kill
 from faults.kinds.leave import Leave
 from faults.kinds.reactive import ReactiveSpec
+from faults.kinds.skew import Skew
 from faults.roles import loaded, size_of
 from harness.plan.campaign import Campaign
 from harness.plan.custom import workload_named, workload_of
@@ -168,6 +170,14 @@ def with_data_in_memory(plan: Plan, subject: Subject) -> Plan:
     types = [entry.workload or entry.type for entry in plan.objects] or subject.types
     owned = all(workload_named(name).owned for name in types)
     return replace(plan, kill_loses="node" if owned or subject.survives_wipes(types) else "cluster")
+
+
+def with_stops_under_skew(plan: Plan, subject: Subject) -> Plan:
+    """Let the nodes of an adapter stop under a skew, unless the subject's file claims that they cope with one."""
+    if not subject.kind.has_adapter or "clock" in subject.offers or "skew" in subject.tolerates:
+        return plan
+    may_skew = plan.is_open or any(isinstance(planned.fault, Skew | Custom) for planned in plan.faults)
+    return replace(plan, may_stop_under_skew=may_skew)
 
 
 def with_server_checks(plan: Plan) -> Plan:

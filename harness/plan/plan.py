@@ -235,6 +235,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """Whether a power loss leaves the disk as a kill does.  Connections and clocks still lose their power."""
     kill_loses: Literal["nothing", "node", "cluster"] = "nothing"
     """Whose data may be gone when a process ends: that of its node, or that of all nodes."""
+    may_stop_under_skew: bool = False
+    """Whether a node that ends under a skew is started again, and has not crashed (`harness.backends.skew_stops`)."""
     may_fill_machine: bool = False
     """Whether the load is meant to take all that real nodes can give.  A full machine then shows no node that spins."""
     work: WorkBudget | None = None

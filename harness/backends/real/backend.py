@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from checkers import client_errors
+from checkers.evidence.stops import STOPPED
 from faults.fault import Proof
 from faults.kinds.join import Join
 from faults.planned import At, PlannedFault, Trigger
@@ -92,6 +93,7 @@ class RealBackend:
         self._receiver: Receiver | None = None
         self._observer: NodeObserver | None = None
         self._crashed: set[int] = set()
+        self._restarting: set[int] = set()  # the nodes that have stopped under a skew
         self._broken_rules: dict[int, set[str]] = {}
         self._judges_ticks = "ticks" in subject.offers and any(check.name == "ticks" for check in plan.checks)
         self._looks = Looks(plan.cluster.nodes, get=self._get, tell=self._tell, breaks_contract=self._breaks_contract)
@@ -513,10 +515,22 @@ class RealBackend:
     def _look_for_crashes(self) -> None:
         self._take_events()
         for node in range(self._plan.cluster.nodes):
-            reason = self._machines.ended(node) if node not in self._crashed else None
-            if reason is not None and not self._faults.states.is_excused(node, reason):
+            if node in self._crashed or node in self._restarting:
+                continue
+            reason = self._machines.ended(node)
+            if reason is None or self._faults.states.is_excused(node, reason):
+                continue
+            if self._faults.states.skew_stops.may_stop(time.monotonic_ns()):
+                self._restarting.add(node)
+                self._tell(node, STOPPED, {"error": reason})
+                self._spawn(self._restart_stopped(node))
+            else:
                 self._crashed.add(node)
                 self._tell(node, "crashed", {"error": reason})
+
+    async def _restart_stopped(self, node: int) -> None:
+        await self._faults.states.restart_stopped(node)
+        self._restarting.remove(node)
 
     async def _reach(self, node: int, reached: str) -> None:
         """Start the faults whose trigger is the failpoint at which the node stands.  Then let the node continue.

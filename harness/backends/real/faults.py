@@ -44,7 +44,8 @@ class RealFaults:
         run: Run | None = None,
         handlers: Handlers = HANDLERS,
     ) -> None:
-        self.states = NodeStates(hosts, before_kill=before_kill, before_restart=before_restart)
+        plan = run.plan if run else None
+        self.states = NodeStates(hosts, before_kill=before_kill, before_restart=before_restart, plan=plan)
         means = Means(hosts, self.states, transport, Interference(self.states.stopped), run)
         self._handlers = {kind: handler(means) for kind, handler in handlers.items()}
         self._broke = broke

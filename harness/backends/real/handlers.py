@@ -236,6 +236,7 @@ class OnSkews(Handler):
 
     async def inject(self, name: str, fault: Skew) -> Proof:
         offset = int(fault.offset_ms * 1e6)
+        self.states.skew_stops.begin(name)
         await self.states.each(fault.nodes, partial(self.states.turn, name, offset))
         if fault.mode == "strobe":
             self._flips[name] = {node: int(bool(self.states.clocks.shown(name, node))) for node in fault.nodes}
@@ -274,17 +275,19 @@ class OnSkews(Handler):
             shown = self.states.clocks.shown(name, node)
             if shown is None and fault.mode == "step":  # a step stays, and is observed when the node continues
                 shown = self.states.held(node)
-            seen.append(bool(shown or counts.get(node)))
+            seen.append(bool(shown or counts.get(node) or self.states.skew_stops.has_stopped(name, node)))
             if fault.mode != "step":
                 await self.states.turn(name, 0, node)
 
         await self.states.undo_each(fault.nodes, end)
+        self.states.skew_stops.end(name, fault, time.monotonic_ns())
         flips = min(counts.values(), default=0)
         return {**seen_on(fault.nodes, sum(seen)), "bites": flips or sum(seen), "flips": flips}
 
     async def take_back(self, name: str, fault: Skew) -> None:
         turned = [node for node in fault.nodes if self.states.clocks.turned_by(name, node)]
         await self.states.undo_each(turned, partial(self.states.turn, name, 0))
+        self.states.skew_stops.end(name, fault, time.monotonic_ns())
 
 
 class OnLies(Handler):

@@ -12,12 +12,15 @@ import asyncio
 import re
 import time
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.clocks import Clocks
 from harness.backends.real.configuration import CLOCK
 from harness.backends.real.hosts import Hosts
+from harness.backends.skew_stops import RESTART_NS, SkewStops
+from harness.plan.plan import Plan
 from harness.support.errors import HostError
 
 ENDED_SECONDS = 1.0
@@ -26,6 +29,9 @@ PAUSED_ASK_SECONDS = 0.2
 """A node that answers within this time is not paused."""
 BUG = re.compile(r"(ended \()?exit 70\b")
 """How `Machines.ended` begins for a node that reports a bug of its own."""
+
+STOP_UNDER_SKEW = "(stop under a skew)"
+"""Stands in for the id of a fault while it holds such a node dead."""
 
 OnNode = Callable[[int], Awaitable[object]]
 
@@ -45,10 +51,16 @@ class NodeStates:
     """
 
     def __init__(
-        self, hosts: Hosts, *, before_kill: Callable[[int], Any], before_restart: Callable[[int], None]
+        self,
+        hosts: Hosts,
+        *,
+        before_kill: Callable[[int], Any],
+        before_restart: Callable[[int], None],
+        plan: Plan | None = None,
     ) -> None:
         self._hosts, self._machines = hosts, hosts.machines
         self.clocks = Clocks(hosts.control)
+        self.skew_stops = SkewStops(plan)
         self._before_kill = before_kill
         self._before_restart = before_restart
         self._held: dict[int, set[str]] = {}  # node -> the faults that hold it dead or paused
@@ -98,6 +110,15 @@ class NodeStates:
         await self._machines.kill(node, wipe=False)
         self.hold_absent(fault, node)
         await self._before_kill(node)
+
+    async def restart_stopped(self, node: int) -> None:
+        """Start a node again that has stopped under a skew."""
+        self.skew_stops.note_stop(node)
+        await self.each([node], partial(self.hold_ended, STOP_UNDER_SKEW))
+        await asyncio.sleep(RESTART_NS / 1e9)
+        for fault, step in self.skew_stops.take_steps(time.monotonic_ns()).items():
+            await self.undo_each(step.nodes, partial(self.turn, fault, 0))
+        await self.undo_each([node], partial(self.let_go, STOP_UNDER_SKEW))
 
     async def _hold_if_ended(self, fault: str, node: int) -> None:
         reason = await asyncio.to_thread(self._machines.ended, node) if self.failing_disks.get(node) else None
@@ -160,6 +181,7 @@ class NodeStates:
         held = self.held(node)
         self._held.setdefault(node, set()).add(fault)
         if not held:
+            self.skew_stops.pause(node, time.monotonic_ns())
             await self._machines.pause(node)
 
     async def stands_still(self, node: int) -> bool:
@@ -212,6 +234,7 @@ class NodeStates:
         held.discard(fault)
         if held:
             return
+        self.skew_stops.resume(node, time.monotonic_ns())
         try:
             if await asyncio.to_thread(self._machines.ended, node) is not None:
                 return
@@ -219,16 +242,23 @@ class NodeStates:
             await (self._restart(node) if restarts else self._resume(node))
         finally:
             self._dead.discard(node)
-        if restarts and (skews := await self.clocks.observe(node)):
+        if restarts and (skews := await self._unseen_skews(node)):
             self._lost[fault] = (
                 f"node {node} restarted, and its clock did not show {', '.join(skews)}: "
                 f"a node must read {CLOCK} at its start (docs/node-contract.md), and a server must obey its skew"
             )
         await self.clocks.send(node)
-        if not restarts and (skews := await self.clocks.observe(node)):
+        if not restarts and (skews := await self._unseen_skews(node)):
             self._lost[fault] = f"node {node} continued, and its clock did not show {', '.join(skews)}"
         if restarts and self.failing_disks.get(node):
             await self._machines.fail_writes(node, failing=True)
+
+    async def _unseen_skews(self, node: int) -> list[str]:
+        """Return the skews that the node's clock does not show.  A node that has rightly stopped has no clock."""
+        skews = await self.clocks.observe(node)
+        if skews and self.skew_stops.may_stop(time.monotonic_ns()) and await self._has_ended(node):
+            return []
+        return skews
 
     async def _resume(self, node: int) -> None:
         await self.clocks.preset(node)

@@ -7,9 +7,11 @@ skews in force.  So the end of one fault never undoes another.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from functools import partial
 from typing import Any, NamedTuple
 
 from checkers.evidence.excuses import EXCUSED
+from checkers.evidence.stops import STOPPED
 from faults.byzantine import STRATEGIES, Liar
 from faults.fault import Proof
 from faults.kinds.byzantine import Byzantine
@@ -43,6 +45,7 @@ from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.network import Edge, SimulatedNetwork
 from harness.backends.simulator.strangers import Strangers
 from harness.backends.simulator.twins import SimulatedTwins
+from harness.backends.skew_stops import RESTART_NS, SkewStops
 from harness.plan.plan import Plan
 
 STROBE_FLIPS_MAX = 100_000
@@ -88,6 +91,8 @@ class SimulatedFaults(Lifecycle):
         self._remarks: dict[str, Proof] = {}
         self._flips: dict[str, int] = {}
         self._unskewed: dict[str, tuple[Skew, set[int]]] = {}  # fault -> its nodes that have not yet run under it
+        self._skew_stops = SkewStops(plan)
+        self._stopped: set[int] = set()  # the nodes that have stopped under a skew, and wait for their restart
         self._lags: dict[str, LagWatch] = {}
         self._injected_at = -1
         self.lost_power: set[int] = set()
@@ -149,11 +154,15 @@ class SimulatedFaults(Lifecycle):
         for node in pause.nodes:
             self._holders.setdefault(node, set()).add(fault)
             self._hosts[node].pause()
+            self._skew_stops.pause(node, self._loop.now)
 
     def resume(self, fault: str, pause: Pause) -> Proof:
         before = self._counted.pop(fault)
         deferred = sum(self._hosts[node].deferred - count for node, count in before.items())
         late_restarts = sum(self._hosts[node].killed and self._holders[node] == {fault} for node in pause.nodes)
+        for node in pause.nodes:
+            if self._holders[node] == {fault}:
+                self._skew_stops.resume(node, self._loop.now)
         self._release(fault, pause.nodes)
         return {"bites": deferred + late_restarts, "deferred": deferred}
 
@@ -162,7 +171,7 @@ class SimulatedFaults(Lifecycle):
         return IN_NODE if self._hosts[pause.node].has_clients else {}
 
     def kill(self, fault: str, kill: Kill) -> None:
-        alive = [node for node in kill.nodes if self._hosts[node].node is not None]
+        alive = [node for node in kill.nodes if self._hosts[node].node is not None or node in self._stopped]
         self.has_hit_disks |= kill.disk in (*POWER_LOSSES, *DAMAGES)
         spared = kill.disk in POWER_LOSSES and self._plan.spares_disks
         if kill.disk in POWER_LOSSES and not spared:
@@ -227,7 +236,26 @@ class SimulatedFaults(Lifecycle):
     def skew(self, fault: str, skew: Skew) -> None:
         self._flips[fault] = 0
         self._unskewed[fault] = (skew, set(skew.nodes))
+        self._skew_stops.begin(fault)
+        for host in self._hosts:
+            host.stops_under_skew = partial(self._stops_under_skew, host)
         self._turn(fault, skew)
+
+    def _stops_under_skew(self, host: Host, why: str) -> bool:
+        if not self._skew_stops.may_stop(self._loop.now):
+            return False
+        host.kill("keep")
+        host.tell(STOPPED, {"error": why})
+        self._stopped.add(host.number)
+        self._loop.at(self._loop.now + RESTART_NS, self._restart_stopped, host.number)
+        return True
+
+    def _restart_stopped(self, node: int) -> None:
+        self._stopped.discard(node)
+        for fault, step in self._skew_stops.take_steps(self._loop.now).items():
+            for skewed in step.nodes:
+                self._hosts[skewed].set_wall_offset(fault, 0)
+        self._restart(node)
 
     def _observe_clocks(self) -> None:
         """Note the nodes that run with a wrong clock.  A step stays, so it also counts for a dead or paused node."""
@@ -253,6 +281,7 @@ class SimulatedFaults(Lifecycle):
 
     def unskew(self, fault: str, skew: Skew) -> Proof:
         flips = self._flips.pop(fault)
+        self._skew_stops.end(fault, skew, self._loop.now)
         seen = len(skew.nodes) - len(self._unskewed.pop(fault)[1])
         if skew.mode != "step":
             for node in skew.nodes:

@@ -112,6 +112,8 @@ class Host:
         self.lost_disk = False  # whether its disk was ever wiped or restored
         self.joined: tuple[int, ...] = ()  # the members when it was last added to them
         self.on_disk_exit: Callable[[], None] = lambda: None
+        self.stops_under_skew: Callable[[str], bool] = lambda why: False
+        """Is called when a program ends by itself.  If a skew excuses that, it kills the node and returns True."""
         self._failed: list[int] = []  # tokens of failed writes that the node does not know of yet
         self._make_node = make_node
         self._another: Callable[..., Host] = partial(type(self), number, make_node)

@@ -40,11 +40,11 @@ def tiny_subject(directory, way, **keys):
     return file
 
 
-def run_tiny(directory, way, *faults, **keys):
+def run_tiny(directory, way, *faults, seed=1, **keys):
     campaign = directory / "campaign.toml"
     campaign.write_text(f"{CAMPAIGN}faults = [{', '.join(faults)}]")
     subject = tiny_subject(directory, way, **keys)
-    return knhk.run(campaign, seed=1, backend="sim", subject=subject, store=directory / "store")
+    return knhk.run(campaign, seed=seed, backend="sim", subject=subject, store=directory / "store")
 
 
 def anomalies_of(run):
@@ -103,6 +103,16 @@ def test_a_late_server_that_is_in_a_sync_waits_for_the_disk(tmp_path):
 def test_a_server_that_ends_at_its_start_is_bad_input_with_its_last_words(tmp_path):
     with pytest.raises(BadInput, match="does not start: exit code 1: the port is on fire"):
         run_tiny(tmp_path, "ends")
+
+
+def test_a_server_that_ends_at_its_start_for_some_seeds_has_crashed(tmp_path):
+    assert any(anomalies_of(run_tiny(tmp_path, "sometimes-ends", seed=seed)) == {"node-crashed"} for seed in range(8))
+
+
+@pytest.mark.parametrize(("offers", "validity"), [([], "valid"), (["clock"], "invalid")])
+def test_a_server_may_stop_under_a_skew_unless_it_offers_clock(tmp_path, offers, validity):
+    skew = '{ fault = "skew", nodes = [0], offset_ms = 5000, mode = "step", start_s = 0.2, duration_s = 0.2 }'
+    assert run_tiny(tmp_path, "watches-clock", skew, offers=offers).verdict.validity == validity
 
 
 def test_a_fault_that_is_missing_here_is_refused_with_the_reason(tmp_path):

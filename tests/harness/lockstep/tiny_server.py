@@ -1,7 +1,7 @@
 """A replicated set.  Clients speak lines over TCP, and nodes repeat all their elements to each other over UDP.
 
 It runs as `tiny_server.py WAY PEER...`.  The way "unsynced" never syncs its journal, and "alone" tells no peer.
-"syncs-again" repeats a sync that has failed, and believes its success.
+"syncs-again" repeats a sync that has failed, and believes its success.  "watches-clock" ends when its clock jumps.
 """
 
 import json
@@ -59,9 +59,18 @@ def hear():
                 add(element)
 
 
+def watch_clock():
+    offset = time.time() - time.monotonic()
+    while abs(time.time() - time.monotonic() - offset) < 1:
+        time.sleep(0.05)
+    os._exit(9)
+
+
 while way == "only-syncs":
     sync()
-if way == "ends":
+if way == "watches-clock":
+    threading.Thread(target=watch_clock).start()
+if way == "ends" or (way == "sometimes-ends" and os.urandom(1)[0] < 64):
     sys.exit("the port is on fire")
 seen = {"name": socket.gethostname(), "user": os.getuid(), "stat": Path("/proc/self/stat").read_text()}
 print(json.dumps(seen), flush=True)

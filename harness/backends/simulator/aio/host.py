@@ -184,6 +184,8 @@ class AsyncioHost(Host):
             self.kill("keep")
             self.on_disk_exit()
             return
+        if self.stops_under_skew(why):
+            return
         try:
             raise NodeFailed(why)  # the base class reads the traceback
         except NodeFailed as error:

@@ -189,7 +189,7 @@ class ServerHost(LockstepHost):
         if self.disk.errors:  # a supervisor restarts a server that its disk has ended
             self.kill("keep")
             self.on_disk_exit()
-        else:
+        elif not self.stops_under_skew(why):
             super().crashed(why)
 
     def deliver(self, sender: bytes, frame: bytes) -> None:
