@@ -42,6 +42,7 @@ from harness.fit.claims import (
     with_server_checks,
     with_spared_disks,
     with_stale_reads,
+    with_stops_under_skew,
 )
 from harness.fit.commands import with_command_load
 from harness.fit.crash_points import with_fitted_crash_points
@@ -152,6 +153,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     plan = with_last_writes(plan, subject)
     plan = with_durable_keys(plan, subject)
     plan = with_claims(plan, subject)
+    plan = with_stops_under_skew(plan, subject)
     if subject.kind.has_adapter:
         plan = with_server_checks(plan)
     if subject.kind.unmodified:
