@@ -10,7 +10,7 @@ This checker is never invalid.  It is unknown if one of these is true:
     - A required fault of links had no effect, and each link has a node that sent no packet in the whole run.
     - A required power loss hit only disks to which the subject never wrote after its set-up (`disk-unused`).
       But if another node has written, a power loss, a failing or slow disk and damage to files may all hit idle disks
-      (`disk-idle`).  That is only a note, and counts as no effect.
+      (`disk-idle`), and a fault may wait for a write to one.  That is only a note, and counts as no effect.
     - A node ran without a fault that was in force, required or not. The evidence `fault_lost` says how.
     - A Byzantine node could reach no correct node while its required fault lasted (`evidence.reach`).
     - Under required twins, an instance got no write.
@@ -257,8 +257,9 @@ class _Fault:
         damages = any(event.evidence.get("disk") in DAMAGES for event in self._events)
         aims_at_disks = lost_power or damages or entry.fault in ("disk", "slow-disk")
         idle_disks = {event.node for event in evidence.told("disk-idle")}
-        self.idle_disks = idle_disks.intersection(entry.nodes if aims_at_disks else ())
-        """Those of its nodes that leave their disks unused, while other nodes write."""
+        own_disks = entry.nodes if aims_at_disks else ()
+        self.idle_disks = idle_disks.intersection(own_disks if self._events else _awaited_writers(entry, evidence))
+        """The nodes whose disks it aims at or waits for, and that leave them unused while other nodes write."""
         self._lost_power = lost_power
         self.impossible = self._stages["lifted"].evidence.get("skipped") if "lifted" in self._stages else None
         """Why the backend could not carry out the fault, as it found only during the run."""
@@ -303,13 +304,15 @@ class _Fault:
 
     @property
     def missed_only_idle_disks(self) -> bool:
-        """Whether the fault was in force and was lifted, and has had its effect on each of its disks that is in use."""
+        """Whether idle disks are the only reason why the fault did not have its full effect."""
         if not self.idle_disks:
             return False
+        if not self._events:  # it has waited for a write to such a disk
+            return True
         in_use = len(self.entry.nodes) - len(self.idle_disks)
         if self._lost_power:  # it must still have ended each of its nodes
             return not in_use and not self.short and self.problem() == self.missed
-        bit = max(int(event.evidence.get("bit", 0)) for event in self._events) if self._events else 0
+        bit = max(int(event.evidence.get("bit", 0)) for event in self._events)
         return bit >= in_use and self.problem() in (self.short or NO_EFFECT, NO_EFFECT)
 
     @property
@@ -352,6 +355,12 @@ class _Fault:
                 windows.append(Span(since, event.t))
                 since = None
         return windows
+
+
+def _awaited_writers(entry: FaultEntry, evidence: Evidence) -> list[int]:
+    """Return the node after whose write to its disk the fault begins, if the plan gives it such a trigger."""
+    starts = (fault["start"] for fault in evidence.header.plan.get("faults", ()) if fault.get("id") == entry.id)
+    return [start["node"] for start in starts if start.get("after") == "persist"]
 
 
 def _nodes(nodes: set[int]) -> str:

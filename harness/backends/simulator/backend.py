@@ -317,7 +317,8 @@ class SimulatorBackend:
             host.tell("traffic", {"bytes": self._traffic[host.number]})
             if self._plan.machines.must_write and host.number in self.faults.lost_power and not host.disk.written():
                 host.tell(UNUSED, {})
-        if self.faults.has_hit_disks:
+        triggers = [fault.start for fault in self._plan.faults if isinstance(fault.start, Trigger)]
+        if self.faults.has_hit_disks or any(trigger.after == "persist" for trigger in triggers):
             for node in idle_disks({host.number: host.disk.written() for host in self.hosts}):
                 self.hosts[node].tell(IDLE, {})
         if self.invariants is not None and not self.ended:

@@ -31,18 +31,20 @@ FAULTS = {
     "errors": {"fault": "disk", "error": "io"},
     "slow": {"fault": "slow-disk", "delay_ms": 10},
     "damage": {"fault": "kill", "disk": "bit-flip"},
+    "after a write": {"fault": "kill", "after": {"node": 2, "after": "persist", "count": 1}},
 }
 
 
 def run(directory, fault, *, writes=True, nodes=(2,), backend="sim"):
     shutil.copy(Path(__file__).with_name("one_copy.py"), directory)
     subject = a_program(directory, PROGRAM.format(writes=writes), type="register", toml='data_files = ["journal"]')
+    start = {} if "after" in FAULTS[fault] else {"start_s": 0.3}
     campaign = knhk.campaign(
         "x",
         cluster={"nodes": 3},
         load={"duration_s": 1},
         workloads=[{"type": "register", "rate": 40, "objects": 1}],
-        faults=[FAULTS[fault] | {"nodes": list(nodes), "start_s": 0.3, "duration_s": 0.3}],
+        faults=[FAULTS[fault] | {"nodes": list(nodes), "duration_s": 0.3, **start}],
     )
     return knhk.run(campaign, seed=1, subject=subject, backend=backend, store=directory).verdict
 
