@@ -23,6 +23,7 @@ from harness.plan.bundled import bundled
 from tests.skips import fail_if_unexpected
 from tests.timing import Timing
 from tests.waiting import PATIENCE_S
+from tests.without_shrinking import SEARCH
 
 # A job that a script has in the background ignores SIGINT, and so would every harness that a test starts.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -107,6 +108,12 @@ def _patient_start(request: pytest.FixtureRequest) -> None:
     if request.node.get_closest_marker("containers"):
         monkeypatch = request.getfixturevalue("monkeypatch")
         monkeypatch.setattr("harness.backends.real.readiness.READY_SECONDS", PATIENCE_S)
+
+
+@pytest.fixture
+def without_shrinking(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Commands in this process keep a failed run, but do not search for its smallest schedule."""
+    monkeypatch.setattr(SEARCH, lambda *_: None)
 
 
 @pytest.fixture(scope="session")

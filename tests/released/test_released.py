@@ -4,7 +4,6 @@ import json
 import re
 import subprocess
 import sys
-import tarfile
 from importlib import import_module
 from pathlib import Path
 
@@ -18,15 +17,26 @@ from harness.report.write import write_report
 from harness.subject import read_subject
 from knhk_moved import MODULES
 from tests.node_process import ROOT, Node
+from tests.released.stored_files import (
+    FIRST,
+    HERE,
+    SECOND,
+    THIRD,
+    V0_3,
+    V0_4,
+    V0_5,
+    harness_without_shrinking,
+    program,
+    unpack,
+)
 from tests.released.surface import by_place, calls, commands, imports, module_paths, tables
 from tests.test_repository import plant
 
-HERE = Path(__file__).parent
-FIRST, SECOND, THIRD = "678abb5", "5ee419d", "3c86468"
 RELEASES = sorted(surface.parent.name for surface in HERE.glob("*/surface.txt"))
 OPTIONAL_LIBRARIES = ("fastapi",)  # only a benchmark needs it
 ADDRESS = r"(?<=127\.0\.0\.1:)\d+"
-each_release_with_files = pytest.mark.parametrize("release", [FIRST, SECOND, THIRD])
+SHORT_CUT_HASHES = {V0_3: "af6af8974e60", V0_4: "af6af8974e60", V0_5: "7bec0da46423"}
+each_release_with_files = pytest.mark.parametrize("release", [FIRST, SECOND, THIRD, V0_3, V0_4, V0_5])
 
 
 def pinned(release):
@@ -36,17 +46,9 @@ def pinned(release):
 
 @pytest.fixture
 def files(release, tmp_path, monkeypatch):
-    with tarfile.open(HERE / release / "files.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)
-        archive.extractall(tmp_path)
+    unpack(release, tmp_path)
     monkeypatch.chdir(tmp_path)
     return tmp_path
-
-
-def program(folder, *command):
-    """Each has its own process, because the programs have modules with the same names."""
-    done = subprocess.run([sys.executable, "-m", *command], cwd=folder, capture_output=True, text=True, timeout=300)
-    return done.returncode, done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -85,7 +87,7 @@ def test_a_module_that_has_moved_without_its_line_is_found(monkeypatch):
     old = "harness.backends.simulator.aio.channel"
     monkeypatch.delitem(MODULES, old)
     monkeypatch.delitem(sys.modules, old, raising=False)
-    assert list(lost_imports("249b50c")) == [(old, None)]
+    assert list(lost_imports(V0_3)) == [(old, None)]
 
 
 def test_a_release_pins_the_path_of_each_module(tmp_path):
@@ -119,13 +121,22 @@ def test_pytest_takes_a_path_without_the_topic():
 
 
 @each_release_with_files
-def test_stored_runs_keep_their_verdicts(files, capsys):
+@pytest.mark.usefixtures("without_shrinking")
+def test_stored_runs_keep_their_verdicts(files, release, capsys):
     (simulated,), (local,) = files.glob("store/short-cut/*-0"), files.glob("store/short-cut/*-1")
     assert main(["check", str(simulated)]) == main(["check", str(local)]) == main(["replay", str(simulated)]) == 0
+    assert f"trace hash: {SHORT_CUT_HASHES.get(release, '')}" in capsys.readouterr().out
     for plan in list(files.glob("store/too-strict/*-0/**/plan.json")):
         for command in ("check", "replay"):
             assert main([command, str(plan.parent)]) == 1
             assert "over-budget" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("backend", ["local"])
+@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5])
+def test_a_run_on_processes_replays_on_processes(files, backend):
+    (run,) = files.glob("store/short-cut/*-1")
+    assert main(["replay", str(run), "--backend", backend]) == 0
 
 
 @pytest.mark.parametrize(("release", "runs", "lines"), [(FIRST, 3, [97, 109, 125]), (SECOND, 6, [151, 163, 171])])
@@ -147,10 +158,12 @@ def test_the_report_of_a_night_is_replaced(files):
 
 
 @each_release_with_files
-def test_campaigns_and_subjects_are_accepted(files):
+@pytest.mark.usefixtures("without_shrinking")
+def test_campaigns_and_subjects_are_accepted(files, release):
     assert main(["run", "campaigns/short-cut.toml"]) == 0
     assert main(["run", "campaigns/too-strict.toml"]) == 1
-    assert "naive-gset" in [read_subject(path).name for path in files.glob("*/*/subject.toml")]
+    if release in (FIRST, SECOND, THIRD):
+        assert "naive-gset" in [read_subject(path).name for path in files.glob("*/*/subject.toml")]
 
 
 @pytest.mark.parametrize("release", [FIRST])
@@ -198,7 +211,7 @@ def test_a_killed_node_has_its_data(files, folder, root):
 def test_a_stored_plan_replays_with_its_verdict_and_trace_hash(files, folder, run, anomaly, trace_hash):
     (path,) = (files / folder).glob(run)
     for command in ("check", "replay"):
-        code, output = program(files / folder, "harness", command, str(path))
+        code, output = harness_without_shrinking(files / folder, command, str(path))
         assert code == bool(anomaly) and anomaly in output, output
     assert f"trace hash: {trace_hash}" in output
 

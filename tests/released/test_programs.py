@@ -1,0 +1,165 @@
+"""The users' projects of 0.3.0, 0.4.0 and 0.5.0 still give their results, in another folder than they were made in."""
+
+import json
+import os
+import socket
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness.backends.docker.engine import problem_here
+from harness.cli import main
+from harness.report.write import write_report
+from tests.compose.test_compose import needs_compose
+from tests.harness.disks.nodes import needs_servers
+from tests.harness.lockstep.odd_subject import needs_virtual_time
+from tests.released.stored_files import V0_3, V0_4, V0_5, harness_without_shrinking, program, unpack
+
+MADE_IN = Path("/srv/project")
+BASE_IMAGE = os.environ.get("BASE_IMAGE") or "knhk-base"  # as for `make images`
+NOTES_PORTS = (17301, 17302, 17303)
+NOTES_OUTPUT = [
+    "id: dae5d5b0be63",
+    'alone: [["blue"], 3, {"ada:lwwregister": "away"}, [17]]',
+    'new node: [["blue"], 3, {"ada:lwwregister": "away"}, [17, 18]]',
+    "quorum read: [17, 18]",
+]
+CAUSAL_BUG = "transactions/writes-follow-reads"
+LOST_WRITE = "durability/lost-write"
+STALE_READ = "linearizable/not-linearizable"
+
+pytestmark = pytest.mark.skipif(MADE_IN.exists(), reason=f"{MADE_IN} exists, and a replay prefers that stored path")
+
+
+@pytest.fixture
+def project(release, folder, tmp_path, monkeypatch):
+    unpack(release, tmp_path)
+    monkeypatch.chdir(tmp_path / "programs" / folder)
+    return Path.cwd()
+
+
+def on_python_3_11(trace_hash):
+    """The trace of this program depends on the version of Python.  With another version, only its verdict counts."""
+    return trace_hash if sys.version_info[:2] == (3, 11) else None
+
+
+def judged(project, *command):
+    """Run a command of the harness.  Return its exit code, and its record of the run."""
+    code, output = harness_without_shrinking(project, *command, "--json")
+    records = [line for line in output.splitlines() if line.startswith("{")]
+    assert records, output
+    return code, json.loads(records[0])
+
+
+def case(release, folder, command, anomaly=None, trace_hash=None, *, marks=()):
+    return pytest.param(release, folder, command, anomaly, trace_hash, marks=marks, id=f"{release} {folder} {command}")
+
+
+@pytest.mark.parametrize(
+    ("release", "folder", "command", "anomaly", "trace_hash"),
+    [
+        case(V0_3, "raft", "replay store/swarm-consensus/latest", None, "0fc603d93164"),
+        case(V0_3, "raft", "replay store-log/swarm-consensus/latest", None, "54a1c431b097"),
+        case(V0_3, "queue", "replay store/swarm-consensus/latest/smallest", "queue/lost", "45c29f5a677b"),
+        case(V0_3, "threads", "replay store/cut/latest", None, on_python_3_11("02cf6ac24072")),
+        case(V0_4, "maelstrom", "replay store-correct/cut/latest", marks=needs_virtual_time),
+        case(V0_4, "maelstrom", "replay store/cut/latest", LOST_WRITE, marks=needs_virtual_time),
+        case(V0_4, "maelstrom", "replay store/cut/latest/smallest", LOST_WRITE, marks=needs_virtual_time),
+        case(V0_4, "causal", "replay store/bridge/latest", None, "dfffca5957c7"),
+        case(V0_4, "causal", "replay store-bug/bridge/latest", CAUSAL_BUG, "55b55f6b2ecb"),
+        case(V0_4, "causal", "replay store-bug/bridge/latest/smallest", CAUSAL_BUG),
+        case(V0_4, "server", "replay store/power/latest", marks=needs_servers),
+        case(V0_4, "compose", "check store/restart/latest"),
+        case(V0_5, "ambush", "replay store/ambush/latest", STALE_READ, "7525559ce504"),
+        case(V0_5, "ambush", "replay store/ambush/latest/smallest", STALE_READ),
+        case(V0_5, "files", "replay store/crashes/latest", None, on_python_3_11("f92c27e8718d")),
+        case(V0_5, "files", "check store-bug/crashes/latest", LOST_WRITE),
+        case(V0_5, "files", "replay store-bug/crashes/latest/smallest", LOST_WRITE),
+        case(V0_5, "files", "replay store/upkeep/latest", None, on_python_3_11("cba14c5fca81")),
+        case(V0_5, "large", "check store/slow/latest"),
+        case(V0_5, "large", "replay store/slow/latest", None, on_python_3_11("ef1923fcc68b")),
+        case(V0_5, "maelstrom", "replay store/maelstrom-test/latest", marks=needs_virtual_time),
+        case(V0_5, "maelstrom", "run maelstrom-test", marks=needs_virtual_time),
+    ],
+)
+def test_a_run_keeps_its_verdict_and_trace_hash(project, command, anomaly, trace_hash):
+    code, record = judged(project, *command.split())
+    if anomaly is None:
+        assert code == 0, record
+    else:
+        assert code == 1 and anomaly in record["anomalies"], record
+    if trace_hash is not None:
+        assert record["trace_hash"].startswith(trace_hash)
+
+
+@needs_compose
+@pytest.mark.containers(problem=problem_here((BASE_IMAGE,)))
+@pytest.mark.parametrize(("release", "folder"), [(V0_4, "compose")])
+def test_the_run_of_a_compose_project_replays_in_containers(project, monkeypatch):
+    monkeypatch.setenv("BASE", BASE_IMAGE)
+    code, output = program(project, "harness", "replay", "store/restart/latest")
+    assert code == 0, output
+
+
+@pytest.mark.parametrize(("release", "folder"), [(V0_4, "compose")])
+def test_the_report_of_a_compose_project_names_its_services(project):
+    pages = write_report(project / "store").parent.glob("*.html")
+    assert any("store2" in page.read_text() for page in pages)
+
+
+@pytest.mark.parametrize(
+    ("release", "folder", "command", "exit_code"),
+    [
+        (V0_3, "queue", "report store", 0),
+        (V0_4, "causal", "check smallest.edn --model rw-register --consistency-models causal", 1),
+        (V0_4, "causal", "check smallest.edn --model rw-register --consistency-models read-atomic", 0),
+        (V0_4, "night", "report store/nights/latest", 0),
+        (V0_5, "night", "report store/nights/latest", 0),
+    ],
+)
+def test_stored_files_are_read(project, command, exit_code):
+    assert main(command.split()) == exit_code
+
+
+@pytest.mark.parametrize(
+    ("release", "folder", "command", "exit_code", "expected"),
+    [
+        (V0_3, "transactions", "pytest", 0, "2 passed"),
+        (V0_3, "roles", "harness list --subject subject.toml", 0, "redis-lock"),
+        (V0_4, "night", "pytest corpus", 1, "writes-follow-reads"),
+        (V0_5, "night", "pytest corpus", 1, "lost-write"),
+    ],
+)
+def test_tests_and_subjects_give_their_results(project, command, exit_code, expected):
+    code, output = program(project, *command.split())
+    assert code == exit_code and expected in output, output
+
+
+@pytest.mark.parametrize(("release", "folder", "campaign"), [(V0_4, "night", "bridge"), (V0_5, "night", "crashes")])
+def test_the_next_nightly_run_knows_the_stored_failure(project, campaign):
+    """A failure is new if no earlier line of nights.jsonl has its fingerprint."""
+    code, output = program(project, "harness", "nightly", "--for", "4s", "--backend", "sim")
+    assert code == 1, output
+    stored, latest = map(json.loads, (project / "store/nights/nights.jsonl").read_text().splitlines())
+    (known,) = (failure for failure, place in stored["seen_in"].items() if place == [campaign, "sim"])
+    assert known in latest["failures"]
+
+
+def is_free(port):
+    with socket.socket(type=socket.SOCK_DGRAM) as probe:
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    return True
+
+
+@pytest.mark.real_nodes
+@pytest.mark.parametrize(("release", "folder"), [(V0_5, "mesh")])
+def test_a_program_that_embeds_the_mesh_has_its_data(project):
+    """The ports are fixed, because the nodes have stored each other's addresses."""
+    if not all(map(is_free, NOTES_PORTS)):
+        pytest.skip(f"another program uses one of the ports {NOTES_PORTS}")
+    code, output = program(project, "notes")
+    assert code == 0 and output.splitlines()[: len(NOTES_OUTPUT)] == NOTES_OUTPUT, output
