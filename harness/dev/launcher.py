@@ -1,10 +1,14 @@
-"""Runs a user's command in a new process, with a bug planted in the mesh by `launch.py` beside the bugs."""
+"""Runs a user's command in a new process, with a bug planted in the mesh by `launch.py` beside the bugs.
+
+The process is a fork of a server that has imported the harness (fork_server.py).  Each job has one such server.
+"""
 
 from __future__ import annotations
 
 import os
 import subprocess
 import sys
+import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -15,6 +19,7 @@ import msgspec
 
 from checkers.words import clip
 from harness.backends.local.processes import OWNER, owner_mark
+from harness.dev import fork_server
 from harness.support.places import ROOT
 from harness.support.progress import progress
 
@@ -22,7 +27,8 @@ T = TypeVar("T")
 R = TypeVar("R")
 LAUNCHER = "launch.py"
 TIMEOUT_S = 1800
-ENDING_S = 10
+ENDING_S = 2 * fork_server.ENDING_S
+"""A server has this long to end, including the time that it gives its child."""
 PROCESSES = Path("/proc/self")
 _WIDE = "1000"
 """Columns of pytest's output.  The summary then shows the full reason why a test failed."""
@@ -33,37 +39,84 @@ def marks() -> dict[str, str]:
     return {OWNER: owner_mark()} if PROCESSES.exists() else {}
 
 
+class _Server:
+    """The harness's side of one fork server."""
+
+    def __init__(self, script: Path) -> None:
+        self._script = script
+        self._process = subprocess.Popen(
+            [sys.executable, "-m", fork_server.__name__, str(script)],
+            cwd=ROOT,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            env={**os.environ, "COLUMNS": _WIDE, **marks()},
+        )
+
+    @property
+    def is_open(self) -> bool:
+        return self._process.returncode is None
+
+    def run(self, request: fork_server.Request) -> subprocess.CompletedProcess[str]:
+        """If the server has ended, return its own exit code and errors.  Raises TimeoutExpired."""
+        command = [str(self._script), *request.arguments]
+        assert self._process.stdin and self._process.stdout
+        with suppress(BrokenPipeError):
+            self._process.stdin.write(msgspec.json.encode(request) + b"\n")
+            self._process.stdin.flush()
+        line = self._process.stdout.readline()
+        if not line.endswith(b"\n"):
+            errors = self.close()
+            return subprocess.CompletedProcess(command, self._process.returncode, "", errors)
+        reply = msgspec.json.decode(line, type=fork_server.Reply)
+        if reply.exit_code is None:
+            self.close()
+            raise subprocess.TimeoutExpired(command, request.timeout_s)
+        return subprocess.CompletedProcess(command, reply.exit_code, reply.stdout, reply.stderr)
+
+    def interrupt(self) -> None:
+        """This uses SIGTERM, because processes that a shell has started in the background may ignore SIGINT."""
+        self._process.terminate()
+
+    def close(self) -> str:
+        """Close the server's input, and wait until it has ended with its child.  Return the errors that it printed."""
+        if self._process.stdin is None or self._process.stdin.closed:
+            return ""
+        try:
+            _, errors = self._process.communicate(timeout=ENDING_S)
+        except subprocess.TimeoutExpired:
+            self._process.kill()
+            _, errors = self._process.communicate()
+        return errors.decode(errors="replace")
+
+
 class Launcher:
-    """Runs commands with a planted bug in the mesh, each in a new process.  Several threads may use it."""
+    """Runs commands with a planted bug in the mesh, each in a new process.
+
+    Each thread of `each` keeps a server for all its commands.  Any other command has a server of its own.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory.resolve()
-        self._running: set[subprocess.Popen[str]] = set()
+        self._servers: dict[threading.Thread, _Server] = {}
+        self._workers: set[threading.Thread] = set()
         self._ended = False
 
     def run(self, bug: str, arguments: Sequence[str]) -> subprocess.CompletedProcess[str]:
         """Run a command such as pytest in a new process in which `bug` is planted.  Raises TimeoutExpired."""
-        command = [sys.executable, str(self.directory / LAUNCHER), bug, *arguments]
-        environment = {**os.environ, "COLUMNS": _WIDE, **marks()}
         # In a user's project, a command of the harness would test that project's subject.
-        cwd = ROOT if "harness" in arguments[:1] else None
-        with subprocess.Popen(
-            command, cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environment
-        ) as process:
-            self._running.add(process)
-            try:
-                if self._ended:
-                    process.terminate()
-                out, said = process.communicate(timeout=TIMEOUT_S)
-            except BaseException:
-                process.terminate()  # SIGTERM lets it end its own worker processes
-                with suppress(subprocess.TimeoutExpired):
-                    process.wait(ENDING_S)
-                process.kill()
-                raise
-            finally:
-                self._running.discard(process)
-        return subprocess.CompletedProcess(command, process.returncode, out, said)
+        directory = ROOT if "harness" in arguments[:1] else Path.cwd()
+        thread = threading.current_thread()
+        server = self._servers.get(thread)
+        if server is None or not server.is_open:
+            server = self._servers[thread] = _Server(self.directory / LAUNCHER)
+        try:
+            if self._ended:
+                server.interrupt()
+            return server.run(fork_server.Request([bug, *arguments], str(directory), TIMEOUT_S))
+        finally:
+            if thread not in self._workers:
+                self._close_server_of(thread)
 
     def decoded(self, bug: str, arguments: Sequence[str], shape: type[T]) -> T | str:
         """Run a command of the harness with `--json`.  Return its one record, or why there is none."""
@@ -75,22 +128,27 @@ class Launcher:
 
     def each(self, work: Callable[[T], R], items: Sequence[T], jobs: int, what: str) -> Iterator[R]:
         """Yield the result of `work` for each item, in their order.  `jobs` of them run at a time, shown as `what`."""
-        with ThreadPoolExecutor(max_workers=jobs) as pool:
-            try:
-                yield from progress(pool.map(work, items), total=len(items), what=what)
-            except BaseException:  # interrupted, or a bug that cannot run: do not wait for the rest
-                pool.shutdown(wait=False, cancel_futures=True)
-                self.end()
-                raise
+        pool = ThreadPoolExecutor(max_workers=jobs, initializer=lambda: self._workers.add(threading.current_thread()))
+        try:
+            yield from progress(pool.map(work, items), total=len(items), what=what)
+        except BaseException:  # interrupted, or a bug that cannot run: do not wait for the rest
+            pool.shutdown(wait=False, cancel_futures=True)
+            self.end()
+            raise
+        finally:
+            pool.shutdown()
+            while self._workers:
+                self._close_server_of(self._workers.pop())
 
     def end(self) -> None:
-        """End all commands that still run, and each command that begins later.
-
-        This uses SIGTERM, because processes that a shell has started in the background may ignore SIGINT.
-        """
+        """End all commands that still run, and each command that begins later."""
         self._ended = True
-        for process in list(self._running):
-            process.terminate()
+        for server in list(self._servers.values()):
+            server.interrupt()
+
+    def _close_server_of(self, thread: threading.Thread) -> None:
+        if server := self._servers.pop(thread, None):
+            server.close()
 
 
 def last_line(done: subprocess.CompletedProcess[str]) -> str:

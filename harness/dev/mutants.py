@@ -17,8 +17,9 @@ the like, does not count as a find.  FINDS may name the anomaly that the campaig
 counts, and nodes may crash: a Byzantine node can cause that.
 
 `launch.py` beside the bugs plants one bug, and then runs the same command that a user would run.  So the product needs
-no hook for tests.  Each bug runs in its own process.  Afterwards the mesh without bugs runs the same tests and
-campaigns, and must pass them.  If all bugs were tried with their own campaigns, it also runs all bundled campaigns.
+no hook for tests.  Each bug runs in its own process, which fork_server.py forks.  Afterwards the mesh without bugs runs
+the same tests and campaigns, and must pass them.  If all bugs were tried with their own campaigns, it also runs all
+bundled campaigns.
 
 On real nodes, only bugs with SHOWS_LOCAL are tested, in the campaign that SHOWS_LOCAL names.  There the launcher is the
 subject, and the harness itself has no bug.  A bug that only costs time has no SHOWS, and is found only on real nodes.
@@ -47,7 +48,7 @@ from harness.support.output import record, say, say_table
 from harness.support.progress import progress
 
 BATCH = 6
-"""So many campaigns share a process when they run without a bug, because its start takes as long as a run."""
+"""So many campaigns share a process when they run without a bug, because each process imports the mesh anew."""
 NOTHING = "nothing"
 CHECKS = "checks.toml"
 FORMS = {"removed": "A node without this check", "once": "A node that makes this check only the first time"}

@@ -14,7 +14,6 @@ import importlib.util
 import os
 import signal
 import sys
-import threading
 from collections import Counter
 from pathlib import Path
 
@@ -79,18 +78,6 @@ def run_node(arguments: list[str]) -> int:
     return node_main(arguments)
 
 
-def end_as_the_harness_does() -> None:
-    """Handle signals as `python -m harness`; started by `mutants`, which marks what it starts, also end with it."""
-    from harness.backends.local.processes import OWNER
-    from harness.support.ending import end_as_interrupted, end_with_parent
-
-    end_as_interrupted()
-    if OWNER in os.environ:
-        working = threading.Lock()
-        working.acquire()
-        end_with_parent(working, int(os.environ[OWNER].partition(":")[0]))
-
-
 class WithoutShrinking:
     """A plugin of pytest.  `mutants` asks only whether a property fails, and shrinking takes most of such a run."""
 
@@ -112,7 +99,9 @@ def main() -> int:
         gc.set_threshold(20_000)  # as `python -m harness` does
     plant(name)
     if command != "node":  # which has its own
-        end_as_the_harness_does()
+        from harness.support.ending import end_as_interrupted
+
+        end_as_interrupted()
     if command == "pytest":
         import pytest
 
