@@ -7,6 +7,11 @@ import pytest
 
 import knhk
 from harness.cli.parser import main
+from harness.fit.fit import plan_for
+from harness.plan.bundled import bundled
+from harness.plan.campaign import read_campaign
+from harness.run.execution import execute
+from harness.run.where import where_to
 from tests.harness.aio.programs_here import a_program, run_alone, starting_with
 
 EXAMPLE = Path(__file__).parents[3] / "docs/examples/async-set"
@@ -36,7 +41,9 @@ def test_power_cuts_finds_a_planted_bug(tmp_path, bug):
         source = source.replace("os.ftruncate(self._file, self._size)", "pass")
         source = source.replace('self.append(b"")', "self._buffer = path.open('ab')")
     mesh.write_text(source)
-    verdict = knhk.run("power-cuts", seed=1, subject=mesh.with_name("subject.toml"), store=tmp_path).verdict
+    where = where_to("sim", mesh.with_name("subject.toml"))
+    plan = plan_for(read_campaign(bundled()["power-cuts"]), 1, where, source="power-cuts")
+    verdict = execute(plan, subject=where.subject, repeat=False).verdict
     assert {anomaly.name for result in verdict.results for anomaly in result.anomalies} == {"lost", "lost-write"}
 
 

@@ -51,6 +51,12 @@ CAMPAIGN = knhk.campaign(
     workloads=[{"type": "gset", "rate": 20, "objects": 1}],
     faults=[{"fault": "kill", "pick": 2, "start_s": 0.5, "duration_s": 0.1}],
 )
+SHORT = knhk.campaign(
+    "short",
+    cluster={"nodes": 1, "deadline_s": 0.5},
+    load={"duration_s": 0.2},
+    workloads=[{"type": "gset", "rate": 50, "objects": 1}],
+)
 
 
 @pytest.fixture
@@ -70,10 +76,10 @@ def program(tmp_path, monkeypatch):
     return make
 
 
-def run(subject, seed):
+def run(subject, seed, campaign=CAMPAIGN):
     """Return the trace's hash of a valid run, and what the lives have shown."""
     subject = read_subject(subject)
-    result = execute(plan_for(CAMPAIGN, seed, Where("sim", subject), source="-"), subject=subject)
+    result = execute(plan_for(campaign, seed, Where("sim", subject), source="-"), subject=subject)
     lines = [event.data["text"] for event in result.history.events if getattr(event, "name", "") == "log"]
     assert result.verdict.validity == "valid", result.verdict
     return result.trace_hash, [line for line in lines if line.startswith("shown")]
@@ -98,7 +104,7 @@ def test_a_seed_has_the_same_trace_as_the_first_run_of_a_process_and_as_its_hund
     first = first_run(subject, 7)
     end_process()
     for seed in range(8, 107):
-        run(subject, seed)
+        run(subject, seed, SHORT)
     assert run(subject, 7) == first
     assert has_spares()
 

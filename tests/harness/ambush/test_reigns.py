@@ -60,7 +60,8 @@ def test_a_stored_plan_replays_and_its_frozen_plan_has_the_same_answers(seed, tm
 
 def test_a_failure_shrinks_to_a_few_ordinary_steps(tmp_path):
     subject = raft(tmp_path, bug="read-trusts-earlier-round")
-    runs = (execute(ambush_plan(subject, seed), subject=subject, repeat=False) for seed in range(40))
+    seeds = (12, *range(40))  # 12 is known to find the bug; the others run only if it no longer does
+    runs = (execute(ambush_plan(subject, seed), subject=subject, repeat=False) for seed in seeds)
     run = next(run for run in runs if run.verdict.validity == "invalid")
     smallest = find_smallest(run.plan, failing_anomalies(run.verdict), where=Where(subject=subject), budget_s=120)
     assert not is_reactive(smallest.outcome.plan)

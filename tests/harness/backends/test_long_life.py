@@ -7,7 +7,11 @@ from pathlib import Path
 import pytest
 
 import knhk
+from harness.api.campaigns import require_possible
 from harness.explain.render import failing_anomalies
+from harness.fit.fit import plan_for
+from harness.run.execution import execute
+from harness.run.where import where_to
 
 CAMPAIGNS = ["late-join", "leaves", "restores", "rolling-upgrade", "disk-errors", "strangers", "small-frames"]
 CLAIMS = 'previous = "long_lived:Correct"\ntolerates = ["strangers", "small-frames"]'
@@ -84,12 +88,15 @@ def test_an_own_campaign_needs_no_claim_and_shrinks_to_its_fault(on):
 
 @pytest.mark.parametrize("name", ["Correct", "RestartsOnDiskErrors"])
 def test_any_two_faults_may_overlap_on_a_node(on, name):
+    where = where_to("sim", on(name)["subject"])
     for pair in permutations(PAIRED, 2):
         faults = [
             kind if kind is SMALL_FRAMES else {**kind, "nodes": [0], "start_s": 0.4 * at, "required": False}
             for at, kind in enumerate(pair, 1)
         ]
-        assert knhk.run(with_faults(*faults), **on(name)).as_expected, pair
+        plan = plan_for(with_faults(*faults), 0, where, source="faults")
+        require_possible(plan, where)
+        assert execute(plan, subject=where.subject).as_expected, pair
 
 
 @pytest.mark.parametrize(("type", "action"), WRITES)

@@ -76,7 +76,7 @@ def storms(folder, subject):
     where = where_to("sim", folder / "subject.toml")
     plan = plan_for(parse_campaign(CAMPAIGN, source="short"), 1, where, source="short")
     plan = replace(plan, work=WorkBudget(20_000, plan.work.per_second, plan.work.per_operation))
-    verdict = execute(plan, subject=where.subject).verdict
+    verdict = execute(plan, subject=where.subject, repeat=False).verdict
     return [found.message for result in verdict.results for found in result.anomalies if found.name == "storm"]
 
 

@@ -45,12 +45,12 @@ def checkpoints(directory, host, way, adds_a_snapshot=12):
     return read_subject(a_program(directory, source, toml=f'takes = ["integers"]\noptions.way = "{way}"'))
 
 
-def plan_of(subject, disk, seed=0, seconds=3):
+def plan_of(subject, disk, seed=0, seconds=3, rate=40):
     campaign = knhk.campaign(
         "x",
         cluster={"nodes": 1, "deadline_s": 2},
         load={"duration_s": seconds},
-        workloads=[{"type": "gset", "objects": 1, "clients": 2, "rate": 40, "reads": 0.1}],
+        workloads=[{"type": "gset", "objects": 1, "clients": 2, "rate": rate, "reads": 0.1}],
         faults=[{"fault": "crash-points", "round_s": 0.15, "disk": disk}],
     )
     return plan_for(campaign, seed, Where(subject=subject), source="x")
@@ -75,9 +75,11 @@ def anomalies_of(run):
     ],
 )
 def test_a_wrong_replacement_loses_writes_and_the_run_repeats(tmp_path, host, way, disk, moment):
-    subject = checkpoints(tmp_path, host, way)
+    # Each start of a server takes long, so it gets a shorter load with more snapshots.
+    adds_a_snapshot, seconds = (4, 1.5) if host == "server" else (12, 3)
+    subject = checkpoints(tmp_path, host, way, adds_a_snapshot)
     for seed in range(SEEDS):
-        plan = plan_of(subject, disk, seed)
+        plan = plan_of(subject, disk, seed, seconds)
         run = execute(plan, subject=subject, repeat=False)
         if run.verdict.validity != "valid":
             break
@@ -89,7 +91,7 @@ def test_a_wrong_replacement_loses_writes_and_the_run_repeats(tmp_path, host, wa
 def shrunk(directory, host, budget_s):
     """The bug needs two snapshots.  They come after two adds each, so that there is little to shrink."""
     subject = checkpoints(directory, host, "in-place", adds_a_snapshot=2)
-    plans = (plan_of(subject, "keep", seed, seconds=1) for seed in range(SEEDS))
+    plans = (plan_of(subject, "keep", seed, seconds=1, rate=20) for seed in range(SEEDS))
     runs = (execute(plan, subject=subject, repeat=False) for plan in plans)
     run = next(run for run in runs if run.verdict.validity == "invalid")
     smallest = find_smallest(run.plan, failing_anomalies(run.verdict), where=Where(subject=subject), budget_s=budget_s)
@@ -100,7 +102,7 @@ def shrunk(directory, host, budget_s):
 @needs_virtual_time
 @needs_namespaces
 def test_a_failure_shrinks_to_a_kill_with_a_trigger_that_can_be_replayed(tmp_path):
-    plan = shrunk(tmp_path, "server", budget_s=10).outcome.plan
+    plan = shrunk(tmp_path, "server", budget_s=5).outcome.plan
     assert any("after it has truncated snapshot" in line for line in schedule_lines(plan))
 
 

@@ -40,9 +40,9 @@ faults = [{ fault = "pause", nodes = [0], start_s = 0.2, duration_s = 0.3 }]
 POWER_LOSS = """
 name = "NAME"
 shows = "x"
-load = { duration_s = 1 }
+load = { duration_s = 0.2 }
 workloads = [{ type = "gset", rate = 1000 }]
-faults = [{ fault = "kill", disk = "lose-unsynced", nodes = [0, 1, 2, 3], start_s = 0.2, duration_s = 0.1 }]
+faults = [{ fault = "kill", disk = "lose-unsynced", nodes = [0, 1, 2, 3], start_s = 0.05, duration_s = 0.1 }]
 cluster = { nodes = 4, disk_sync_ms_max = 20 }
 """
 

@@ -39,7 +39,7 @@ def run(tmp_path):
             "checks": [{"name": "counter", "options": {"stale_reads": True}}] if type == "gcounter" else [],
         }
         plan = plan_for(campaign_from(tables, source="test"), 1, Where("sim", subject), source="test")
-        return execute(change(plan), subject=subject)
+        return execute(change(plan), subject=subject, repeat=False)
 
     return run
 
