@@ -92,6 +92,8 @@ def pytest_configure(config: pytest.Config) -> None:
             from harness.api.pytest_plugin import check_options
 
             check_options(config)
+    if ONLY_TEST not in os.environ and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(_Conclusion())
     if ONLY_TEST in os.environ:
         with our_names():
             from harness.api.pytest_runner import OneTest
@@ -167,7 +169,32 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     report.nodeid = getattr(item, "failed_seed", None) or report.nodeid
     if report.when == "call" and (coverage := getattr(item, "knhk_coverage", None)):
         vars(report)["knhk_coverage"] = coverage  # pytest-xdist passes further attributes on
+        vars(report)["knhk_ledger"] = getattr(item, "knhk_ledger", "")
     return report
+
+
+class _Conclusion:
+    """Judges the campaigns' items together, after the last one.  With pytest-xdist, the controller does so."""
+
+    def __init__(self) -> None:
+        self._reports: list[pytest.TestReport] = []
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if getattr(report, "knhk_ledger", ""):
+            self._reports.append(report)
+
+    @pytest.hookimpl(wrapper=True, trylast=True)
+    def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, object, object]:
+        ended = yield
+        if self._reports:
+            with our_names():
+                from harness.api.pytest_plugin import further_failures
+
+                failures = further_failures(self._reports, session.config)
+            session.testscollected += len(failures)
+            for failure in failures:
+                session.config.hook.pytest_runtest_logreport(report=failure)
+        return ended
 
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:

@@ -45,6 +45,7 @@ nav:
       - install.md
       - project.md
       - choosing.md
+      - claims.md
       - unknown.md
       - shrinking.md
       - nightly.md

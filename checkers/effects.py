@@ -104,6 +104,8 @@ EFFECTS = {
     "operator": Effects(process="may-stall", at_once=True),
     # Its node is kept away by a `cut` or a `kill`, which has its own entry.
     "lag": Effects(needs_peers=True),
+    # Its node is kept away by a `kill`, a `cut` or a `pause`, which has its own entry.
+    "failover": Effects(needs_peers=True, at_once=True),
     # Each crash is a kill with its own entry.
     "crash-points": Effects(),
     "upgrade": Effects(process="dead", at_once=True),

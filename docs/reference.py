@@ -1,4 +1,4 @@
-"""Writes the parts of the manual that repeat the code: bundled campaigns, checkers, options, faults and backends.
+"""Writes the parts of the manual that repeat the code: claims, rules, campaigns, checkers, options and faults.
 
 A part stands between the lines `<!-- reference: NAME -->` and `<!-- end of reference -->`.  It is committed, so that
 the pages are whole on GitHub, too.  `make reference` renews all parts, and a test fails while one is stale.
@@ -23,7 +23,9 @@ from checkers.compose import CHECKERS
 from docs import fault_tables
 from harness.cli.arguments import GROUPS
 from harness.cli.parser import build_parser
+from harness.outcome.rules import RULES
 from harness.plan.bundled import bundled, large
+from harness.subjects.claims import GUARANTEE, TABLE, Claim, Needs
 from harness.support.places import ROOT
 
 DOCS = ROOT / "docs"
@@ -66,6 +68,31 @@ def renew() -> None:
 def faults(columns: Sequence[fault_tables.Column]) -> Iterator[str]:
     head = ["fault", *(f"{column.kind} `{column.backend}`" for column in columns)]
     return _table(head, fault_tables.rows(columns))
+
+
+def claims() -> Iterator[str]:
+    guarantee = GUARANTEE._replace(needs=Needs(faults=("partition",)))
+    rows = [_claim_row("`types`", guarantee), *(_claim_row(row.when, row.claim) for row in TABLE)]
+    return _table(("claim", "the file", "what must hold", "short runs", "evidence: a valid run with"), rows)
+
+
+def _claim_row(when: str, claim: Claim) -> tuple[str, ...]:
+    needs = claim.needs
+    evidence = [f"{' or '.join(needs.faults)} that took effect" if needs.faults else "a fault that took effect"]
+    if needs.faults == ("leader",):
+        evidence = ["a fault at the leader"]
+    if needs.checker:
+        evidence.append(f"the checker `{needs.checker}`")
+    if needs.action:
+        evidence.append(f"a successful `{needs.action}`")
+    if needs.seeds:
+        evidence.append("nodes that know only their seeds")
+    return claim.name, when, claim.says, _names(claim.runs), "; ".join(evidence)
+
+
+def rules() -> Iterator[str]:
+    rows = [(f"`{rule.name}`", rule.when, rule.then, rule.reason, rule.limit.words) for rule in RULES.values()]
+    return _table(("rule", "when", "then", "why", "limit for each campaign"), rows)
 
 
 def campaigns() -> Iterator[str]:
@@ -270,7 +297,9 @@ def _link(path: Path) -> str:
 PARTS: dict[str, Callable[[], Iterator[str]]] = {
     "campaigns": campaigns,
     "checkers": checkers,
+    "claims": claims,
     "commands": commands,
+    "rules": rules,
     "faults of unmodified programs": partial(faults, fault_tables.UNMODIFIED),
     "faults of classes, commands and the mesh": partial(faults, fault_tables.WRITTEN_FOR_THE_HARNESS),
 }

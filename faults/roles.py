@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from faults.grudges import groups
 from faults.kinds import ALIASES, KINDS, kind_of
+from faults.kinds.failover import FailoverSpec
 from faults.kinds.kill import POWER_LOSSES, KillSpec
 from faults.kinds.kind import BaseFault, BaseSpec, FaultError, LinksFault, LinksSpec, NodesFault, NodesSpec, some_links
 from faults.kinds.pause_holder import PauseHolderSpec
@@ -22,8 +23,8 @@ from faults.words import phrase
 
 POWER_LOSS = "power-loss"
 _WORD_OF = {kind: word for word, kind in ALIASES.items()}
-WORDS = (*(_WORD_OF.get(kind, kind) for kind in KINDS), POWER_LOSS)
-"""What a role's `faults` may list."""
+WORDS = (*(_WORD_OF.get(kind, kind) for kind in KINDS if kind != "failover"), POWER_LOSS)
+"""What a role's `faults` may list.  A failover needs the word of the fault that keeps its node away."""
 
 
 class Role(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -80,6 +81,8 @@ def word_for(spec: BaseSpec) -> str:
     """Return the word that allows the table's fault in a role's `faults`."""
     if isinstance(spec, KillSpec) and spec.disk in POWER_LOSSES:
         return POWER_LOSS
+    if isinstance(spec, FailoverSpec):
+        return spec.by
     return _WORD_OF.get(kind_of(spec), kind_of(spec))
 
 

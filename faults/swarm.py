@@ -22,9 +22,13 @@ from faults.kinds.cut import CutSpec
 from faults.kinds.disk import DiskSpec
 from faults.kinds.kill import DiskFate, Kill, KillSpec
 from faults.kinds.kind import FaultError
+from faults.kinds.leave import Leave
 from faults.kinds.link import LinkSpec
 from faults.kinds.pause import PauseSpec
+from faults.kinds.restore import Restore
 from faults.kinds.skew import SkewSpec
+from faults.kinds.stranger import Stranger
+from faults.kinds.upgrade import Upgrade
 from faults.planned import At, PlannedFault
 from faults.roles import POWER_LOSS, Role, exposed, role_named
 from faults.schedule import SECOND
@@ -218,12 +222,13 @@ def _alive_and_correct(
 
 
 def _deaths(faults: Sequence[PlannedFault]) -> Iterator[Death]:
-    """Yield the kills whose nodes and times are known before the run."""
+    """Yield the faults that end processes, if their nodes and times are known before the run."""
     for planned in faults:
-        if isinstance(planned.fault, Kill) and isinstance(planned.start, At) and not planned.leader:
+        ends_processes = isinstance(planned.fault, Kill | Leave | Restore | Stranger | Upgrade)
+        if ends_processes and isinstance(planned.start, At) and not planned.leader:
             begin_ns = planned.start.at_ns
             end_ns = begin_ns + (planned.duration_ns or inf)
-            yield Death(planned.fault.nodes, begin_ns / SECOND, end_ns / SECOND)
+            yield Death(planned.fault.touches(), begin_ns / SECOND, end_ns / SECOND)
 
 
 def _some(choices: Sequence[Any], random: Random) -> list[Any]:

@@ -104,6 +104,7 @@ MODULES = {
     "harness.search.room": "harness.workers.room",
     "harness.search.shrink": "harness.shrink.shrink",
     "harness.search.simpler": "harness.shrink.simpler",
+    "harness.search.single_node": "harness.fit.single_node",
     "harness.search.smaller_ambush": "harness.shrink.smaller_ambush",
     "harness.search.smallest": "harness.shrink.smallest",
     "harness.search.target": "harness.shrink.target",
@@ -140,7 +141,7 @@ MODULES = {
     "harness.watchdog": "harness.subjects.sans_io.watchdog",
     "harness.workloads": "harness.plan.workloads",
 }
-EMPTIED = ("harness.tools",)
+EMPTIED = ("harness.search.shards", "harness.tools")
 NAMES = {
     "harness.observers.mesh.observation": {"MeshAdapter": "harness.observers.mesh.observation:MeshObservation"},
     "harness.observers.plain": {"PlainAdapter": "harness.observers.plain:PlainObservation"},
@@ -340,6 +341,7 @@ NAMES = {
         "needs": "harness.fit.obstacles:campaign_obstacles",
         "possible": "harness.fit.obstacles:runnable_campaigns",
     },
+    "harness.report.overview": dict.fromkeys(("SUMMARY_BYTES_MAX", "markdown"), "harness.report.job_summary"),
     "harness.search.all_campaigns": {"WIDTH_IN_A_FILE": "harness.support.output"},
     "harness.search.loop": {"search": "harness.search.search"},
     "harness.search.results": {"Swept": "harness.search.results:SweepTotals"},

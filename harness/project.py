@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -96,6 +97,27 @@ def find_project(start: Path = Path()) -> Project:
             modules=table.modules,
         )
     return Project()
+
+
+def likely_store(start: Path = Path()) -> Path:
+    """Return the project's store, even if its settings have a mistake."""
+    for root in (start.resolve(), *start.resolve().parents):
+        try:
+            table = _table(root / PYPROJECT)
+        except BadInput:
+            return root / _store_despite_mistake(root / PYPROJECT)
+        if table is not None:
+            return root / table.store
+    return Project().store
+
+
+def _store_despite_mistake(path: Path) -> Path:
+    """The file may not even be TOML, so look for the line."""
+    with suppress(OSError):
+        table = path.read_text(encoding="utf-8", errors="replace").partition("[tool.knhk]")[2]
+        if found := re.search(r"""^\s*store\s*=\s*["']([^"'\0\n]+)""", table, re.MULTILINE):
+            return Path(found[1])
+    return Project().store
 
 
 def in_project(file: Path) -> str:

@@ -19,8 +19,11 @@ SEE_PLANTED_BUGS = ("backends/simulator/kind.py", "backends/docker/kind.py", "se
 PACKAGE = "harness.plan.workloads"
 SHARED = (f"{PACKAGE}.workload", f"{PACKAGE}.elements", f"{PACKAGE}.owned_keys.Keys")
 """These describe no single workload.  `Keys` is a table of the subject's file."""
-HOMONYMS = {"log": ("explain/event_words.py", "subjects/adapter/log.py", "subjects/adapter/node.py")}
-"""In these files, a workload's name is that of a node's event."""
+HOMONYMS = {
+    "log": ("explain/event_words.py", "subjects/adapter/log.py", "subjects/adapter/node.py"),
+    "lease": ("subjects/claims.py",),
+}
+"""In these files, a workload's name is that of a node's event, or of a campaign."""
 
 
 def complaints(root: Path) -> list[str]:

@@ -117,7 +117,7 @@ def test_nothing_runs_after_a_failed_set_up(ci):
     ],
 )
 def test_the_nightly_stage_needs_a_green_run_and_a_property_that_held(ci, tmp_path, laws, fails, passes):
-    (tmp_path / SUMMARY).write_text(f"- laws: {laws}\n")
+    (tmp_path / SUMMARY).write_text(f"| CRDT laws | held | {laws} |\n")
     done, _ = ci("nightly", fails=fails)
     assert (done.returncode == 0) == passes
 

@@ -40,6 +40,8 @@ jobs:
           path: store/nights
           key: nights-${{ github.run_id }}
           restore-keys: nights-
+      # If the set-up fails, the last steps must not publish the report of the night before.
+      - run: rm -rf store/nights/latest
       - run: .ci/run long-nightly
       # A red night is also published, and the next one is compared with it.
       - if: always()

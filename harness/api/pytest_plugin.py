@@ -3,14 +3,18 @@
 `knhk_pytest` defines the options, the markers, and which files are campaigns.
 
 An item fails if the verdict is not the expected one.  An unknown verdict also fails.  An item is skipped if the backend
-cannot do what the campaign needs.  If the whole backend is missing, every item fails, because a test run that runs
-nothing must not pass.  With --knhk-allow-skips, these items are skipped.  Bad input gives one line with the place.
+cannot do what the campaign needs, or if all its seeds were left out.  If the whole backend is missing, every item
+fails, because a test run that runs nothing must not pass.  With --knhk-allow-skips, these items are skipped.  Bad input
+gives one line with the place.
+
+Each item's report carries its ledger.  After the last item, `conclude` judges them together, as it judges a sweep.  A
+reason that no item has shown, such as a campaign whose seeds were all left out, becomes one more failed test.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +28,9 @@ from harness.explain import summary
 from harness.explain.render import outcome_line
 from harness.fit.fit import Where, plan_for, transports_for
 from harness.fit.obstacles import plan_obstacles
+from harness.outcome.conclusion import conclude
+from harness.outcome.ledger import Ledger
+from harness.outcome.words import reason_lines, result_line
 from harness.plan.bundled import LARGE, RENAMED
 from harness.plan.campaign import Campaign, read_campaign
 from harness.project import Project, find_project
@@ -31,6 +38,7 @@ from harness.run.execution import execute
 from harness.run.where import read_replay, where_to
 from harness.search.corpus import CORPUS, caveat, entry_files, read_entry, relapse, where_of
 from harness.search.coverage import Coverage
+from harness.search.ending import omissions_of
 from harness.search.sweep import sweep_campaign
 from harness.shrink.smallest import AT_ONCE_S, unshrunk_lines
 from harness.support.errors import BadInput
@@ -70,10 +78,11 @@ def project_of(config: pytest.Config) -> Project:
     return config.stash.get(_PROJECT, Project())
 
 
-def summary_lines(reports: Iterable[Any], *, verbose: bool = True) -> list[str]:
+def summary_lines(reports: Sequence[Any], *, verbose: bool = True) -> list[str]:
     """Return what the items of these reports have tested, their repeated tries, and passes that prove little."""
     coverage = Coverage()
     tries = []
+    ledger = ledger_of(reports)
     for report in reports:
         coverage.merge(msgspec.json.decode(report.knhk_coverage, type=Coverage))
         tries += [
@@ -81,8 +90,37 @@ def summary_lines(reports: Iterable[Any], *, verbose: bool = True) -> list[str]:
             for name, value in report.user_properties
             if name in ("knhk-retried", "knhk-caveat")
         ]
-    tested = coverage.lines(verbose=verbose) if coverage.subjects or not tries else []
-    return [plain(line) for line in (*tested, *tries)]
+    tested = coverage.lines(omissions_of(ledger), verbose=verbose) if coverage.subjects or not tries else []
+    conclusion = conclude(ledger)
+    result = [result_line(ledger, conclusion), *reason_lines(conclusion)] if ledger.campaigns else []
+    return [plain(line) for line in (*result, *tested, *tries)]
+
+
+def ledger_of(reports: Iterable[Any]) -> Ledger:
+    ledger = Ledger()
+    for report in reports:
+        ledger.merge(msgspec.json.decode(getattr(report, "knhk_ledger", "") or "{}", type=Ledger))
+    return ledger
+
+
+def further_failures(reports: Sequence[Any], config: pytest.Config) -> list[pytest.TestReport]:
+    """Return a failed report for each campaign's file that has not passed, although none of its items says so."""
+    ledger = ledger_of(reports)
+    may_run_nothing = config.getoption("--knhk-allow-skips") and not ledger.runs and not ledger.left_out
+    if not ledger.campaigns or may_run_nothing:
+        return []
+    files = {name: report.nodeid.partition("::")[0] for report in reports for name in ledger_of([report]).campaigns}
+    any_item_failed = any(report.failed for report in reports)
+    lines_by_file: dict[str, list[str]] = {}
+    for reason in conclude(ledger).reasons:
+        is_shown = reason.topic == "runs" or (any_item_failed and not reason.name)
+        if not is_shown and reason.topic != "store":  # the item has warned of the store
+            file = files.get(reason.name) or next(iter(files.values()))
+            lines_by_file.setdefault(file, []).append(reason.words)
+    return [
+        pytest.TestReport(file, (file, 0, "all its seeds together"), {}, "failed", plain_lines(lines), "call")
+        for file, lines in lines_by_file.items()
+    ]
 
 
 def campaign_file(path: Path, parent: pytest.Collector) -> pytest.Collector | None:
@@ -210,7 +248,8 @@ class _Item(pytest.Item):
     """An item that needs a backend.  If a campaign fails, it shows an explanation instead of a traceback."""
 
     knhk_coverage = ""
-    """What the item has tested, as JSON."""
+    knhk_ledger = ""
+    """What the item has tested, and its outcomes, as JSON."""
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> Any:
         """Return only the explanation, because a traceback of the harness says nothing about the mesh."""
@@ -240,7 +279,7 @@ class CampaignItem(_Item):
         option = self.config.getoption
         where = where_of_options(self.config, self._transport)
         require_backend(self.config, where)
-        coverage = Coverage()
+        coverage, ledger = Coverage(), Ledger()
         result = sweep_campaign(
             self.path,
             seeds=self._seeds,
@@ -249,7 +288,10 @@ class CampaignItem(_Item):
             store=store_of(self.config),
             shrink_s=AT_ONCE_S,
             coverage=coverage,
+            ledger=ledger,
+            named=self.session.isinitpath(self.path),
         )
+        self.knhk_ledger = msgspec.json.encode(ledger).decode()
         self.knhk_coverage = msgspec.json.encode(coverage).decode()
         self.user_properties += [
             ("knhk-subject", plain(where.subject.name)),

@@ -176,3 +176,7 @@ def add_campaign(parser: argparse.ArgumentParser, name: str, **more: Any) -> Non
     """
     action = parser.add_argument(name, type=Path, **more)
     action.complete = dict.fromkeys(SHELLS, "_knhk_campaigns")  # type: ignore[attr-defined]
+
+
+def add_junit(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--junit", type=Path, metavar="FILE", help="also write the result as JUnit XML")

@@ -63,8 +63,8 @@ def _commit_for_runner(options: argparse.Namespace) -> dict[str, str]:
 
 def where_of(options: argparse.Namespace) -> Where:
     """Return the subject of a command, and its backend.  Of several backends, return the one with containers."""
+    from harness.report.stored import run_to_keep
     from harness.run.where import read_replay, where_to
-    from harness.search.corpus import run_to_keep
 
     if options.command == "replay":
         return read_replay(options.plan, backend=options.backend, subject=options.subject).where
@@ -87,10 +87,11 @@ def written_by(options: argparse.Namespace) -> list[Path]:
     """Return the directories in which a command writes."""
     if options.command == "list":
         return []
+    for_junit = [options.junit.parent] if getattr(options, "junit", None) else []
     if options.command == "nightly":
-        return [options.nights]
+        return [options.nights, *for_junit]
     if options.command not in ("shrink", "keep"):
-        return [getattr(options, "store", None) or options.project.store]
+        return [getattr(options, "store", None) or options.project.store, *for_junit]
     run = options.run if options.run.is_dir() else options.run.parent  # the smallest schedule is stored beside its run
     return [run, options.project.corpus] if options.command == "keep" else [run]
 

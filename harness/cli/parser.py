@@ -27,6 +27,7 @@ from harness.cli.arguments import (
     add_backend,
     add_campaign,
     add_for,
+    add_junit,
     add_subject,
     add_subject_as_argument,
     add_where,
@@ -36,6 +37,7 @@ from harness.cli.arguments import (
     seed_range,
 )
 from harness.cli.in_runner import run_if_needed
+from harness.cli.old_results import remove_old_results
 from harness.project import Project, find_project
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_CRASH, EXIT_INTERRUPTED, EXIT_INVALID, BadInput, require
 from harness.support.output import json_output, say, take_any_encoding
@@ -154,6 +156,7 @@ def _sweep(options: argparse.Namespace) -> int:
             as_json=options.json,
             with_large=not options.campaigns,
             verbose=options.verbose,
+            junit=options.junit,
         )
     seeds = options.seeds or range(1)
     require(not seeds[1:], "sweep", "", "--for does not go with a range of --seeds; name the first, as in --seed 1000")
@@ -169,6 +172,7 @@ def _sweep(options: argparse.Namespace) -> int:
         keep_all=options.keep_all,
         with_large=not options.campaigns,
         verbose=options.verbose,
+        junit=options.junit,
     )
 
 
@@ -308,6 +312,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     sweep.add_argument("--dask", metavar="ADDRESS", help="with --for: use the cluster of this dask scheduler")
     add_where(sweep)
     sweep.add_argument("--json", action="store_true", help="print one JSON line for each campaign")
+    add_junit(sweep)
     sweep.set_defaults(call=_sweep)
 
     listing = parser.add("list", "the campaigns that can run, and what each does")
@@ -332,6 +337,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     nightly.add_argument("--nights", type=Path, default=project.store / "nights", help="default STORE/nights")
     nightly.add_argument("--jobs", type=positive, default=None, help="runs at once; default: as many as fit")
     nightly.add_argument("--dask", metavar="ADDRESS", help="use the cluster of this dask scheduler")
+    add_junit(nightly)
     nightly.set_defaults(
         call=lambda a: search_commands.nightly(
             seconds=a.seconds,
@@ -342,6 +348,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
             dask=a.dask,
             backend=a.backend,
             verbose=a.verbose,
+            junit=a.junit,
         )
     )
 
@@ -415,6 +422,8 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run a command and return its exit code."""
     take_any_encoding()
+    given = sys.argv[1:] if arguments is None else arguments
+    remove_old_results(given)
     try:
         options = build_parser().parse_args(arguments)
     except SystemExit as stop:
@@ -426,10 +435,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             require_posix(options.command)
         if options.command not in WITHOUT_PROJECT and (project := find_project()) != options.project:
             options = build_parser(project).parse_args(arguments)
-        if has_posix():
-            given = sys.argv[1:] if arguments is None else arguments
-            if (code := run_if_needed(options, given)) is not None:
-                return code
+        if has_posix() and (code := run_if_needed(options, given)) is not None:
+            return code
         with json_output(getattr(options, "json", False)):
             return int(options.call(options))
     except BadInput as error:

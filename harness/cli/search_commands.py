@@ -17,6 +17,11 @@ from harness.explain.campaign_words import campaign_lines
 from harness.fit.fit import Where
 from harness.fit.improvements import Improvement, improvements
 from harness.fit.obstacles import runnable_campaigns
+from harness.outcome.conclusion import conclude
+from harness.outcome.junit import write_junit
+from harness.outcome.ledger import ExpectedClaim, Ledger
+from harness.outcome.testable import claims_to_test
+from harness.outcome.words import reason_lines
 from harness.plan.bundled import campaign_file, large
 from harness.project import find_project
 from harness.run.store import note_presented
@@ -29,7 +34,7 @@ from harness.search.timed_sweep import SweepOptions, campaigns_to_sweep, sweep_f
 from harness.search.work import CampaignProgress, Until, Work
 from harness.shrink.smallest import AT_ONCE_S, smallest_size, stored_lines
 from harness.subjects.subject import read_subject
-from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput
+from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID, BadInput
 from harness.support.output import json_output, record, say
 
 
@@ -44,8 +49,10 @@ def sweep(
     as_json: bool,
     with_large: bool = False,
     verbose: bool = False,
+    junit: Path | None = None,
 ) -> int:
     """Run campaigns with many seeds and print the results.  `with_large` adds the large ones, with every tenth seed."""
+    is_named = not with_large
     chosen = [(path, seeds) for path in paths]
     is_fast = has_virtual_time(where.backend) and where.subject.kind.large_campaigns
     if with_large and is_fast and (every_tenth := seeds[9::10]):
@@ -54,10 +61,12 @@ def sweep(
     unreadable = None
     try:
         for path, its_seeds in chosen:
-            campaigns.append(CampaignProgress.of(path, where, its_seeds))
+            campaigns.append(CampaignProgress.of(path, where, its_seeds, named=is_named))
     except BadInput as error:  # the campaigns before it still get their results
         unreadable = error
     work = Work(campaigns, jobs, store, inline=jobs == 1)
+    if not is_named:
+        work.totals.ledger.claims = _claims_of(campaigns, where)
     ended: set[CampaignProgress] = set()
     printed = 0
     try:
@@ -69,19 +78,32 @@ def sweep(
         if not as_json:
             _shrink_distinct_failures(campaigns)
     except KeyboardInterrupt:
-        work.totals.interrupted = True
+        work.totals.ledger.interrupted = True
         raise
     finally:  # Ctrl-C must not lose the results so far
         results = [progress.result for progress in campaigns if progress in ended or progress.result.seeds]
         if results and not as_json:
-            # `with_large` means that no campaign was named.  The summary then counts the skipped ones.
-            better = _improvements(paths, where, work.totals) if with_large else []
-            _say_results(results, work, better, verbose=verbose, with_skipped=verbose or not with_large)
+            # Without named campaigns, the summary only counts the skipped ones.
+            better = [] if is_named else _improvements(paths, where, work.totals)
+            _say_results(results, work, better, verbose=verbose, with_skipped=verbose or is_named)
         elif work.totals.unfinished:
             say(*work.totals.unfinished, file=sys.stderr)
     if unreadable is not None:
         raise unreadable
+    if as_json:  # its lines are those of the campaigns, which do not show why a sweep without a failure is unknown
+        say(*reason_lines(conclude(work.totals.ledger)), file=sys.stderr)
+    _write_junit(junit, work.totals, where)
     return work.totals.exit_code
+
+
+def _claims_of(campaigns: Sequence[CampaignProgress], where: Where) -> dict[str, ExpectedClaim]:
+    obstacles = {progress.campaign.name: "; ".join(progress.result.lacking) for progress in campaigns}
+    runnable = {progress.campaign.name: progress.campaign for progress in campaigns if not progress.result.lacking}
+    return claims_to_test(where, runnable, {name: reason for name, reason in obstacles.items() if reason})
+
+
+def _write_junit(path: Path | None, totals: SweepTotals, where: Where) -> None:
+    write_junit(path, totals.ledger, subject=where.subject.name, seconds=max(0.0, totals.ended - totals.begun))
 
 
 def _shrink_distinct_failures(campaigns: Sequence[CampaignProgress]) -> None:
@@ -129,6 +151,7 @@ def timed_sweep(
     until_caught: bool = False,
     with_large: bool = False,
     verbose: bool = False,
+    junit: Path | None = None,
 ) -> int:
     """Run new seeds of the campaigns until the time is over, and print the distinct failures."""
     if dask is not None and keep_all and has_virtual_time(where.backend):
@@ -137,17 +160,26 @@ def timed_sweep(
     chosen, others = campaigns_to_sweep(paths, where, dask)
     seconds = max(seconds - (time.monotonic() - begun), seconds / 2)  # fitting all campaigns takes seconds
     is_plain = with_large  # no campaign was named
+    missing_backend = obstacle_here(where.backend, where.subject) if others and not chosen else None
+    obstacles = {name: missing_backend or reason for name, reason in others}
     totals = sweep_for(
         seconds,
-        SweepOptions(chosen, jobs, dask=dask, with_large=with_large, needs_fault=is_plain),
+        SweepOptions(
+            chosen,
+            jobs,
+            dask=dask,
+            with_large=with_large,
+            needs_fault=is_plain,
+            obstacles=obstacles,
+            named=not is_plain,
+        ),
         store=store,
         first_seed=first_seed,
         keep_all=keep_all,
         until_caught=until_caught,
     )
-    missing_backend = obstacle_here(where.backend, where.subject) if others and not chosen else None
-    for name, reason in others:
-        totals.coverage.skip(name, where, missing_backend or reason)
+    for name, reason in obstacles.items():
+        totals.coverage.skip(name, where, reason)
     totals.coverage.named = not is_plain
     totals.coverage.store(store, omissions(totals))
     better = _improvements(paths, where, totals) if is_plain else []
@@ -161,9 +193,12 @@ def timed_sweep(
         say("", *stored_lines(Path(kept), where))
     names = ("seeds", "passed", "virtual_s", "unshrunk", "unreached", "lost", "abandoned", "errors", "interrupted")
     figures = {name: getattr(totals, name) for name in (*names, "opening_left", "not_started")}
+    conclusion = conclude(totals.ledger)
+    figures |= {"result": conclusion.result, "reasons": conclusion.reasons, "claims": conclusion.claims}
     record({**figures, "failures": totals.kept, "coverage": totals.coverage})
     if totals.unstored is not None:
         say(f"not stored: {totals.unstored}", file=sys.stderr)
+    _write_junit(junit, totals, where)
     if totals.interrupted:
         say("interrupted; the same command goes on with the next seeds")
     return totals.exit_code
@@ -227,20 +262,28 @@ def nightly(
     dask: str | None = None,
     backend: str | None = None,
     verbose: bool = False,
+    junit: Path | None = None,
 ) -> int:
     """Search for failures for a time, and write a report that compares the night with earlier ones.
 
-    Return 0 if the night is green.
+    Return the exit code of its conclusion, which is 0 if the night is green.
     """
     from harness.nightly.night import run_night
-    from harness.nightly.night_words import night_lines
+    from harness.nightly.night_words import NIGHT_WORDS, night_lines
 
-    store, night = run_night(nights, seconds=seconds, subject=subject, bugs=bugs, jobs=jobs, dask=dask, backend=backend)
+    begun = time.monotonic()
+    ledger = Ledger()
+    store, night = run_night(
+        nights, seconds=seconds, subject=subject, bugs=bugs, jobs=jobs, dask=dask, backend=backend, ledger=ledger
+    )
     say(*night_lines(night, store, verbose=verbose))
-    say(f"the nightly run is {'red' if night.red else 'green'}")
-    record({**msgspec.structs.asdict(night), "red": night.red, "store": store})
-    report(store)
-    return EXIT_INVALID if night.red else EXIT_VALID
+    say(f"the nightly run is {NIGHT_WORDS[night.result]}")
+    record({**msgspec.structs.asdict(night), "red": night.red, "result": night.result, "store": store})
+    try:
+        write_junit(junit, ledger, subject=night.subject, seconds=time.monotonic() - begun)
+    finally:  # neither file must be lost because the other cannot be written
+        report(store)
+    return conclude(ledger).exit_code
 
 
 def list_campaigns(*, where: Where, verbose: bool = False) -> int:

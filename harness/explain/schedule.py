@@ -14,6 +14,7 @@ from checkers.service.crashes import TASK_FAILED
 from checkers.verdict import Verdict
 from checkers.words import clip, counted, short
 from faults.kinds.custom import Custom
+from faults.kinds.failover import Failover
 from faults.kinds.kill import Kill
 from faults.kinds.kind import LinksFault
 from faults.kinds.leave import Leave
@@ -232,7 +233,7 @@ def _request(op: PlannedOperation, maelstrom: MaelstromWords | None) -> str:
 
 def _what(one: PlannedFault) -> str:
     end = "until the heal" if one.duration_ns is None else f"for {duration(one.duration_ns / 1e9)}"
-    if isinstance(one.fault, Leave | SmallFrames):
+    if isinstance(one.fault, Failover | Leave | SmallFrames):
         return one.what
     if isinstance(one.fault, OldMessages):
         return with_links(one.what, one.fault.entry()["links"])

@@ -22,13 +22,17 @@ from msgspec.structs import replace
 from checkers.history import CheckEntry
 from checkers.service import latency
 from checkers.values import last_writes
+from faults.kinds import kind_of
 from faults.kinds.custom import Custom
+from faults.kinds.leave import Leave
 from faults.kinds.reactive import ReactiveFault
+from faults.planned import PlannedFault
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.backends.support import kind_named
 from harness.fit.abilities import probe, skipped_faults, without_skipped
 from harness.fit.ambush import with_fitted_ambush
 from harness.fit.chain import with_drawn_chain
+from harness.fit.claimed_faults import draws_a_claim, with_claimed_faults
 from harness.fit.claims import (
     why_no_majority_stays,
     why_unsuited,
@@ -46,6 +50,7 @@ from harness.fit.claims import (
 )
 from harness.fit.commands import with_command_load
 from harness.fit.crash_points import with_fitted_crash_points
+from harness.fit.failover import with_failover_check
 from harness.fit.fitting import Fitting
 from harness.fit.opening import for_each_type, in_bursts, is_dense
 from harness.fit.pace import for_restarts
@@ -57,14 +62,15 @@ from harness.fit.promises import (
     without_slow_disks,
 )
 from harness.fit.roles import Unfit, in_words, onto_roles
+from harness.fit.single_node import is_trial, judged_by_data
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport
 from harness.plan.claim import wiped_by
 from harness.plan.compiler import compile_campaign, with_link_limit
 from harness.plan.limits import MILLISECOND
 from harness.plan.members import CHECK
-from harness.plan.plan import Damage, Plan, link_limit, strategy_seats
+from harness.plan.plan import Damage, Plan, byzantine_seats, link_limit, strategy_seats
 from harness.plan.scheduling import drawn_scheduling
-from harness.subjects.subject import REFERENCE, Subject, not_tolerated
+from harness.subjects.subject import REFERENCE, Subject, not_tolerated, subject_obstacles
 from harness.support.errors import BadInput
 
 
@@ -88,6 +94,8 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
 
     If the campaign fits itself, the plan's `fitted` lists the changes.  `obstacles.py` says whether the plan can run.
     """
+    if campaign.is_bundled and (plan := _plan_with_claimed_faults(campaign, seed, where, source, outline)):
+        return plan
     if not (campaign.fit.enabled and campaign.fit.opening):
         return _plan_for(campaign, seed, where, source, outline)
     simulated = has_virtual_time(where.backend)
@@ -96,6 +104,23 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
     if simulated:
         return in_bursts(plan)
     return replace(plan, may_fill_machine=is_dense(campaign))
+
+
+def _plan_with_claimed_faults(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan | None:
+    """Return None unless the seed draws a claim for this swarm, and the claim's faults are possible in this run."""
+    if not campaign.is_swarm or not draws_a_claim(seed):
+        return None
+    swarm = _drawn(campaign, seed, source)
+    extended = with_claimed_faults(swarm, seed, where.subject)
+    if extended is None:
+        return None
+    try:
+        plan = _plan_for(extended, seed, where, source, outline)
+    except BadInput:  # they do not go together with what else the seed has drawn
+        return None
+    main_kind = kind_of(extended.faults[len(swarm.faults)])
+    has_fault = any(kind_of(planned.fault) == main_kind for planned in plan.faults)
+    return plan if has_fault and not subject_obstacles(plan, where.subject) else None
 
 
 def _drawn(campaign: Campaign, seed: int, source: str) -> Campaign:
@@ -140,6 +165,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     plan = with_membership(plan, subject, interval_ns=int(campaign.load.digest_interval_ms * MILLISECOND))
     plan = replace(plan, faults=tuple(within_promises(planned, subject) for planned in plan.faults))
     plan = with_fitted_crash_points(plan)
+    plan = with_failover_check(plan, subject, is_bundled=campaign.fit.enabled)
     plan = with_protocol_checks(plan, subject)
     plan = with_quiet_end(plan, subject)
     plan = with_log_groups(plan)
@@ -158,6 +184,8 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
         plan = with_server_checks(plan)
     if subject.kind.unmodified:
         plan = with_least_answers(plan)
+    if is_trial(campaign, subject):
+        plan = judged_by_data(plan, subject)
     if has_virtual_time(where.backend) and not subject.kind.in_python:
         has_races = any(spec.lockstep for spec in campaign.workloads)
         judges_latency = any(check.name == latency.NAME for check in plan.checks)
@@ -172,13 +200,9 @@ def _can_do(capability: str, plan: Plan, where: Where) -> bool:
 
 def _tolerated(plan: Plan, subject: Subject) -> Plan:
     """Leave out the faults that the subject does not claim to tolerate.  A required one makes the plan impossible."""
-    needed_tolerance = {}  # by the fault's id, the word that the subject's `tolerates` lacks
-    for planned in plan.faults:
-        tolerance = planned.fault.tolerance()
-        if tolerance and tolerance not in subject.tolerates:
-            needed_tolerance[planned.id] = tolerance
-    if plan.objects and not subject.survives_wipes(entry.workload or entry.type for entry in plan.objects):
-        needed_tolerance |= {planned.id: "lost-disks" for planned in plan.faults if wiped_by([planned], restores=True)}
+    needed_tolerance = {  # by the fault's id, the word that the subject's `tolerates` lacks
+        planned.id: word for planned in plan.faults if (word := _missing_tolerance(planned, plan, subject))
+    }
     faults = []
     notes = []
     required_tolerances = set()
@@ -192,6 +216,18 @@ def _tolerated(plan: Plan, subject: Subject) -> Plan:
             notes.append(f"no {planned.what}: {not_tolerated(subject, needed_tolerance[planned.id])}")
     tolerates = tuple(sorted(required_tolerances))
     return replace(plan, faults=tuple(faults), fitted=(*plan.fitted, *notes), tolerates=tolerates)
+
+
+def _missing_tolerance(planned: PlannedFault, plan: Plan, subject: Subject) -> str:
+    """Return the word of `tolerates` that the fault needs, if the subject's file neither has nor implies it."""
+    types = [entry.workload or entry.type for entry in plan.objects]
+    if types and wiped_by([planned], restores=True) and not subject.survives_wipes(types):
+        return "lost-disks"
+    if isinstance(planned.fault, Leave):
+        correct_node_leaves = not set(planned.fault.nodes).issubset(byzantine_seats(plan))
+        return "leaves" if correct_node_leaves and not subject.survives_leaves(types) else ""
+    word = planned.fault.tolerance()
+    return "" if word in subject.tolerates else word
 
 
 def with_last_writes(plan: Plan, subject: Subject) -> Plan:

@@ -22,13 +22,17 @@ from checkers.effects import effects_of
 from checkers.service.recovery import HEAVY_LOSS
 from faults.kinds import FaultSpec, kind_of
 from faults.kinds.byzantine import ByzantineSpec
+from faults.kinds.disk import DiskSpec
+from faults.kinds.failover import FailoverSpec
 from faults.kinds.kill import POWER_LOSSES, KillSpec
 from faults.kinds.lag import LagSpec
 from faults.kinds.link import LinkSpec
+from faults.kinds.slow_disk import SlowDiskSpec
 from faults.kinds.twins import TwinsSpec
 from faults.streams import stream
 from faults.swarm import DEFAULT_KINDS, NEEDS
 from faults.upkeep import Upkeep
+from harness.fit.failover import possible_failover
 from harness.fit.guarantee import guarantee, has_users_sentence
 from harness.fit.pace import factor_for, for_remote_calls, stretched
 from harness.fit.types import as_type
@@ -66,8 +70,10 @@ class Fitting:
         else:
             self._fit_no_data()
         self._fit_swarm()
+        self._fit_failover(seed)
         self._fit_pace()
         self._fit_wipes()
+        self._fit_disks()
         self._fit_roster()
         self._fit_byzantine()
         self._fit_tolerance()
@@ -208,6 +214,17 @@ class Fitting:
         """Each swarm has it for a program that an adapter runs.  Other subjects have no code of their own for it."""
         return get_args(Upkeep) if self._subject.kind.has_adapter else ()
 
+    def _fit_failover(self, seed: int) -> None:
+        """Without a leader, the nodes take turns, so that a few seeds in a row have each node away."""
+        node = seed % self.campaign.cluster.nodes
+        faults = tuple(
+            possible_failover(spec, self._subject, self._capabilities, node=node)
+            if isinstance(spec, FailoverSpec)
+            else spec
+            for spec in self.campaign.faults
+        )
+        self.campaign = replace(self.campaign, faults=faults)
+
     def _fit_pace(self) -> None:
         subject = self._subject
         round_s = subject.round_s or subject.kind.round_s
@@ -217,6 +234,8 @@ class Fitting:
 
     def _fit_wipes(self) -> None:
         campaign, subject = self.campaign, self._subject
+        if campaign.fit.opening:  # its one fault is its point
+            return
         faults = tuple(
             replace(spec, disk="keep") if isinstance(spec, KillSpec) and spec.disk == "wipe" else spec
             for spec in campaign.faults
@@ -224,6 +243,16 @@ class Fitting:
         types = [spec.type for spec in campaign.workloads]
         if faults != campaign.faults and subject.types and not subject.survives_wipes(types):
             self._leave_out(f"a kill instead of a wipe: {not_tolerated(subject, 'lost-disks')}", faults=faults)
+
+    def _fit_disks(self) -> None:
+        """A subject that claims no durability need not write, so a fault of its disk need not hit anything."""
+        if self._subject.claims_durability:
+            return
+        faults = tuple(replace(spec, required=False) if _needs_writes(spec) else spec for spec in self.campaign.faults)
+        if faults != self.campaign.faults and self._subject.kind.disks:
+            self._change(
+                f"faults of the disk may hit nothing: {self._subject.name} claims no durability", faults=faults
+            )
 
     def _fit_server(self) -> None:
         """Leave out the promises of the reference mesh.  A server claims only what its types and its file say."""
@@ -427,6 +456,11 @@ class Fitting:
 def _with_fixed_length(campaign: Campaign) -> Load:
     """Return the campaign's load with its length written out.  Else the load would get shorter with each lost fault."""
     return replace(campaign.load, duration_s=campaign.load_s)
+
+
+def _needs_writes(spec: FaultSpec) -> bool:
+    waits_for_a_write = spec.after is not None and spec.after.after == "persist"
+    return waits_for_a_write or isinstance(spec, DiskSpec | SlowDiskSpec)
 
 
 def _interrupts_service(spec: FaultSpec) -> bool:

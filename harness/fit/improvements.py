@@ -30,6 +30,7 @@ TOLERANCES: dict[Tolerated, str] = {
     "duplicates": "if it should survive duplicated messages",
     "skew": "if it should survive wrong clocks",
     "lost-disks": "if it should survive the loss of a disk",
+    "leaves": "if it should survive the loss of a node for good",
 }
 """The other words of `tolerates` are for the few systems whose authors look for them, such as "byzantine"."""
 

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from faults.kinds import FaultSpec
 from harness.plan import limits
 from harness.plan.campaign import Campaign
 from harness.plan.custom import workload_named
@@ -78,9 +79,14 @@ def stretched(campaign: Campaign, factor: float) -> Campaign:
         campaign,
         load=replace(load, operation_timeout_ms=timeout_ms),
         workloads=tuple(_scaled(spec, 1 / factor, "rate") for spec in campaign.workloads),
-        faults=tuple(_scaled(spec, factor, *FAULT_TIMES) for spec in campaign.faults),
+        faults=tuple(at_other_times(spec, factor) for spec in campaign.faults),
         swarm=campaign.swarm and _scaled(campaign.swarm, factor, "start_s", "gap_s", "length_s", "calm_s"),
     )
+
+
+def at_other_times(spec: FaultSpec, factor: float) -> FaultSpec:
+    """Return the table of a fault with all its times multiplied by `factor`."""
+    return _scaled(spec, factor, *FAULT_TIMES)
 
 
 def _scaled(table: S, factor: float, *names: str) -> S:

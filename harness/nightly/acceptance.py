@@ -81,7 +81,7 @@ def run_acceptance(
         try:
             _run(progress, store, result.totals, until)
         except KeyboardInterrupt:
-            result.totals.interrupted = True
+            result.totals.ledger.interrupted = True
             result.parts.append(Part(name, False, "interrupted"))
             break
         result.spent_s += time.monotonic() - begun

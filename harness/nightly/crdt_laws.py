@@ -9,9 +9,12 @@ CRDT_LAWS = "CRDT laws"
 
 
 def crdt_answer(night: Night) -> tuple[Status, str]:
-    properties = night.properties
-    if properties is None:
+    if night.properties is None:
         return _of_earlier_version(night)
+    return laws_answer(night.properties)
+
+
+def laws_answer(properties: Properties) -> tuple[Status, str]:
     if properties.left_out:
         return "not tested", f"not tested: {properties.left_out}."
     if properties.failed:

@@ -2,8 +2,8 @@
 
 A night must also find a canary, which is a known bug.  Otherwise a night without failures would prove nothing.
 
-Real nodes run before the simulator.  Beside it they are late, even if it has the lowest priority.  For the reference
-mesh, they begin with the acceptance test (`harness.nightly.acceptance`), whose time counts as theirs.
+The reference mesh begins with the acceptance test (`harness.nightly.acceptance`).  The canary and the known bugs
+follow, and then the sweeps (`harness.nightly.night_sweeps`).  All outcomes go into one ledger, which gives the result.
 
 Each night has its own store, beside those of earlier nights, and one line in nights.jsonl.  The report compares the
 lines.
@@ -11,19 +11,12 @@ lines.
 
 from __future__ import annotations
 
-import re
 import time
-from collections.abc import Mapping
 from concurrent.futures import BrokenExecutor
-from contextlib import suppress
-from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from shutil import rmtree
 from subprocess import SubprocessError
-
-import msgspec
+from typing import NamedTuple
 
 from checkers.words import counted
 from harness.backends.registry import BACKENDS, has_virtual_time, obstacle_unless_named
@@ -35,34 +28,37 @@ from harness.fit.fit import Where
 from harness.fit.obstacles import fault_support
 from harness.nightly.acceptance import ACCEPTANCE, AcceptanceResult, run_acceptance
 from harness.nightly.commit import commit_under_test
-from harness.nightly.known_bugs import run_corpus, still_there, untested_failures
-from harness.nightly.night_laws import ONLY_REFERENCE, begin_laws, end_laws, read_properties
-from harness.nightly.outside_load import LoadMeter, outside_share
-from harness.nightly.record import LAWS, MachineLoad, Properties, examples_in
+from harness.nightly.known_bugs import KnownBugRuns, run_corpus, still_there, untested_failures
+from harness.nightly.latest import unlink_latest
+from harness.nightly.night_ledger import add_checks, add_laws
+from harness.nightly.night_sweeps import NightSweeps
+from harness.nightly.record import LAWS, examples_in
 from harness.nightly.record import NAME as NAME
 from harness.nightly.record import NIGHTS as NIGHTS
 from harness.nightly.record import Night as Night
 from harness.nightly.record import Part as Part
-from harness.nightly.stored_nights import read_nights
+from harness.nightly.stored_nights import STORES_KEPT as STORES_KEPT
+from harness.nightly.stored_nights import add_night, new_store, read_nights
 from harness.nightly.trends import night_figures
+from harness.outcome.ledger import Ledger
 from harness.plan.bundled import bundled, campaign_file
 from harness.plan.campaign import Campaign
-from harness.plan.reading import append_line
 from harness.project import Project, find_project
 from harness.run.header import subject_entry
-from harness.run.store import LATEST
 from harness.run.where import NOT_FIXED, where_to
 from harness.search.coverage import Coverage
-from harness.search.results import NOT_STARTED, SweepTotals
-from harness.search.timed_sweep import SweepOptions, campaigns_to_sweep, sweep_for
+from harness.search.ending import omissions_of
+from harness.search.timed_sweep import (
+    SweepOptions,
+    campaigns_to_sweep,
+)
 from harness.search.workers import CLEAN_UP_S
-from harness.subjects.subject import read_subject
-from harness.support.errors import EXIT_VALID, BadInput
+from harness.subjects.claims import claims_of
+from harness.subjects.subject import REFERENCE, read_subject
+from harness.support.errors import BadInput
 from harness.support.output import say
 from harness.workers.pool import Pool, end_pools
 
-STORES_KEPT = 7
-"""So many stores of earlier nights are kept.  The lines of all nights stay."""
 CANARY = "reads_from_a_cache"
 CANARY_SEEDS = 20
 CANARY_S = 120.0
@@ -75,7 +71,14 @@ ACCEPTANCE_SHARE_MAX = 0.5
 """The acceptance test may take more than the share of real nodes.  It leaves out runs that would exceed this share."""
 SHARE_MIN = 0.5
 """A sweep keeps this share of its time, even if the work before it took too long."""
-NO_TIME = "no run ended before the time was over"
+
+
+class NightCampaigns(NamedTuple):
+    """The campaigns of the two sweeps.  `left_out` has a part for each backend that runs none."""
+
+    real: SweepOptions
+    simulated: SweepOptions
+    left_out: list[Part]
 
 
 def run_night(
@@ -87,20 +90,23 @@ def run_night(
     jobs: int | None,
     dask: str | None = None,
     backend: str | None = None,
+    ledger: Ledger | None = None,
 ) -> tuple[Path, Night]:
     """Search for failures for `seconds`, and add the result to nights.jsonl.  Return the night's store and the result.
 
     `subject` is the file of the mesh, or None for the reference mesh.  With `backend`, campaigns run only there.  Old
-    stores are removed.  Raises BadInput.
+    stores are removed.  `ledger` gets all outcomes.  Raises BadInput.
     """
     until = time.monotonic() + seconds
-    _unlink_latest(nights)
+    unlink_latest(nights)
     project, coverage = find_project(), Coverage()
+    ledger = Ledger() if ledger is None else ledger
+    ledger.must_test_claims = True
     mesh, file = subject_entry(read_subject(subject)).identity
-    earlier = [one for one in read_nights(nights) if one.subject == mesh and one.subject_file in (None, file)]
-    real, simulated, left_out = _lanes(project, subject, jobs, coverage, dask, backend)
+    earlier = [night for night in read_nights(nights) if night.is_about(mesh, file)]
+    real, simulated, left_out = _choose_campaigns(project, subject, coverage, jobs=jobs, dask=dask, only=backend)
     commit = commit_under_test(project, subject, nights)
-    store = _new_store(nights)
+    store = new_store(nights)
     first_seed = earlier[-1].next_seed if earlier else 0
 
     acceptance = AcceptanceResult()
@@ -110,24 +116,27 @@ def run_night(
             store, backends=_backends(backend), seed=first_seed, seconds=acceptance_s, until=until
         )
     coverage.merge(acceptance.totals.coverage)
-    parts = [*acceptance.parts, _canary(bugs), run_corpus(project, subject, until - seconds * SHARE_MIN)]
-    known, not_fixed = still_there(nights / earlier[-1].name, store, subject) if earlier else ({}, set())
-    for campaign, its_backend in known.values():  # the store has one run for each
-        coverage.add_replay(campaign, where_to(its_backend, subject))
+    known_bugs = KnownBugRuns(store, ledger, coverage)
+    checks = [_canary(bugs), run_corpus(project, subject, until - seconds * SHARE_MIN, known_bugs)]
+    known, not_fixed = still_there(nights / earlier[-1].name, store, subject, known_bugs) if earlier else ({}, set())
     if known:
         again = f"{counted(len(known), 'run')} with a schedule of the last nightly run failed again"
-        parts.append(Part("earlier failures", False, again))
+        checks.append(Part("earlier failures", False, again))
 
-    sweeps = _Sweeps(store, first_seed, acceptance, coverage, until, seconds * SHARE_MIN, on_dask=bool(dask))
+    sweeps = NightSweeps(store, first_seed, acceptance, coverage, until, seconds * SHARE_MIN, on_dask=bool(dask))
     sweeps.on_real_nodes(real, share=REAL_SHARE if simulated.campaigns else 1.0)
     if any(map(has_virtual_time, _backends(backend))):
         sweeps.in_simulator(simulated, with_laws=subject is None, earlier_examples=examples_in(earlier))
-    else:
+    elif subject is None:
         sweeps.leave_out_laws("they run beside the simulator, which this run did not use")
-    parts += sweeps.parts
+    parts = [*acceptance.parts, *checks, *sweeps.parts]
+    add_checks(ledger, [*checks, *(part for part in sweeps.parts if part.name == LAWS)])
+    sweeps.add_to(ledger, seconds)
+    if subject is None:
+        add_laws(ledger, sweeps.properties)
 
     searches = sweeps.searches()
-    seen_in = known | {failure: place for one in searches for failure, place in one.failures.items()}
+    seen_in = known | {failure: place for totals in searches for failure, place in totals.failures.items()}
     untested = untested_failures(earlier[-1], store, acceptance.passed) if earlier else {}
     unproven = sorted(not_fixed - set(seen_in))
     parts += [Part("earlier failure", None, f"{failure} {NOT_FIXED}") for failure in unproven]
@@ -137,140 +146,29 @@ def run_night(
         name=store.name,
         subject=mesh,
         subject_file=file,
-        next_seed=max([first_seed, *(one.last_seed + 1 for one in searches)]),
+        next_seed=max([first_seed, *(totals.last_seed + 1 for totals in searches)]),
         failures=sorted(seen_in),
         seen_in=seen_in,
         untested={failure: place for failure, place in untested.items() if failure not in seen_in},
         not_fixed=unproven,
-        parts=[*_coverage_parts(coverage), *parts, *left_out],
+        parts=[*_coverage_parts(coverage, ledger), *parts, *left_out],
         figures=figures.values,
         disturbed=figures.disturbed,
         load=load,
         commit=commit,
-        runs=coverage.all_runs(),
+        runs=ledger.runs,
         commit_cost=_commit_cost() if subject is None and load.real_runs else None,
         properties=sweeps.properties,
+        returned=known_bugs.returned,
     )
-    return store, _record(night, nights, earlier)
+    return store, add_night(night, ledger, nights, earlier)
 
 
-@dataclass
-class _Sweeps:
-    """The sweeps of one night, which share the time that is left after the acceptance test.  They add to `coverage`."""
-
-    store: Path
-    first_seed: int
-    acceptance: AcceptanceResult
-    coverage: Coverage
-    until: float
-    left_s_min: float
-    on_dask: bool
-    by_name: dict[str, SweepTotals] = field(default_factory=dict)
-    parts: list[Part] = field(default_factory=list)
-    properties: Properties = field(default_factory=Properties)
-    beside_simulator: float = 0.0
-
-    def searches(self) -> list[SweepTotals]:
-        return [self.acceptance.totals, *self.by_name.values()]
-
-    def load(self) -> MachineLoad:
-        return MachineLoad(
-            real_runs=sum(search.real_runs for search in self.searches()),
-            full_runs=sum(search.full_runs for search in self.searches()),
-            beside_simulator=self.beside_simulator,
-        )
-
-    def on_real_nodes(self, options: SweepOptions, *, share: float) -> None:
-        """The time of the acceptance test counts towards `share`."""
-        left_with_acceptance_s = max(self.until - time.monotonic() + self.acceptance.spent_s, self.left_s_min)
-        self._sweep("real nodes", options, share * left_with_acceptance_s - self.acceptance.spent_s)
-
-    def in_simulator(self, options: SweepOptions, *, with_laws: bool, earlier_examples: Mapping[str, int]) -> None:
-        """Use all the time that is left.  The property tests of the laws run beside the sweep."""
-        laws = begin_laws(self.store, self._left_s(), earlier_examples) if with_laws else None
-        try:
-            meter = LoadMeter()
-            self._sweep("simulator", replace(options, watch=meter.look), self._left_s())
-            if not self.on_dask:
-                self.beside_simulator = outside_share(meter.spent)
-        finally:
-            if laws is None:
-                self.leave_out_laws(ONLY_REFERENCE)
-            else:
-                self._take_laws(*end_laws(laws))
-
-    def _take_laws(self, ok: bool | None, said: str, details: str) -> None:
-        self.properties = read_properties(self.store, ok=ok)
-        some_held = any((self.properties.crdt | self.properties.others).values())
-        if ok is None and some_held:
-            self.parts.append(Part(LAWS, True, said, details, partial=True))
-        else:
-            self.parts.append(Part(LAWS, ok, said, details))
-
-    def leave_out_laws(self, reason: str) -> None:
-        self.parts.append(Part(LAWS, None, f"left out: {reason}"))
-        self.properties = Properties(left_out=reason)
-
-    def _left_s(self) -> float:
-        return max(self.until - time.monotonic(), self.left_s_min)
-
-    def _sweep(self, name: str, options: SweepOptions, for_s: float) -> None:
-        if not options.campaigns or any(search.interrupted for search in self.searches()):
-            return
-        if for_s <= 0:
-            self.parts.append(Part(name, None, "left out for lack of time: the acceptance test has taken their share"))
-            return
-        for_s = max(1.0, for_s)
-        say(f"{name}: new seeds for {for_s:.0f} s")
-        totals = self.by_name[name] = sweep_for(for_s, options, store=self.store, first_seed=self.first_seed)
-        self.parts.append(_sweep_part(name, totals))
-        for campaign, lines in totals.errors.items():
-            error = " ".join(map(str.strip, lines))
-            self.parts.append(Part(f"{name}, {campaign}", False, f"{NOT_STARTED}: {error}"))
-            self.coverage.skipped[campaign] = NOT_STARTED
-        for campaign in totals.without_run:  # the sweep has added the large campaigns
-            self.coverage.skipped.setdefault(campaign, NO_TIME)
-        self.coverage.skipped |= totals.coverage.skipped
-        self.coverage.merge(totals.coverage)
-
-
-def _new_store(nights: Path) -> Path:
-    store = nights / _name()
-    try:
-        store.mkdir(parents=True)
-    except OSError as error:
-        raise BadInput(str(store), "", f"cannot be written: {error.strerror}") from None
-    return store
-
-
-def _record(night: Night, nights: Path, earlier: list[Night]) -> Night:
-    """Add the night to nights.jsonl, and remove old stores.  Return it, with a failed part if it cannot be written."""
-    try:
-        append_line(nights / NIGHTS, night)
-        _unlink_latest(nights)
-        (nights / LATEST).symlink_to(night.name)
-    except OSError as error:
-        said = f"{error.filename or nights / NIGHTS}: cannot be written: {error.strerror}"
-        return msgspec.structs.replace(night, parts=[*night.parts, Part("store", False, said)])
-    for old in earlier[:-STORES_KEPT]:
-        if re.fullmatch(r"\d{8}T\d{6}Z", old.name):  # an edited line must not name another directory
-            rmtree(nights / old.name, ignore_errors=True)
-    return night
-
-
-def _unlink_latest(nights: Path) -> None:
-    """If a night breaks off, a workflow must not publish the last report as the new one."""
-    latest = nights / LATEST
-    with suppress(OSError):
-        if latest.is_symlink():
-            latest.unlink()
-        elif latest.exists():  # a CI artifact has a copy in place of the link
-            latest.rename(nights / f"{LATEST}-before-{_name()}")
-
-
-def _coverage_parts(coverage: Coverage) -> list[Part]:
-    """Return what the night has tested.  A night without a run is red."""
-    tested, *others = coverage.statements()
+def _coverage_parts(coverage: Coverage, ledger: Ledger) -> list[Part]:
+    """Return what the night has tested, and what it has left out."""
+    tested, *others = coverage.findings()
+    if left_out := coverage.left_out(omissions_of(ledger), hint=False):
+        others.append(left_out)
     return [
         Part(tested.topic, coverage.all_runs() > 0, tested.words),
         *(Part(other.topic, None, other.words, reasons=list(other.reasons)) for other in others),
@@ -286,30 +184,24 @@ def _commit_cost() -> CommitCost | None:
         return None
 
 
-def _name() -> str:
-    return datetime.now(UTC).strftime(NAME)
-
-
 def _backends(only: str | None) -> list[str]:
     return list(BACKENDS) if only is None else [only]
 
 
-def _lanes(
+def _choose_campaigns(
     project: Project,
     subject: Path | None,
-    jobs: int | None,
     coverage: Coverage,
+    *,
+    jobs: int | None,
     dask: str | None = None,
     only: str | None = None,
-) -> tuple[SweepOptions, SweepOptions, list[Part]]:
-    """Return the campaigns that a night sweeps: those for real nodes, and those for the simulator.
-
-    Also return the backends that are missing here.  `coverage` gets the reason why each campaign may have no run.
-    Raises BadInput if the backend `only` is missing.
-    """
+) -> NightCampaigns:
+    """`coverage` gets the campaigns that can run on no backend.  Raises BadInput if the backend `only` is missing."""
     own = list(project.own_campaigns().values())
     everything = [*own, *bundled().values()]
-    some = everything if subject is not None else [*own, *(campaign_file(Path(name)) for name in REAL)]
+    some = everything if subject is not None else [*own, *_real_campaigns_of_reference(only)]
+    obstacles: dict[bool, dict[str, str]] = {True: {}, False: {}}  # for the simulator, and for real nodes
     real: list[tuple[Campaign, Where]] = []
     simulated: list[tuple[Campaign, Where]] = []
     left_out = []
@@ -331,18 +223,21 @@ def _lanes(
             left_out.append(Part(backend, None, f"left out: {min((reason for _, reason in others), key=len)}"))
         for name, reason in others:
             coverage.skip(name, where, reason)
-    for campaign, _ in (*real, *simulated):  # shown only if the campaign gets no run
-        coverage.skipped[campaign.name] = NO_TIME
-    if subject is None:
-        real = [(_after_acceptance(campaign), where) for campaign, where in real]
-    return SweepOptions(real, jobs, dask=dask), SweepOptions(simulated, jobs, dask=dask, with_large=True), left_out
+            obstacles[kind.virtual_time].setdefault(name, reason)
+    for campaign, _ in (*real, *simulated):
+        coverage.skipped.pop(campaign.name, None)
+    already_run = (ACCEPTANCE,) if subject is None else ()
+    return NightCampaigns(
+        SweepOptions(real, jobs, dask=dask, needs_fault=True, obstacles=obstacles[False], already_run=already_run),
+        SweepOptions(simulated, jobs, dask=dask, with_large=True, needs_fault=True, obstacles=obstacles[True]),
+        left_out,
+    )
 
 
-def _after_acceptance(campaign: Campaign) -> Campaign:
-    """The nightly run has begun with the acceptance test, so its sweep of real nodes must not open with it again."""
-    if campaign.name != ACCEPTANCE:
-        return campaign
-    return msgspec.structs.replace(campaign, fit=msgspec.structs.replace(campaign.fit, opening=False))
+def _real_campaigns_of_reference(only: str | None) -> list[Path]:
+    """Without the simulator, real nodes must also test each claim."""
+    of_claims = [run for claim in claims_of(REFERENCE) for run in claim.runs] if only is not None else []
+    return [campaign_file(Path(name)) for name in dict.fromkeys((*REAL, *of_claims))]
 
 
 def _canary(bugs: Path) -> Part:
@@ -368,17 +263,3 @@ def _find_canary(bugs: Path) -> Part:
     if not caught_by:
         return Part("canary", False, f"{bug} was NOT found: {trouble or 'all runs passed'}")
     return Part("canary", True, f"a self-test: {bug} was found, as {caught_by.partition(', ')[0]}")
-
-
-def _sweep_part(name: str, totals: SweepTotals) -> Part:
-    if not (totals.campaigns or totals.lost or totals.seeds or totals.interrupted) and totals.coverage.skipped:
-        return Part(name, None, "left out: no dask worker can run any campaign")
-    ran = totals.campaigns - len(totals.without_run)
-    said = "; ".join([f"{ran} of {totals.campaigns} campaigns ran", *totals.lines()])
-    if totals.interrupted:
-        said += "; interrupted"
-    if totals.lost:
-        said += f"; {len(totals.lost)} batches were lost, the first: {totals.lost[0]}"
-    if totals.unstored:
-        said += f"; not stored: {totals.unstored}"
-    return Part(name, totals.exit_code == EXIT_VALID, said, partial=bool(totals.without_run))

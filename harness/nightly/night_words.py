@@ -1,4 +1,4 @@
-"""A nightly run on a terminal: what ran, then each distinct failure, then the smallest schedule of all."""
+"""A nightly run on a terminal: returned bugs, what ran, the claims, each failure, and the smallest schedule."""
 
 from __future__ import annotations
 
@@ -6,27 +6,31 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from harness.explain.schedule import folded
-from harness.nightly.crdt_laws import CRDT_LAWS, crdt_answer
-from harness.nightly.night import Night
 from harness.nightly.night_facts import full_machine, why_ticks_are_missed
+from harness.nightly.record import Night
+from harness.outcome.words import claim_lines
 from harness.run.store import safe_name
 from harness.search.coverage import Statement
-from harness.shrink.smallest import SMALLEST, shown_plans, smallest_size, stored_lines
+from harness.shrink.smallest import REPEAT, SMALLEST, shown_plans, smallest_size, stored_lines
+
+NIGHT_WORDS = {"passed": "green", "unknown": "unknown", "failed": "red"}
 
 
 def night_lines(night: Night, store: Path, *, verbose: bool = False) -> Iterator[str]:
     """Yield a line for each part.  Without `verbose`, skips are only counted, because the report has their reasons."""
+    for bug in night.returned:
+        yield from (f"a known bug has returned: {bug.bug}", f"run: {store / bug.run}", f"{REPEAT}{bug.command}", "")
     if night.commit is not None:
         yield f"commit: {night.commit}"
     for part in night.parts:
-        yield from Statement(part.name, part.said, tuple(part.reasons)).lines(verbose=verbose)
+        said = f"{part.said}; --verbose names them" if part.reasons else part.said
+        yield from Statement(part.name, said, tuple(part.reasons)).lines(verbose=verbose)
     if night.commit_cost is not None:
         yield f"ticks: {why_ticks_are_missed(night.commit_cost)}"
-    if night.properties is not None and not night.properties.left_out:
-        _, answer = crdt_answer(night)
-        yield f"{CRDT_LAWS}: {answer}"
     if warning := full_machine(night.load):
         yield warning
+    yield from night.reasons
+    yield from claim_lines(night.claims)
     if not night.failures:
         return
     yield ""

@@ -10,10 +10,11 @@ import msgspec
 
 from harness.dev.bench.ticks import CommitCost
 from harness.nightly.commit import Commit
+from harness.nightly.latest import NAME as NAME
+from harness.outcome.conclusion import ClaimRow
+from harness.outcome.ledger import Result
 
 NIGHTS = "nights.jsonl"
-NAME = "%Y%m%dT%H%M%SZ"
-"""The name of a night's store is the time when it began."""
 LAWS = "laws"
 """The name of the part that has all property tests."""
 
@@ -66,6 +67,14 @@ class MachineLoad(msgspec.Struct, frozen=True):
     beside_simulator: float = 0.0
 
 
+class ReturnedBug(msgspec.Struct, frozen=True):
+    """A bug of the corpus that has shown again.  `run` lies in the night's store, and `command` repeats it."""
+
+    bug: str
+    run: str
+    command: str
+
+
 class Night(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one night: a line of nights.jsonl.  `name` is the directory of its store, and `subject` the mesh.
 
@@ -94,10 +103,26 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
     properties: Properties | None = None
     commit_cost: CommitCost | None = None
     """It is measured only if the reference mesh has run on real nodes."""
+    concluded: Result | None = None
+    claims: list[ClaimRow] = []
+    reasons: list[str] = []
+    """Why the night has not passed, as far as no failure, part or claim says it."""
+    returned: list[ReturnedBug] = []
+
+    def is_about(self, subject: str, file: str | None) -> bool:
+        return self.subject == subject and self.subject_file in (None, file)
+
+    @property
+    def result(self) -> Result:
+        """Earlier versions stored no conclusion, and knew no unknown night."""
+        if self.concluded is not None:
+            return self.concluded
+        return "failed" if self.failures or any(part.ok is False for part in self.parts) else "passed"
 
     @property
     def red(self) -> bool:
-        return bool(self.failures) or any(part.ok is False for part in self.parts)
+        """An unknown night is not green either."""
+        return self.result != "passed"
 
 
 def examples_in(nights: Iterable[Night]) -> Counter[str]:

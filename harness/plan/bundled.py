@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from difflib import get_close_matches
+from functools import cache
 from pathlib import Path
 
 from harness.support.errors import BadInput
@@ -19,6 +20,11 @@ def bundled() -> dict[str, Path]:
     """Return the file of each short campaign by its name, sorted by name."""
     paths = sorted(CAMPAIGNS.rglob("*.toml"), key=lambda path: path.stem)
     return {path.stem: path for path in paths if path.parent != LARGE}
+
+
+@cache
+def bundled_file(name: str) -> Path:
+    return bundled()[name]
 
 
 def large() -> dict[str, Path]:

@@ -220,8 +220,9 @@ class Fit(_Table, frozen=True):
     the subject cannot run alone, or has no disk.  `round_s` is the subject's round for which the campaign's times were
     written.
 
-    A timed sweep begins with one run of each campaign of the `opening`.  If its load is closed, such a campaign loads
-    each type of the subject (`harness.fit.opening`).  On real nodes, the `first` campaigns come before the other
+    A timed sweep begins with the bundled runs that test the subject's claims (`harness.subjects.claims`), and with a
+    user's campaigns of the `opening`.  If its load is closed, a campaign with that key loads each type of the subject
+    (`harness.fit.opening`).  On real nodes, the `first` campaigns come before the other
     bundled ones.
     """
 
@@ -260,6 +261,11 @@ class Campaign(_Table, frozen=True):
     def is_swarm(self) -> bool:
         """Whether each seed has other faults: those that `swarm` draws, or those of a reactive fault."""
         return self.swarm is not None or any(isinstance(spec, ReactiveSpec) for spec in self.faults)
+
+    @property
+    def is_bundled(self) -> bool:
+        """A user's file may fit itself, too.  But `read_campaign` gives it the folders of the user's modules."""
+        return self.fit.enabled and not self.python_path
 
     @property
     def names_code(self) -> bool:

@@ -12,6 +12,7 @@ from checkers.compose import CHECKERS, read_options
 from checkers.effects import effects_of
 from faults.kinds import kind_of
 from faults.kinds.disconnect import Disconnect
+from faults.kinds.failover import Failover
 from faults.kinds.join import Join
 from faults.kinds.kill import DAMAGES, Kill
 from faults.kinds.kind import LinksFault, NodesFault
@@ -42,6 +43,7 @@ def check_faults_fit(plan: Plan, source: str) -> None:
     _check_damage(plan, source)
     _check_twins(plan, source)
     _check_aimed(plan, source)
+    _check_failover(plan, source)
 
 
 def may_kill(planned: PlannedFault) -> bool:
@@ -78,7 +80,7 @@ def _check_cluster(plan: Plan, source: str) -> None:
     for one in plan.faults:
         wanted = one.fault.wiring() or cluster.wiring
         require(wanted == cluster.wiring, source, "cluster.wiring", f'{one.id} ({one.what}) needs wiring = "{wanted}"')
-        votes = not isinstance(one.fault, Member) or plan.electable > max(2, *one.fault.nodes)
+        votes = not isinstance(one.fault, Member | Failover) or plan.electable > max(2, *one.fault.nodes)
         require(votes, source, "faults", f"{one.id} needs a node of the first role, and three or more of these")
         alone = isinstance(one.fault, Disconnect) and cluster.nodes == 1
         require(not alone, source, "faults", f"{one.id} disconnects the only node: this would show nothing")
@@ -128,6 +130,14 @@ def _check_aimed(plan: Plan, source: str) -> None:
         require(isinstance(fault, NodesFault | LinksFault) and not fixed, source, "faults", message)
         message = f"{planned.id} cannot aim at the leader: it might stop a Byzantine node"
         require(not (may_kill(planned) and seats_of(plan.faults)), source, "faults", message)
+
+
+def _check_failover(plan: Plan, source: str) -> None:
+    failovers = [planned for planned in plan.faults if isinstance(planned.fault, Failover)]
+    require(len(failovers) <= 1, source, "faults", "has several failovers; only one node may stay away")
+    for planned in failovers:
+        problem = f"{planned.id} has a duration, but its node stays away until the others serve"
+        require(planned.duration_ns is None, source, "faults", problem)
 
 
 def _span(planned: PlannedFault) -> tuple[float, float]:

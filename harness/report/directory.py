@@ -23,6 +23,7 @@ _PAGE = re.compile(
 )
 _SUMMARY = re.compile(
     rb"## (\S+ Night(ly run)? of [\d-]+: )?([Nn]o|\d+ distinct) failures? in \d+ runs?(\r?\n|, (and|but) )"
+    rb"|## \S+ Nightly run of [\d-]+: a known bug has returned: "
 )
 _HEAD_BYTES = 512
 

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from harness.explain.schedule import folded
-from harness.nightly.night import Part
 from harness.nightly.night_facts import full_machine
+from harness.nightly.record import Part, ReturnedBug
 from harness.report.html import SIGNS, Markup, asset, command, data, joined, lines, page, table, tag, validity
 from harness.report.nights import LEGEND, TRENDS_SHOWN, Compared, Trend, by_urgency, part_line, sign
 from harness.report.overview import (
@@ -20,6 +20,7 @@ from harness.report.overview import (
     duration,
     headline,
     number,
+    page_of,
     repeated,
     seen,
     subjects_line,
@@ -40,9 +41,15 @@ def index_page(overview: Overview) -> str:
         tag("h1", headline(overview)),
         tag("p", subjects_line(overview), class_="soft"),
         tag("p", warning, class_="caution") if warning else None,
+        *(_returned(bug, overview) for bug in (night.returned if night is not None else ())),
+        *(tag("p", reason, class_="finding") for reason in (night.reasons if night is not None else ())),
         *(_failure(one, subjects[one.subject.identity], night) for one in overview.failures),
         *(tag("p", validity("unknown"), f": {one}", class_="finding") for one in overview.unreadable),
-        *(promises_section(overview.promises, overview.ticks, night.commit_cost) if night is not None else ()),
+        *(
+            promises_section(overview.promises, overview.ticks, night.commit_cost, night.claims)
+            if night is not None
+            else ()
+        ),
         *(_parts(night) if night is not None else ()),
         *_untested(overview),
         *_repeated_tries(overview),
@@ -56,6 +63,17 @@ def index_page(overview: Overview) -> str:
         tag("details", tag("summary", count(len(overview.runs), "stored run")), _runs(overview.runs, subjects)),
         scripts=("uPlot.iife.min.js", "trends.js") if charts else (),
         styles=("uPlot.min.css",) if charts else (),
+    )
+
+
+def _returned(bug: ReturnedBug, overview: Overview) -> Markup:
+    page = page_of(bug, overview)
+    title = tag("a", bug.bug, href=page) if page else bug.bug
+    return tag(
+        "article",
+        tag("h2", validity("invalid"), " A known bug has returned: ", title),
+        tag("p", f"Its run: {bug.run}"),
+        command(bug.command),
     )
 
 

@@ -11,9 +11,10 @@ import msgspec
 from checkers.history import SubjectEntry
 from harness.dev.bench.ticks import CommitCost
 from harness.nightly.commit import Commit
-from harness.nightly.night import NAME, Night, Part
-from harness.nightly.record import MachineLoad
+from harness.nightly.record import NAME, MachineLoad, Night, Part, ReturnedBug
 from harness.nightly.stored_nights import read_nights
+from harness.outcome.conclusion import ClaimRow
+from harness.outcome.ledger import Result
 from harness.report.stored import NOT_RECORDED
 from harness.run.where import NOT_FIXED
 
@@ -22,6 +23,7 @@ NIGHTS_MAX = 30
 TRENDS_SHOWN = 9
 """Each campaign has its own trends, so there are many.  Only the first get a chart, and the others are folded."""
 SIGNS = {True: "✓", False: "✗", None: "–"}
+RESULT_SIGNS: dict[Result, str] = {"passed": "✓", "unknown": "?", "failed": "✗"}
 LEGEND = "✗ failed. ✓ passed. ◐ passed, but a part of it was left out or proves little. – has no verdict."
 
 
@@ -58,6 +60,10 @@ class Compared(msgspec.Struct, frozen=True, kw_only=True):
     load: MachineLoad | None = None
     runs: int | None = None
     commit_cost: CommitCost | None = None
+    result: Result = "passed"
+    claims: list[ClaimRow] = []
+    reasons: list[str] = []
+    returned: list[ReturnedBug] = []
 
 
 def sign(part: Part) -> str:
@@ -83,8 +89,7 @@ def nights_until(store: Path) -> list[Night]:
         return []
     nights = nights[: names.index(store.resolve().name) + 1]
     tonight = nights[-1]
-    files = (None, tonight.subject_file)
-    return [one for one in nights if one.subject == tonight.subject and one.subject_file in files]
+    return [night for night in nights if night.is_about(tonight.subject, tonight.subject_file)]
 
 
 def compared(store: Path) -> Compared | None:
@@ -100,7 +105,7 @@ def compare_last(nights: list[Night]) -> Compared | None:
     left_open = [one for last in nights[-2:-1] for one in (*last.failures, *last.untested)]
     times = [datetime.strptime(one.name, NAME).replace(tzinfo=UTC) for one in nights]
     return Compared(
-        title=f"{SIGNS[not tonight.red]} Nightly run of {times[-1]:%Y-%m-%d}",
+        title=f"{RESULT_SIGNS[tonight.result]} Nightly run of {times[-1]:%Y-%m-%d}",
         subject=SubjectEntry(tonight.subject, tonight.subject_file or ""),
         parts=tonight.parts,
         seen={one: _when(one, nights) for one in tonight.failures},
@@ -111,6 +116,10 @@ def compare_last(nights: list[Night]) -> Compared | None:
         load=tonight.load,
         runs=tonight.runs,
         commit_cost=tonight.commit_cost,
+        result=tonight.result,
+        claims=tonight.claims,
+        reasons=tonight.reasons,
+        returned=tonight.returned,
     )
 
 

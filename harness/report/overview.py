@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
@@ -12,22 +11,18 @@ import msgspec
 from checkers.history import SubjectEntry
 from checkers.service.assertions import add_sometimes, never_satisfied, sometimes_of
 from checkers.verdict import Validity
-from harness.explain.schedule import folded
 from harness.explain.untested import untested
-from harness.nightly.night_facts import full_machine
+from harness.nightly.record import ReturnedBug
 from harness.plan.reading import read_lines
 from harness.report.crdt_promise import crdt_promise
-from harness.report.nights import TRENDS_SHOWN, Compared, Trend, by_urgency, compare_last, nights_until, part_line, sign
-from harness.report.promises import STATUS_SIGNS, Promise, Sample, counted_sample, promises, stored_sample
-from harness.report.stored import NOT_RECORDED, STOPPED_EARLY, StoredRun, first_anomaly, unknown_notes
+from harness.report.nights import Compared, Trend, compare_last, nights_until
+from harness.report.promises import Promise, Sample, counted_sample, promises, stored_sample
+from harness.report.stored import NOT_RECORDED, StoredRun, first_anomaly, unknown_notes
 from harness.report.ticks import Ticks, ticks_of
 from harness.run.store import COUNTED, RETRY_WORDS, Counted, Retried
-from harness.search.coverage import LEFT_OUT, LeftOut
+from harness.search.coverage import LEFT_OUT, LeftOut, some_of
 from harness.search.skipped_runs import why_skipped
-from harness.support.output import plain
 
-SUMMARY_BYTES_MAX = 1_000_000
-"""GitHub takes a job summary of at most 1 MiB."""
 CAMPAIGNS_NAMED = 6
 UNTESTED_NOT_RECORDED = "not recorded: an earlier version counted these runs"
 
@@ -51,6 +46,8 @@ class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
     untested: list[str] = []
     sometimes: dict[str, bool] = {}
     skipped: str = ""
+    folder: str = ""
+    """Its directory in the store."""
 
 
 class Failure(msgspec.Struct, kw_only=True):
@@ -158,9 +155,10 @@ class Collector:
             untested=untested(run.verdict),
             sometimes=sometimes_of(run.verdict),
             skipped=why_skipped(run.path),
+            folder=f"{run.path.parent.name}/{run.path.name}",
         )
         self._runs.append(entry)
-        if entry.skipped:
+        if entry.skipped or self._is_returned_bug(entry):
             return
         if self._night is not None and run.retried is None:
             self._take_for_promises(run, page)
@@ -173,6 +171,10 @@ class Collector:
             self._failures[key] = _failure(run, runs)
         else:
             earlier.runs = runs
+
+    def _is_returned_bug(self, entry: RunEntry) -> bool:
+        """Such a run is the headline, and is not shown again as a failure."""
+        return self._night is not None and any(bug.run == entry.folder for bug in self._night.returned)
 
     def _take_for_promises(self, run: StoredRun, page: str) -> None:
         sample = stored_sample(run, page)
@@ -195,7 +197,7 @@ class Collector:
         )
         runs = sorted(self._runs, key=lambda one: one.when, reverse=True)
         answers = self._promises() if self._nights else []
-        tallies = _tallies((run for run in runs if not run.skipped), counted)
+        tallies = _tallies((run for run in runs if not run.skipped and not self._is_returned_bug(run)), counted)
         return Overview(failures, tallies, runs, self._unreadable, self._night, self._left_out, answers, self._ticks)
 
     def _promises(self) -> list[Promise]:
@@ -277,64 +279,6 @@ def untested_rows(overview: Overview) -> list[list[str]]:
     return rows
 
 
-def markdown(overview: Overview) -> str:
-    """The overview as Markdown for a job summary of GitHub, cut where it would be too long for GitHub."""
-    lines = [f"## {headline(overview)}", "", _literal(subjects_line(overview)), ""]
-    subjects = {identity: _literal(name) for identity, name in overview.subjects.items()}
-    night = overview.night
-    if night is not None and (warning := full_machine(night.load)):
-        lines += [f"**{warning}**", ""]
-    for one in overview.failures:
-        title = f"### {_literal(one.name)} in {_literal(one.runs[-1].campaign)}{seen(one, night)}"
-        lines += [title, "", f"{subjects[one.subject.identity]}: {_literal(one.message)}", ""]
-        lines += [*_fenced([*one.schedule, one.repeat]), ""]
-        lines += [STOPPED_EARLY, ""] if one.shrinking_stopped else []
-    if overview.promises:
-        lines += ["### Promises", ""]
-        for promise in overview.promises:
-            lines.append(f"- {STATUS_SIGNS[promise.status]} {promise.name}: {_literal(promise.answer)}")
-        lines.append("")
-    if night is not None:
-        parts, skipped = by_urgency(night.parts)
-        lines += ["### What ran", ""]
-        for part in parts + skipped:
-            lines.append(f"- {sign(part)} {_literal(part_line(part))}")
-            lines += [f"  - {_literal(reason)}" for reason in part.reasons]
-        lines.append("")
-    lines += [
-        f"- {subjects[run.subject.identity]}, {_literal(run.campaign)}, seed {run.seed}: {repeated(run.retried)}"
-        for run in overview.runs
-        if run.retried is not None
-    ]
-    lines += [f"- unreadable: {_literal(one)}" for one in overview.unreadable]
-    if night is not None:
-        lines += [f"- not seen tonight: {_literal(folded(name))}: {when}" for name, when in night.gone.items()]
-        lines += ["", "| trend | tonight | median before |", "|---|--:|--:|"]
-        for trend in night.trends[:TRENDS_SHOWN]:
-            lines.append(f"| {_literal(trend.name)} | {tonight(trend)} | {number(trend.before)} |")
-        if others := night.trends[TRENDS_SHOWN:]:
-            lines += ["", f"The report's first page has {count(len(others), 'more trend')}."]
-    if rows := untested_rows(overview):
-        lines += ["", "### Not tested", "", "| subject | what | campaigns |", "|---|---|---|"]
-        lines += [f"| {' | '.join(map(_literal, row))} |" for row in rows]
-    lines += ["", "### Campaigns"]
-    lines += ["", "| subject | campaign | backend | passed | runs | unknown | virtual time | repeated tries |"]
-    lines += ["|---|---|---|--:|--:|--:|--:|--:|"]
-    lines += [
-        f"| {subjects[one.subject.identity]} | {_literal(one.campaign)} | {_literal(one.backend)} | {one.passed} "
-        f"| {one.judged} | {one.unknown} | {duration(one.virtual_s)} | {one.retried} |"
-        for one in overview.campaigns
-    ]
-    kept: list[str] = []
-    size = 0
-    for line in lines:
-        size += len(line.encode()) + 1
-        if size > SUMMARY_BYTES_MAX:
-            return "\n".join([*kept, "", "The rest is in report.json.", ""])
-        kept.append(line)
-    return "\n".join([*kept, ""])
-
-
 def headline(overview: Overview) -> str:
     """How many runs there are, and how many distinct failures.  An unknown run shows no bug, so it is counted apart."""
     runs = _all_runs(overview)
@@ -350,9 +294,22 @@ def headline(overview: Overview) -> str:
         said += f", {'and' if failures else 'but'} {' and '.join(unjudged)}"
     if overview.night is None:
         return said
-    if not overview.failures and (failed := [part.name for part in overview.night.parts if part.ok is False]):
-        said += f", but these parts failed: {', '.join(failed)}"
-    return f"{overview.night.title}: {said[0].lower()}{said[1:]}"
+    night = overview.night
+    if night.returned:
+        more = f", and {len(night.returned) - 1} more" if len(night.returned) > 1 else ""
+        return f"{night.title}: a known bug has returned: {night.returned[0].bug.removesuffix('.')}{more}"
+    if not overview.failures:
+        said += _why_not_green(night)
+    return f"{night.title}: {said[0].lower()}{said[1:]}"
+
+
+def _why_not_green(night: Compared) -> str:
+    """Return the end of the headline of a night without a failed run."""
+    if failed := [part.name for part in night.parts if part.ok is False]:
+        return f", but these parts failed: {', '.join(failed)}"
+    if untested := [row.name for row in night.claims if row.state == "not tested" and row.counts]:
+        return f", but not tested: {some_of(untested)}"
+    return "" if night.result == "passed" else f", but the result is {night.result}"
 
 
 def _all_runs(overview: Overview) -> int:
@@ -360,6 +317,10 @@ def _all_runs(overview: Overview) -> int:
     if overview.night is not None and overview.night.runs is not None:
         return overview.night.runs
     return sum(tally.judged for tally in overview.campaigns)
+
+
+def page_of(bug: ReturnedBug, overview: Overview) -> str:
+    return next((run.page for run in overview.runs if run.folder == bug.run), "")
 
 
 def subjects_line(overview: Overview) -> str:
@@ -403,13 +364,3 @@ def duration(seconds: float) -> str:
 def count(number: int, what: str) -> str:
     """For example "1 run" or "2 runs"."""
     return f"{number} {what}{'' if number == 1 else 's'}"
-
-
-def _fenced(lines: list[str]) -> list[str]:
-    """A code block of Markdown.  Its fence is longer than any in the lines, so that a command stays as it is."""
-    fence = "`" + max(["``", *re.findall("`+", " ".join(lines))], key=len)
-    return [fence, *map(plain, lines), fence]
-
-
-def _literal(text: str) -> str:
-    return re.sub(r"([\\`*_{}\[\]<>|#~&])", r"\\\1", plain(text))

@@ -1,4 +1,4 @@
-"""The promises on the first page of a nightly run: the four answers, and then the evidence for each."""
+"""The claims on the first page of a nightly run: a row for each, and then the figures that some of them have."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from checkers.words import counted
 from harness.dev.bench.ticks import CommitCost
 from harness.nightly.crdt_laws import CRDT_LAWS
+from harness.outcome.conclusion import ClaimRow
+from harness.report.claims import shown_claim
 from harness.report.html import Markup, table, tag
 from harness.report.promises import CONVERGENCE, QUORUM, STATUS_SIGNS, TICKS, Promise, Row, Status
 from harness.report.ticks import Ticks, ticks_section
@@ -29,6 +31,10 @@ MEANINGS = {
     CRDT_LAWS: "Hypothesis draws states and operations, and tests each law on each type. A law on one type is a "
     "property. The properties that have had the fewest examples in all nights get their turn first.",
 }
+RUNS_OF_A_CLAIM = (
+    "A claim that has held counts only the valid runs in which its fault took effect. The figures below the table come "
+    "from all runs."
+)
 BATCHES = (
     "A commit has one signature, however many operations it has. This nightly run timed a loop that verifies a commit "
     "and applies it to a set. A node's merge takes longer: it also keeps the log, and its caches are cold."
@@ -36,20 +42,36 @@ BATCHES = (
 
 
 def promises_section(
-    promises: Sequence[Promise], ticks: Mapping[str, Ticks], cost: CommitCost | None = None
+    promises: Sequence[Promise],
+    ticks: Mapping[str, Ticks],
+    cost: CommitCost | None = None,
+    claims: Sequence[ClaimRow] = (),
 ) -> Iterator[Markup]:
-    """`ticks` has one run of each setting.  A promise without evidence gets only its answer."""
-    yield tag("h2", "Promises")
-    yield table(["promise", "answer"], map(_answer, promises))
+    """`ticks` has one run of each setting.  The night of an earlier version has no `claims`, only promises."""
+    if claims:
+        yield tag("h2", "Claims")
+        yield tag("p", RUNS_OF_A_CLAIM, class_="soft")
+        yield table(["claim", "result", "evidence", "meaning"], (_claim(row, promises) for row in claims))
+    else:
+        yield tag("h2", "Promises")
+        yield table(["promise", "answer"], map(_answer, promises))
     for promise in promises:
         plots = list(_plots(ticks)) if promise.name == TICKS else []
         if promise.rows or plots:
             yield tag("h3", promise.name)
             yield tag("p", MEANINGS[promise.name], class_="soft")
+            if claims:
+                yield tag("p", f"{promise.answer[0].upper()}{promise.answer[1:]}")
             yield from _evidence(promise)
             if promise.name == TICKS and cost is not None:
                 yield from _batches(cost)
             yield from plots
+
+
+def _claim(row: ClaimRow, promises: Sequence[Promise]) -> list[str]:
+    shown = shown_claim(row, promises)
+    result = tag("span", f"{STATUS_SIGNS[shown.status]} {shown.state}", class_=f"{COLORS[shown.status]} nowrap")
+    return [row.name, result, shown.evidence, tag("span", row.says, class_="soft")]
 
 
 def _answer(promise: Promise) -> list[str]:

@@ -10,7 +10,8 @@ import msgspec
 from checkers.history import HistoryError
 from harness.report.directory import INDEX, OVERVIEW, SUMMARY, prepare, write_whole
 from harness.report.index_page import index_page
-from harness.report.overview import Collector, markdown
+from harness.report.job_summary import markdown
+from harness.report.overview import Collector
 from harness.report.run_page import run_page
 from harness.report.stored import read_run, run_directories
 from harness.support.errors import BadInput

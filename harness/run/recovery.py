@@ -31,6 +31,7 @@ from harness.plan.custom import workload_of
 from harness.plan.limits import SECOND
 from harness.plan.steps import planned_fault
 from harness.run.nemesis import Faults, Injection
+from harness.run.new_requests import new_write, reads_of
 from harness.run.observer import PAUSES_IN_WAIT, Observer
 from harness.run.tasks import Future, sleep
 from harness.subjects.adapter.adapter import RECOVER, RECOVER_SECONDS
@@ -174,17 +175,11 @@ class Recovery:
 
     def _request(self, entry: ObjectEntry, reads: bool, node: int) -> Iterator[Op]:
         """Yield the request, unless the type has no such request for this node."""
-        workload, name, value = workload_of(entry), entry.name, next(self._values)
+        value = next(self._values)
         if reads:
-            yield from (Op(name, entry.type, op.action, op.value) for op in entry.finals if op.reads)
-        elif any(op.reads for op in entry.finals):
-            keys = (key.name for key in self._plan.objects if (key.type, key.workload) == (entry.type, entry.workload))
-            for key in [key for key in keys if workload.may_write(node, key)][:1]:
-                yield Op(key, entry.type, *workload.new_write(value))
-        elif workload.nameless:
-            yield Op(name, entry.type, *workload.new_write(value))
-        elif self._plan.recovery and self._plan.recovery.new_objects:  # a client of the load may still hold a lock
-            yield Op(f"{name}-{value}", entry.type, *workload.new_write(value))
+            yield from reads_of(entry)
+        elif (write := new_write(self._plan, entry, node, value)) is not None:
+            yield write
 
     async def operator(self) -> bool:
         """Call the adapter's `recover`, at most once in a run.  Return whether there is one, and it has returned."""

@@ -8,7 +8,7 @@ To follow a sweep, read these modules in this order:
     turns        which campaign is next in a timed sweep
     timed_sweep  which seeds are next, and what becomes of a failure
     seed         one run, in a worker
-    results      the totals, and the exit code
+    results      the totals, with the ledger from which `harness.outcome` concludes
 
 `harness.shrink` makes a failure small, and `corpus` keeps the result as a regression test.
 """

@@ -9,17 +9,19 @@ import os
 import sys
 import time
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from math import inf
 from pathlib import Path
 
 import msgspec
 
+from checkers.words import counted
 from harness.backends.registry import has_virtual_time
 from harness.project import find_project
 from harness.run.where import where_to
 from harness.search.breadth import broadest_first
+from harness.search.ending import ending_lines, omissions
 from harness.search.results import NOT_STARTED, SweepTotals, distinct
 from harness.search.search import search
 from harness.search.seed import SeedResult
@@ -27,6 +29,7 @@ from harness.search.sweep import explain, simulated_then_real
 from harness.search.work import CampaignProgress, Job, Until, Work
 from harness.search.workers import CORES_A_RUN, GRACE_S
 from harness.shrink.smallest import AT_ONCE_S, smallest_size
+from harness.support.errors import EXIT_VALID
 from harness.support.output import record, say, say_table
 from harness.support.places import in_checkout
 
@@ -86,8 +89,8 @@ def run_all(
     cores = os.cpu_count() or 1
     in_images = subject is not None and find_project().backend(subject) == "docker"
     real_backend = "docker" if in_images else "local"
-    in_simulator = [Row.of(path, where_to("sim", subject), [seed]) for path in simulated]
-    on_real_nodes = [Row.of(path, where_to(real_backend, subject), [seed]) for path in real]
+    in_simulator = [Row.of(path, where_to("sim", subject), [seed], named=named) for path in simulated]
+    on_real_nodes = [Row.of(path, where_to(real_backend, subject), [seed], named=named) for path in real]
     rows = [*in_simulator, *on_real_nodes]
     runnable = [row for row in rows if row.seeds_left]
     if seconds:
@@ -96,29 +99,19 @@ def run_all(
         in_turn = rows
     totals = _run_rows(in_turn, cores, store, until)
 
-    late = [row for row in runnable if row.last_run is None and row.error is None]
-    for row in late:
-        row.result.lacking = [TIME_WAS_OVER]
-        totals.coverage.skip(row.campaign.name, row.where, TIME_WAS_OVER)
+    for row in runnable:
+        if row.last_run is None and row.error is None and not row.result.lacking:
+            row.result.lacking = [TIME_WAS_OVER]
     for row in rows:
         _record_row(row)
     if verbose:
         say("")
         say_table(("campaign", "what it shows", "verdict", "faults", "virtual s"), map(_cells, rows), numbers_from=3)
     totals.coverage.named = named
-    totals.coverage.store(store)
-    say("", *totals.coverage.lines(verbose=verbose), *(f"lost: {job}" for job in totals.lost))
-    skipped = len(rows) - len(runnable) + len(late)
-    say(
-        f"{len(rows)} campaigns, {totals.failed.total()} not as expected, in {time.monotonic() - begun:.0f} s"
-        f"; {skipped} of them skipped",
-        *_late_lines(late),
-        *totals.unfinished,
-    )
+    totals.coverage.store(store, omissions(totals))
+    say("", *ending_lines(totals, [], store=None, verbose=verbose), f"time: {time.monotonic() - begun:.0f} s")
     not_started = [row for row in rows if row.error]
-    if not_started:
-        say(f"{NOT_STARTED}: {_names(not_started)}")
-    elif in_checkout() and subject is None and not totals.failed:
+    if in_checkout() and subject is None and totals.exit_code == EXIT_VALID:
         say("", *NEXT)
     _print_failures(rows, cores, store, max(until - time.monotonic(), GRACE_S), verbose=verbose)
     if not_started:
@@ -133,8 +126,8 @@ def _run_rows(rows: Sequence[Row], cores: int, store: Path, until: float) -> Swe
     runnable = [row for row in rows if row.seeds_left]
     simulated = sum(has_virtual_time(row.where.backend) for row in runnable)
     real_at_once = max(1, cores // CORES_A_RUN)
-    say(f"{simulated} campaigns in the simulator, {cores} at a time")
-    say(f"{len(runnable) - simulated} campaigns on real processes, {real_at_once} at a time")
+    say(f"{counted(simulated, 'campaign')} in the simulator, {cores} at a time")
+    say(f"{counted(len(runnable) - simulated, 'campaign')} on real processes, {real_at_once} at a time")
     totals = SweepTotals()
     done = 0
     for row in simulated_then_real(rows, cores, real_at_once, store, totals, until):
@@ -166,13 +159,6 @@ def _record_row(row: Row) -> None:
     if row.error:
         fields["error"] = row.result.error
     record(fields)
-
-
-def _late_lines(late: Sequence[Row]) -> Iterator[str]:
-    if left_out := [row for row in late if not row.abandoned]:
-        yield f"left out for lack of time: {_names(left_out)}; `knhk campaigns` runs all"
-    if abandoned := [row for row in late if row.abandoned]:
-        yield f"abandoned, because the time was over: {_names(abandoned)}"
 
 
 def _print_failures(rows: Sequence[Row], jobs: int, store: Path, seconds: float, *, verbose: bool) -> None:

@@ -57,10 +57,10 @@ class ClusterLoop(Loop):
             self._machines = self._connect(batch_workers)
         # The emptiest machine comes first, so it is the one that drains for a run that must be alone.
         emptiest_first = sorted(self._machines.look(), key=lambda machine: len(machine.room.slots))
-        if isinstance(self._machines, ThisMachine):
+        if isinstance(self._machines, ThisMachine) and self._may_shrink(left_s):
             self._begin_shrinks(shrink_workers, self._machines.room)
         elif isinstance(self._machines, RemoteMachines):
-            self._fill(shrink_workers, self._work.shrinks, left_s=0)
+            self._fill(shrink_workers, self._work.shrinks, left_s=0)  # they take no time from the workers
             self._skip_impossible(self._machines)
         unassigned = list(self._batches)
         for machine in emptiest_first:
@@ -102,6 +102,7 @@ class ClusterLoop(Loop):
             with_this_name = [other for other in campaigns if other.campaign.name == name]
             if all(other.no_worker_can_run for other in with_this_name):
                 skipped[name] = machines.obstacle(with_this_name[0].key) or obstacle
+                self._ledger.campaigns[name].obstacle = skipped[name]
 
     def _begin_waiting_batches(self, machine: Machine, unassigned: list[Job]) -> bool:
         """Begin jobs of `unassigned` until one finds no room.  Return whether the machine must drain for that job.
@@ -176,7 +177,7 @@ class ClusterLoop(Loop):
         # A worker that lacks the subject's program must not end the campaign for all, but the search is not green.
         if isinstance(self._machines, RemoteMachines) and self._machines.avoid(error, job.progress.key):
             worker = error.__notes__[-1].strip()
-            self._totals.lost.append(f"{job.name}: {error}; {worker}, which gets no more such runs")
+            self._lose(job, "worker-failed", f"{error}; {worker}, which gets no more such runs")
             return job
         return None
 
@@ -188,10 +189,10 @@ class ClusterLoop(Loop):
         for job in self._batches:
             self._totals.coverage.retries += [earlier.reason for earlier in job.earlier]
             run = self._undecided.get(job.name)
-            if run is not None and not run.as_expected and not run.lacking and not self._is_caught:
+            if run is not None and not run.as_expected and not run.lacking and not self._ledger.ended_by_failure:
                 found = ", ".join(run.anomalies) or run.validity
                 problem = f"{found} beside other load, and no time was left to try it alone"
-                self._totals.lost.append(f"{job.name}: {problem}: {run.kept}")
+                self._lose(job, "no-try-alone", f"{problem}: {run.kept}")
 
 
 def _alone(job: Job, reason: RetryReason, kept: str | None) -> Job:

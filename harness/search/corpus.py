@@ -13,7 +13,7 @@ several times.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import count
 from math import prod
 from pathlib import Path
@@ -37,11 +37,10 @@ from harness.plan.check import check_plan
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan, PlannedOperation
 from harness.plan.reading import decode, read_bytes
-from harness.plan.stored_plan import read_plan
 from harness.plan.workloads import WORKLOADS
 from harness.project import Project, find_project
 from harness.run.execution import Result, execute, meets, store_outcome
-from harness.run.store import PLAN, VERDICT, RunDirectory, read_verdict, safe_name
+from harness.run.store import VERDICT, RunDirectory, read_verdict, safe_name
 from harness.run.where import NOT_FIXED, predates_corrections, read_replay, where_to
 from harness.shrink.smallest import AT_ONCE_S, SMALLEST, find_smallest
 from harness.subjects.subject import REFERENCE
@@ -91,11 +90,10 @@ class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
 def keep(run: Path, bug: str) -> Path:
     """Add the smallest schedule of `run` to the project's corpus, and return the new file.  Raises BadInput.
 
-    `run` may also be a store: its newest failure is kept.  `bug` is one sentence, by default the names of the
-    anomalies.
+    `bug` is one sentence, by default the names of the anomalies.
     """
     project = find_project()
-    shown = _smallest(run_to_keep(run))
+    shown = _smallest(run)
     plan, where, _ = read_replay(shown, backend=None, subject=None)
     anomalies = _unexpected(plan, read_verdict(shown))
     is_our_bug = where.subject is REFERENCE and project.root is None and in_checkout()
@@ -103,11 +101,6 @@ def keep(run: Path, bug: str) -> Path:
     subject = _subject_field(where.subject.file, project, folder)
     entry = Entry(bug or f"{', '.join(anomalies)} in {plan.campaign}", anomalies, plan, subject, where.backend)
     return _write(entry, folder)
-
-
-def run_to_keep(named: Path) -> Path:
-    """Return the run itself, or the newest failure of a store.  Raises BadInput."""
-    return named if (named / PLAN).is_file() else _newest_failure(named)
 
 
 def _subject_field(subject_file: Path | None, project: Project, folder: Path) -> str | None:
@@ -159,16 +152,6 @@ def _odds(entry: Entry) -> str:
 
 def _unexpected(plan: Plan, verdict: Verdict) -> list[str]:
     return [name for name in failing_anomalies(verdict) if name.partition("/")[2] not in plan.expect.allowed]
-
-
-def _newest_failure(store: Path) -> Path:
-    """Return the newest run below `store` with an unexpected anomaly."""
-    runs = [path.parent for path in store.rglob(VERDICT) if path.parent.name != SMALLEST]
-    for run in sorted(runs, key=lambda run: run.name, reverse=True):
-        verdict = read_verdict(run)
-        if verdict.validity == "invalid" and _unexpected(read_plan(run / PLAN), verdict):
-            return run
-    raise BadInput(str(store), "", "is no failed run, and has none below it")
 
 
 def _smallest(run: Path) -> Path:
@@ -238,10 +221,13 @@ def where_of(entry: Entry, path: Path, project: Project) -> Where:
     return where_to(entry.backend, path.parent / entry.subject if entry.subject else None)
 
 
-def relapse(entry: Entry, where: Where = SIMULATOR, store: Path | None = None) -> list[str]:
+def relapse(
+    entry: Entry, where: Where = SIMULATOR, store: Path | None = None, shown: Callable[[Result], None] | None = None
+) -> list[str]:
     """Run the plan of a known bug.  Return no lines if all of its runs pass, else an explanation.
 
-    A real run that shows the bug is kept in `store`, because another run may not show it.
+    A real run that shows the bug is kept in `store`, because another run may not show it.  `shown` is told of
+    a run that shows the bug.
     """
     plan = entry.plan
     obstacles = plan_obstacles(plan, where.backend, where.subject)
@@ -255,6 +241,8 @@ def relapse(entry: Entry, where: Where = SIMULATOR, store: Path | None = None) -
     for _ in range(entry.runs):
         outcome = execute(plan, backend=where.backend, subject=where.subject)
         if entry.is_shown(outcome.verdict):
+            if shown is not None:
+                shown(outcome)
             return _relapse_lines(entry, plan, outcome, where, store)
         if has_virtual_time(where.backend) and not _unexpected(plan, outcome.verdict) and _came_to_its_end(outcome):
             plan = _control(plan)

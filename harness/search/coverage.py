@@ -19,9 +19,9 @@ from harness.backends.support import Support
 from harness.explain.program_log import first_tracebacks
 from harness.fit.fit import Where
 from harness.fit.obstacles import fault_support
+from harness.outcome.seed_result import SeedResult
 from harness.plan.reading import append_line
 from harness.run.store import RETRY_WORDS, RetryReason
-from harness.search.seed import SeedResult
 
 NAMES_SHOWN = 4
 EXCEPTIONS_MAX = 200
@@ -120,12 +120,6 @@ class Coverage(msgspec.Struct):
             self.kinds.update(result.kinds)
             self._count_actions(dict.fromkeys(result.untested_actions, 1))
 
-    def add_replay(self, campaign: str, where: Where) -> None:
-        """Count a run that has repeated a stored plan."""
-        self._use(where)
-        runs = self.runs[where.backend]
-        runs[campaign] = runs.get(campaign, 0) + 1
-
     def skip(self, campaign: str, where: Where, reason: str) -> None:
         self._use(where)
         self.skipped.setdefault(campaign, reason)
@@ -149,15 +143,15 @@ class Coverage(msgspec.Struct):
         self._count_actions(other.actions)
         self._allow(other.impossible)
 
-    def lines(self, *, verbose: bool = True) -> list[str]:
+    def lines(self, others: Sequence[Omission] = (), *, verbose: bool = True) -> list[str]:
         """Return the summary.  The first line begins with "tested: ".  Without `verbose`, omissions are counted."""
         if verbose:
-            return [*(finding.line for finding in self.findings()), *self.details()]
-        return [statement.line for statement in self.statements()]
+            return [*(finding.line for finding in self.findings()), *self.details(others)]
+        return [statement.line for statement in self.statements(others)]
 
-    def statements(self) -> list[Statement]:
+    def statements(self, others: Sequence[Omission] = ()) -> list[Statement]:
         """Return the summary as data.  The first statement says what was tested."""
-        left_out = self.left_out()
+        left_out = self.left_out(others)
         return [*self.findings(), *([left_out] if left_out else [])]
 
     def findings(self) -> list[Statement]:
@@ -182,10 +176,11 @@ class Coverage(msgspec.Struct):
         statements += map(Statement, first_tracebacks(list(self.exceptions.values())))
         return statements
 
-    def left_out(self, others: Sequence[Omission] = (), *, report: str = "") -> Statement | None:
+    def left_out(self, others: Sequence[Omission] = (), *, report: str = "", hint: bool = True) -> Statement | None:
         """Return the one statement that counts what was not tested or was repeated, with `others`.
 
-        Its reasons name each.  `report` is a command that shows these reasons, too.
+        Its reasons name each.  `report` is a command that shows these reasons, too.  Without `hint`, the
+        statement does not say how to see them.
         """
         omissions = self._omissions(others)
         if not omissions:
@@ -195,7 +190,8 @@ class Coverage(msgspec.Struct):
         parts = [", ".join(untested)] if untested else []
         if repeated:
             parts.append(f"{REPEATED}: {', '.join(repeated)}" if untested else ", ".join(repeated))
-        parts.append(f"--verbose and `{report}` name them" if report else "--verbose names them")
+        if hint:
+            parts.append(f"--verbose and `{report}` name them" if report else "--verbose names them")
         return Statement(NOT_TESTED if untested else REPEATED, "; ".join(parts), tuple(self.details(others)))
 
     def details(self, others: Sequence[Omission] = ()) -> list[str]:

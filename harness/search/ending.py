@@ -1,16 +1,18 @@
-"""The last lines of a sweep: its result, what it has tested, how to test more, and a count of what it left out."""
+"""The last lines of a search: its result, its claims, what it has tested, how to test more, and what it left out."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from math import ceil
 from pathlib import Path
 
 from checkers.words import counted
 from harness.fit.improvements import Improvement
+from harness.outcome.conclusion import conclude
+from harness.outcome.ledger import Ledger
+from harness.outcome.words import claim_lines, reason_lines, result_line
 from harness.search.coverage import Omission, some_of
 from harness.search.results import NO_RUN_ENDED, SEEDS_SHOWN, SweepTotals, reached_line
-from harness.search.seed import IDLE
+from harness.search.timed_sweep import for_option
 from harness.shrink.smallest import knhk
 
 ADVICE_SHOWN = 2
@@ -24,7 +26,12 @@ def ending_lines(
     """Return the ending.  Whatever decides the exit code is named even without `verbose`."""
     report = knhk("report", store) if store is not None else ""
     coverage = totals.coverage
-    lines = [totals.conclusion(), *(finding.line for finding in coverage.findings()), *_problems(totals)]
+    conclusion = conclude(totals.ledger)
+    headline = result_line(totals.ledger, conclusion, distinct_failures=totals.distinct_failures)
+    if conclusion.result == "passed" and totals.opening_left:
+        headline += ", but the opening did not end"
+    lines = [headline, *reason_lines(conclusion), *claim_lines(conclusion.claims)]
+    lines += [*(finding.line for finding in coverage.findings()), *problem_lines(totals)]
     lines += advice_lines(improvements, _more_time(totals))
     if verbose:
         lines += [*coverage.details(omissions(totals)), *_figures(totals)]
@@ -48,28 +55,35 @@ def advice_lines(improvements: Sequence[Improvement], more_time: str = "") -> li
 
 def omissions(totals: SweepTotals) -> list[Omission]:
     """Return what the search itself has left out.  Its coverage knows the rest."""
-    found = []
-    if late := _without_time(totals):
-        line = f"campaigns that did not fit into the time: {', '.join(late)}"
-        found.append(Omission(f"{counted(len(late), 'campaign')} that did not fit into the time", [line]))
+    found = omissions_of(totals.ledger)
     if totals.abandoned and not _shows_unfinished(totals):
         found.append(Omission(counted(len(totals.abandoned), "unfinished run"), _unfinished(totals)))
-    if seeds := totals.skipped + totals.idle:
-        reasons = {"their plan cannot run here": totals.skipped, IDLE: totals.idle}
-        lines = [f"seeds skipped, because {reason}: {count}" for reason, count in reasons.items() if count]
-        found.append(Omission(counted(seeds, "skipped seed"), lines))
     if totals.repeated:
         line = f"batches repeated, because their worker died: {totals.repeated}"
         found.append(Omission(f"the seeds of {counted(totals.repeated, 'dead worker')}", [line], repeated=True))
     return found
 
 
-def _problems(totals: SweepTotals) -> Iterator[str]:
+def omissions_of(ledger: Ledger) -> list[Omission]:
+    """Return the campaigns that had no turn, and the seeds that rules have left out."""
+    found = []
+    if late := _without_time(ledger):
+        why = "that had no turn before the failure" if ledger.ended_by_failure else "that did not fit into the time"
+        found.append(Omission(f"{counted(len(late), 'campaign')} {why}", [f"campaigns {why}: {', '.join(late)}"]))
+    lines, all_seeds = [], 0
+    for name, campaign in ledger.campaigns.items():
+        for rule, seeds in campaign.left_out.items():
+            if rule != "time-over":
+                lines.append(f"left out {counted(seeds, 'seed')} of {name}: {campaign.details[rule]}")
+                all_seeds += seeds
+    if lines:
+        found.append(Omission(counted(all_seeds, "skipped seed"), lines))
+    return found
+
+
+def problem_lines(totals: SweepTotals) -> Iterator[str]:
     yield from (f"failed, but not shrunk to the end: {run}" for run in totals.unshrunk)
-    yield from (f"lost: {job}" for job in totals.lost)
     yield from (f"left out, because its nodes did not start: {seed}" for seed in totals.not_started[:SEEDS_SHOWN])
-    yield from totals.unreached
-    yield from totals.untested
     if _shows_unfinished(totals):
         yield from _unfinished(totals)
     if totals.abandoned and not totals.seeds:
@@ -87,16 +101,16 @@ def _unfinished(totals: SweepTotals) -> list[str]:
 
 def _figures(totals: SweepTotals) -> Iterator[str]:
     yield totals.state()
+    if totals.opening_ended_s is not None:
+        yield f"the opening ended after {totals.opening_ended_s:.0f} s"
     if totals.at_once > 1:
         yield f"clusters at once on one machine: up to {totals.at_once}"
     if totals.situations:
         yield reached_line(totals.situations)
 
 
-def _without_time(totals: SweepTotals) -> list[str]:
-    if totals.stopped:
-        return []
-    return [name for name in totals.without_run if name not in totals.coverage.skipped]
+def _without_time(ledger: Ledger) -> list[str]:
+    return [] if ledger.stopped else ledger.without_turn
 
 
 def _more_time(totals: SweepTotals) -> str:
@@ -104,20 +118,14 @@ def _more_time(totals: SweepTotals) -> str:
     if totals.stopped or totals.interrupted or totals.has_failure or not totals.seeds:
         return ""
     if totals.opening_left:
-        needed_s = totals.opening_spent_s + sum(totals.opening_left.values())
         missing = some_of(list(totals.opening_left))
-        return f"give it more time, at least {_duration(needed_s)}: the opening did not end, so {missing} had no run"
-    late = _without_time(totals)
+        return (
+            f"give it more time, at least {totals.ledger.more_time}: the opening did not end, so {missing} had no run"
+        )
+    late = _without_time(totals.ledger)
     if not late:
         return ""
-    campaigns_run = max(1, totals.campaigns - len(totals.without_run))
+    campaigns_run = max(1, totals.campaigns - len(late))
     factor = min(max(2.0, totals.campaigns / campaigns_run), TIME_FACTOR_MAX)
-    longer = _duration(factor * (totals.ended - totals.begun))
+    longer = for_option(factor * (totals.ended - totals.begun))
     return f"give it more time, such as {longer}: {len(late)} of {totals.campaigns} campaigns had no run"
-
-
-def _duration(seconds: float) -> str:
-    """Round up to a time that a person would choose."""
-    if seconds <= 30:
-        return f"--for {10 * ceil(seconds / 10)}s"
-    return f"--for {ceil(seconds / 60)}m"

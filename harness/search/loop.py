@@ -2,7 +2,7 @@
 
 The loop wakes when a job returns, or after a second.  It then gives each idle worker the first of these that exists:
 
-1. A failure that waits to be shrunk.
+1. A failure that waits to be shrunk.  In a timed sweep, it waits until the opening has ended.
 2. A batch that waits again: its worker has died, or a failure has ended it before its last seed.
 3. A new batch.  `Work.choose` picks one of the campaigns that have seeds and time left; in a timed sweep, `turns` has
    that rule.  The batch takes that campaign's next seeds: as many as fit into BATCH_S, and on real nodes only one.
@@ -34,27 +34,29 @@ from typing import Any, NamedTuple
 
 from harness.backends.registry import has_virtual_time, obstacle_here
 from harness.fit.fit import Where
+from harness.outcome.outcome import LeftOut, Lost, WhyLost, outcome_of
+from harness.outcome.rules import RULES, tries_of
+from harness.outcome.seed_result import SeedResult, left_out
 from harness.run.measured import had_full_machine
 from harness.search.results import NOT_STARTED, count_situations
-from harness.search.seed import SeedResult, not_started, run_batch
+from harness.search.seed import run_batch
 from harness.search.work import CampaignProgress, Job, Until, Work
 from harness.search.workers import FINISH_S, GRACE_S, REAL_GRACE_S, Inline, Processes, Workers, dask_cluster, has_result
 from harness.shrink.smallest import knhk_program
-from harness.support.errors import BadInput, NotStarted
+from harness.support.errors import LOG_FOLLOWS, BadInput, NotStarted
 from harness.support.output import say
 from harness.support.progress import state_of
 
 BATCH_S = 5.0
 """The aim for the length of a batch.  An interrupted sweep loses so much work of each process."""
 BATCH_MAX = 100
-TRIES = 3
+TRIES = tries_of("worker-died")
 """So many times a batch is run if its worker process dies."""
 LATE_S = 600.0
 """An abandoned batch counts as lost if it has run for so long, because it probably hangs."""
 SLOWER = 20
 """So does a batch that has run for three graces, and SLOWER times as long as any earlier run of its campaign."""
-FAILED_STARTS = 2
-"""A campaign may begin with so many seeds whose nodes do not start, if chance may be the cause."""
+TIME_WAS_OVER = "the time was over"
 UNDECIDED = "it did not end long after its heal, so its nodes may not have recovered; `knhk run` has no such limit"
 
 
@@ -71,6 +73,7 @@ class Loop:
         self._work = work
         self._until = until
         self._totals = work.totals
+        self._ledger = work.totals.ledger
         self._real = real
         self._jobs = work.jobs or os.cpu_count() or 1
         self._batches: deque[Job] = deque()
@@ -78,8 +81,6 @@ class Loop:
         self.running: dict[Future[Any], RunningJob] = {}
         self.stack = ExitStack()
         """Ends the workers."""
-        self._is_caught = False
-        """Whether a failure has ended the search."""
         self._reported_problems: set[str] = set()
         """Why campaigns could not run, without the numbers of nodes."""
         self._refusals: set[str] = set()
@@ -113,13 +114,15 @@ class Loop:
         for workers in {shrink_workers, batch_workers}:
             workers.abandon(real=self._real)
         if not batch_workers.size:
-            self._totals.lost.append(f"the dask cluster at {self._work.dask} has no worker")
+            self._ledger.lost.append(f"the dask cluster at {self._work.dask} has no worker")
         self._take_last_results(past_heal)
         yield from map(self._closed, unfinished)
 
     def _goes_on(self, batch_workers: Workers, left_s: float) -> bool:
         overdue_s = -left_s - (REAL_GRACE_S if self._real else GRACE_S)
-        if self._real and self._is_caught:  # a further real run may take minutes, and cannot change the exit code
+        if (
+            self._real and self._ledger.ended_by_failure
+        ):  # a further real run may take minutes, and cannot change the exit code
             is_shrinking = any(running.queue is self._work.shrinks for running in self.running.values())
             return overdue_s < 0 and (is_shrinking or bool(self._work.shrinks))
         if overdue_s < 0:
@@ -128,7 +131,7 @@ class Loop:
 
     def _past_heal(self, workers: Workers) -> set[Future[Any]]:
         """Return the batches that must get their verdict.  A real run on dask may be past its heal unseen."""
-        if self._is_caught:
+        if self._ledger.ended_by_failure:
             return set()
         any_may_be = self._real and self._work.dask is not None and workers.size > 0
         batches = {future: job for future, (queue, job) in self.running.items() if queue is self._batches}
@@ -142,17 +145,16 @@ class Loop:
         return progress
 
     def _subject_has_started(self) -> bool:
-        """Whether a plain sweep has had a run.  Some servers fail to form a cluster now and then.
-
-        A campaign that the user has named must run itself, whatever the others do.
-        """
-        is_plain_sweep = self._totals.needs_fault
-        return is_plain_sweep and self._totals.seeds > 0
+        """Whether a sweep that names no campaign has had a run.  A named campaign must run itself."""
+        return self._ledger.must_test_claims and self._ledger.runs > 0
 
     def _others_may_start(self, progress: CampaignProgress) -> bool:
-        """Whether a seed whose nodes did not start is only left out.  Such seeds never outnumber the runs for long."""
+        """Whether the campaign goes on after one more seed whose nodes did not start."""
         may_be_chance = progress.draws_plans or self._subject_has_started()
-        return len(progress.failed_starts) < max(progress.result.seeds, FAILED_STARTS if may_be_chance else 0)
+        if has_virtual_time(progress.where.backend) and not self._ledger.runs:
+            return False
+        failed_starts = len(progress.failed_starts) + 1
+        return RULES["not-started"].limit.allows(failed_starts, progress.result.seeds, named=not may_be_chance)
 
     def _start_workers(self) -> tuple[Workers, Workers]:
         """Return the workers for shrinks and those for batches.  They differ only with dask.
@@ -180,8 +182,12 @@ class Loop:
     def _begin_jobs(self, shrink_workers: Workers, batch_workers: Workers, left_s: float) -> bool:
         """Begin the jobs that can begin now.  Return false if the search must wait for workers."""
         no_time_for_batches = 0.0  # so a worker for shrinks stays idle if no shrink waits
-        self._fill(shrink_workers, self._work.shrinks, no_time_for_batches)
+        if self._may_shrink(left_s):
+            self._fill(shrink_workers, self._work.shrinks, no_time_for_batches)
         return self._fill(batch_workers, self._batches, left_s) > 0
+
+    def _may_shrink(self, left_s: float) -> bool:
+        return self._work.may_shrink() or not self._may_begin_batch(left_s)
 
     def _fill(self, workers: Workers, queue: deque[Job], left_s: float) -> int:
         """Give each idle worker a job of `queue`, or a new batch if time is left.  Return the number of workers."""
@@ -265,8 +271,7 @@ class Loop:
             queue.append(job._replace(tries=job.tries + 1))
             return
         if isinstance(error, NotStarted) and is_batch and self._others_may_start(job.progress):
-            job.progress.failed_starts.append(error)
-            job.then([not_started(job.seeds[0], error)])  # a batch raises only for its first seed
+            self._take_failed_start(job, error)
             return
         if isinstance(error, BadInput) and is_batch:
             self._end_campaign(job.progress, error)  # the next seeds would fail in the same way
@@ -279,6 +284,21 @@ class Loop:
         if self._work.endless:
             self._report_lost(job, error)
 
+    def _take_failed_start(self, job: Job, error: NotStarted) -> None:
+        """A batch raises only for its first seed.  In the simulator chance explains nothing, so that seed is lost."""
+        progress, seed = job.progress, job.seeds[0]
+        progress.failed_starts.append(error)
+        problem = error.problem.removesuffix(LOG_FOLLOWS)
+        if not has_virtual_time(progress.where.backend):
+            job.then([left_out(seed, "not-started", [problem])])
+            return
+        self._lose(job._replace(seeds=[seed]), "not-started", f"its nodes did not start: {problem}")
+        if rest := job.seeds[1:]:
+            self._batches.append(self._batch(progress, rest, estimate_s=0.0))
+
+    def _lose(self, job: Job, why: WhyLost, problem: str) -> None:
+        self._ledger.add(Lost(job.progress.name, job.seeds[0], why, f"{job.name}: {problem}"))
+
     def _take_batch(
         self, progress: CampaignProgress, seeds: list[int], estimate_s: float, runs: list[SeedResult]
     ) -> None:
@@ -288,6 +308,7 @@ class Loop:
             if run.wall_s or not run.lacking:
                 progress.spent_s += run.wall_s - estimate_s
         for run in runs:
+            self._ledger.add(outcome_of(progress.name, run))
             if run.lacking:
                 self._add_skipped(progress, run)
             else:
@@ -296,12 +317,12 @@ class Loop:
         last = runs[-1]
         is_failure = not last.as_expected and last.validity != "unknown"
         if self._is_refused_again(progress, runs):
-            self._totals.stopped = _on_real_nodes(progress.where)
+            self._ledger.stopped = _on_real_nodes(progress.where)
             for other in self._work.campaigns:
                 if has_virtual_time(other.where.backend):
                     other.seeds_left = 0
         elif is_failure and self._until.failure_ends == "search":
-            self._is_caught = True
+            self._ledger.ended_by_failure = True
             for other in self._work.campaigns:
                 other.seeds_left = 0
         elif last.ends_campaign or (is_failure and self._until.failure_ends == "campaign"):
@@ -324,55 +345,45 @@ class Loop:
     def _add_skipped(self, progress: CampaignProgress, run: SeedResult) -> None:
         totals, result = self._totals, progress.result
         totals.coverage.retries += [earlier.reason for earlier in run.retried]
-        if run.idle:
-            totals.idle += 1
-            return
         if run.not_started:
             totals.not_started.append(f"{progress.campaign.name} seed {run.seed}: {run.lacking[0]}")
-            return
-        totals.skipped += 1
-        if not result.seeds:  # the whole campaign counts as skipped until one of its seeds has run
+        elif not result.seeds:  # the whole campaign counts as skipped until one of its seeds has run
             result.lacking = result.lacking or run.lacking
-            totals.coverage.skip(progress.campaign.name, progress.where, "; ".join(run.lacking))
 
     def _add_run(self, progress: CampaignProgress, run: SeedResult) -> None:
         totals, result = self._totals, progress.result
         progress.first_run_s = progress.first_run_s or run.wall_s
         progress.longest_s = max(progress.longest_s, run.wall_s)
         progress.last_run = run
-        for total in (totals, result):
-            total.seeds += 1
-            total.virtual_s += run.virtual_s
-            total.unstored = total.unstored or run.unstored
+        result.seeds += 1
+        result.virtual_s += run.virtual_s
         result.wall_s += run.wall_s
+        result.unstored = result.unstored or run.unstored
         result.lacking = []
         result.fitted = result.fitted or run.fitted
         for name, reached in count_situations(progress.campaign, [run], progress.where).items():
             result.situations[name] = result.situations.get(name, 0) + reached
+        self._ledger.unstored = self._ledger.unstored or run.unstored
+        totals.virtual_s += run.virtual_s
+        totals.last_seed = max(totals.last_seed, run.seed)
         totals.coverage.add(progress.campaign.name, progress.where, run)
         if not has_virtual_time(progress.where.backend):
             totals.real_runs += 1
             totals.full_runs += had_full_machine(run.figures)
-        _, all_faults = run.faults
-        totals.faults += all_faults
-        totals.last_seed = max(totals.last_seed, run.seed)
-        if not run.as_expected:
-            totals.failed[run.validity] += 1
 
     def _end_campaign(self, progress: CampaignProgress, error: BadInput) -> None:
         progress.error = error
         progress.seeds_left = 0
         progress.result.error = [str(error), *getattr(error, "__notes__", ())]
         progress.result.lacking = []
-        self._totals.errors[progress.campaign.name] = progress.result.error
+        self._ledger.errors[progress.name] = progress.result.error
         self._totals.coverage.skip(progress.campaign.name, progress.where, NOT_STARTED)
 
     def _report_lost(self, job: Job, error: BaseException) -> None:
         problem = str(error).partition("\n")[0] or type(error).__name__
         failed = f"failed {job.tries} times" if job.tries > 1 else "failed"
-        line = f"{job.name}: {failed}: {problem}"
-        self._totals.lost.append(line)
-        say(f"harness: {line}", *getattr(error, "__notes__", ()))
+        self._lose(job, "worker-failed", f"{failed}: {problem}")
+        say(f"harness: {self._ledger.lost[-1]}", *getattr(error, "__notes__", ()))
 
     def _take_last_results(self, past_heal: set[Future[Any]]) -> None:
         """Take what the abandoned jobs have found, and name the seeds that have no verdict."""
@@ -387,13 +398,15 @@ class Loop:
             if not is_batch or not without_verdict:
                 continue
             if future in past_heal:
-                self._totals.lost.append(f"{job._replace(seeds=without_verdict[:1]).name}: {UNDECIDED}")
+                self._lose(job._replace(seeds=without_verdict[:1]), "past-heal", UNDECIDED)
             elif time.monotonic() > job.hangs_at:
-                self._totals.lost.append(f"{job._replace(seeds=without_verdict).name}: a run seems to hang")
+                self._lose(job._replace(seeds=without_verdict), "hangs", "a run seems to hang")
+            elif not self._ledger.ended_by_failure:
+                self._ledger.add(LeftOut(job.progress.name, without_verdict[0], "time-over", TIME_WAS_OVER))
         for job in self._batches:
             job.progress.seeds_begun -= len(job.seeds)
             job.progress.abandoned = True
-            if not self._is_caught:
+            if not self._ledger.ended_by_failure:
                 self._totals.abandoned.append(job.name)
 
 

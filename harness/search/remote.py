@@ -158,7 +158,7 @@ class RemoteMachines:
             try:
                 self._welcome(worker, _result(worker.asked))
             except Exception as error:
-                self._totals.lost.append(f"dask worker {worker.address} is not used: {error}")
+                self._totals.ledger.lost.append(f"dask worker {worker.address} is not used: {error}")
                 say(self._totals.lost[-1], file=sys.stderr)
             worker.asked = None
         for future, task in list(worker.tasks.items()):

@@ -58,7 +58,7 @@ class RemoteSimulatorLoop(Loop):
         address, difference = error.args
         if address not in self._cluster.refused:
             self._cluster.refused.add(address)
-            self._totals.lost.append(f"dask worker {address} is not used: {difference}")
+            self._totals.ledger.lost.append(f"dask worker {address} is not used: {difference}")
             say(self._totals.lost[-1], file=sys.stderr)
         job.progress.batches_running -= 1
         queue.append(job)

@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator
 
 from harness.backends.registry import has_virtual_time
+from harness.fit.obstacles import situations_for
 from harness.run.store import stamp
 from harness.search.clusters import ClusterLoop
 from harness.search.loop import Loop
@@ -21,8 +22,11 @@ from harness.search.work import CampaignProgress, Until, Work
 def search(work: Work, until: Until) -> Iterator[CampaignProgress]:
     """Do the work, and yield each campaign as soon as its last run has ended, or was abandoned."""
     for progress in work.campaigns:
-        if obstacles := progress.result.lacking:
-            work.totals.coverage.skip(progress.campaign.name, progress.where, "; ".join(obstacles))
+        obstacle = "; ".join(progress.result.lacking)
+        situations = situations_for(progress.campaign, progress.where)
+        work.totals.ledger.expect(progress.name, named=progress.named, obstacle=obstacle, situations=situations)
+        if obstacle:
+            work.totals.coverage.skip(progress.campaign.name, progress.where, obstacle)
     loop = _loop_for(work, until)
     begun = stamp()
     try:
@@ -33,7 +37,7 @@ def search(work: Work, until: Until) -> Iterator[CampaignProgress]:
             for _, job in loop.running.values():
                 keep_abandoned(work.store, job.progress.campaign.name, job.seeds)
             work.totals.unfinished += close_unfinished(work.store, since=begun)
-        _complete_totals(work)
+        work.totals.ended = time.monotonic()
 
 
 def _loop_for(work: Work, until: Until) -> Loop:
@@ -44,18 +48,3 @@ def _loop_for(work: Work, until: Until) -> Loop:
     if work.dask is not None:
         return RemoteSimulatorLoop(work, until)
     return Loop(work, until, real=real)
-
-
-def _complete_totals(work: Work) -> None:
-    totals = work.totals
-    totals.ended = time.monotonic()
-    for progress in work.campaigns:
-        if progress.seeds_begun:
-            totals.campaigns += 1
-        elif not progress.no_worker_can_run:
-            totals.campaigns += 1
-            totals.not_run += 1
-        if not progress.result.seeds and not progress.no_worker_can_run:
-            totals.without_run.append(progress.campaign.name)
-        totals.situations.update(progress.result.situations)
-        totals.unreached += progress.result.unreached

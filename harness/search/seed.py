@@ -1,9 +1,7 @@
 """Runs one seed of a campaign, with all its tries, and stores or counts the run.
 
-This is what a worker of a search does.  A seed ends in one of three ways: with the expected verdict, with another
-verdict, or skipped.  A seed is skipped if its plan has an obstacle.  It is also skipped if its run shows that the drawn
-faults were too much, or that the campaign does not suit the subject.  The worker returns a `SeedResult`, which is small
-plain data, and never the history.
+This is what a worker of a search does.  The seed's verdict counts, unless a rule of `harness.outcome.rules` leaves the
+seed out.
 """
 
 from __future__ import annotations
@@ -14,14 +12,13 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-import msgspec
 from msgspec.structs import replace
 
 from checkers.cost.traffic import PEER_MESSAGES
 from checkers.exposure.snapshots import snapshot_was_sent
 from checkers.history import FaultEvent, History
 from checkers.service.assertions import sometimes_of
-from checkers.verdict import CheckResult, Validity, Verdict
+from checkers.verdict import Verdict
 from harness.backends.registry import has_virtual_time
 from harness.backends.support import kind_named
 from harness.explain.program_log import exceptions_of, traceback_lines
@@ -29,8 +26,14 @@ from harness.explain.render import causes, failing_anomalies, fitted_lines, outc
 from harness.explain.schedule import targets
 from harness.explain.summary import hits_on_subject, summary_lines
 from harness.explain.untested import untested, untested_actions
+from harness.fit import single_node
 from harness.fit.fit import Where, fault_kinds, plan_for
 from harness.fit.obstacles import plan_obstacles
+from harness.outcome.evidence import broken_claims, facts_of_run, impossible_claims, tested_claims
+from harness.outcome.rules import Attempt, rule_for
+from harness.outcome.seed_result import SeedResult as SeedResult
+from harness.outcome.seed_result import Try as Try
+from harness.outcome.seed_result import left_out
 from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
 from harness.run.execution import TRIES, Result, execute, retry_reason, store_outcome, until_decided
@@ -38,97 +41,19 @@ from harness.run.header import subject_entry
 from harness.run.measured import load_figures, main_figures, transport_of, unmet_checks
 from harness.run.nemesis import AS_PLANNED
 from harness.run.store import (
-    RETRY_WORDS,
     Counted,
     Retried,
-    RetryReason,
     RunDirectory,
     count_run,
     remove_run,
 )
-from harness.search import single_node
 from harness.search.neighbours import needs_try_alone
 from harness.search.restarts import restart_time
-from harness.search.shards import KEYS_HAVE_LEFT, keys_have_left
 from harness.search.skipped_runs import mark_skipped
 from harness.search.unfinished import keep_interrupted
+from harness.subjects.claims import claims_of
 from harness.support.errors import LOG_FOLLOWS, BadInput, NotStarted
 from harness.workers.pool import tell_past_heal
-
-IDLE = "too few operations succeeded under its faults"
-CLIENTS_WAITED = "most of its load never began, because clients waited for answers under its faults"
-
-
-class Try(msgspec.Struct, frozen=True):
-    """A try that another one followed.  `kept` is its directory."""
-
-    number: int
-    reason: RetryReason
-    kept: str | None
-
-    def line(self) -> str:
-        return f"try {self.number} was repeated, because {RETRY_WORDS[self.reason]}: {self.kept or 'not stored'}"
-
-
-class SeedResult(msgspec.Struct, frozen=True):
-    """The result of one seed.  `lines` explains an unexpected verdict.  `kept` is the directory of the stored run."""
-
-    seed: int
-    validity: Validity
-    as_expected: bool
-    anomalies: list[str]
-    virtual_s: float
-    wall_s: float
-    lines: list[str]
-    kept: str | None = None
-    faults: tuple[int, int] = (0, 0)
-    """(number of faults that took effect, number of all faults)."""
-    unstored: str | None = None
-    figures: dict[str, float] = {}
-    situations: list[str] = []
-    """The situations of `checkers.exposure.situations` that the run reached."""
-    kinds: list[str] = []
-    """The kinds of the faults that took effect."""
-    fitted: tuple[str, ...] = ()
-    retried: list[Try] = []
-    causes: list[str] = []
-    """What tells crashes apart."""
-    lacking: list[str] = []
-    """Why the plan that this seed has drawn could not run.  Such a seed is skipped, and is not a run."""
-    summary: list[str] = []
-    """The short form of `lines`."""
-    exceptions: dict[str, list[str]] = {}
-    """The traceback of each unhandled exception, by its cause."""
-    untested: list[str] = []
-    untested_actions: list[str] = []
-    """The actions that were never sent, or never succeeded."""
-    sometimes: dict[str, bool] = {}
-    """Whether the run satisfied each assertion that some run should satisfy."""
-    idle: bool = False
-    """Whether a swarm has left the clients too little time.  Such a seed is skipped, too."""
-    in_doubt: bool = False
-    """Whether this try must be followed by one alone, if it had neighbours.  Only a `shared` try says so."""
-    retry: RetryReason | None = None
-    """Why another try must follow this `shared` one, even if it had no neighbours."""
-    restart_s: float | None = None
-    """How long real nodes took to serve again after a kill, if the run shows that."""
-    transport: str = ""
-    unmet: dict[str, str] = {}
-    """What each checker found that the campaign does not expect: an anomaly, or "unknown"."""
-    peer_messages: int | None = None
-    """How many messages the nodes sent to each other, if the backend has counted them."""
-    not_started: bool = False
-    """Whether the nodes did not start.  Such a seed is skipped, too."""
-    refusal: str | None = None
-    """What the program did that the backend cannot follow."""
-    snapshot_sent: bool = False
-    """Whether a node that lagged was sent a snapshot."""
-    ends_campaign: bool = False
-    """Whether each further seed would be skipped for the same reason."""
-    kinds_planned: list[str] = []
-    """The kinds of all its faults, with or without an effect."""
-    main_anomaly: str = ""
-    """The one of `anomalies` that a small plan shows best.  Only the verdict tells that for a user's checker."""
 
 
 def run_seed(
@@ -153,7 +78,7 @@ def run_seed(
     tell_past_heal(False)
     plan = plan_for(campaign, seed, where, source=campaign.name)
     if obstacles := plan_obstacles(plan, where.backend, where.subject):
-        return _skipped(seed, obstacles)
+        return left_out(seed, "cannot-run", obstacles)
     simulated = has_virtual_time(where.backend)
     stores_each_try = keep_all or not simulated
     # The opening has seed 0, so the sample would double each of its runs.  A swarm's seed 0 follows at once.
@@ -165,22 +90,19 @@ def run_seed(
         if not is_alone_on_trial:
             raise
         reason = f"{single_node.DOES_NOT_SERVE}: {error.problem.removesuffix(LOG_FOLLOWS)}"
-        return replace(_skipped(seed, [reason]), ends_campaign=True)
-    if is_alone_on_trial and (why := single_node.why_not_serving(outcome.evidence)):
-        return replace(_skipped(seed, [why], wall_s=outcome.wall_s, kept=tries.kept), ends_campaign=True)
-    if is_alone_on_trial and _is_idle(outcome.verdict):  # the only node was down for most of the load
-        return _skipped(seed, [IDLE], wall_s=outcome.wall_s, kept=tries.kept)
+        return left_out(seed, "one-node-does-not-serve", [reason])
     retry = retry_reason(outcome) if shared else None
 
-    if campaign.is_swarm and _is_idle(outcome.verdict):
-        skipped = _skipped(seed, [IDLE], wall_s=outcome.wall_s, kept=tries.kept)
-        return replace(skipped, idle=True, retried=tries.repeated, in_doubt=retry is not None, retry=retry)
-    if campaign.fit.enabled and (unsuited := _why_unsuited(outcome, where)):
-        return _skipped(seed, [unsuited], wall_s=outcome.wall_s, kept=tries.kept)
+    if found := rule_for(Attempt(campaign, where.subject, outcome)):
+        rule, detail = found
+        if tries.kept is not None:
+            mark_skipped(Path(tries.kept), detail)
+        result = replace(left_out(seed, rule.name, [detail]), wall_s=outcome.wall_s, kept=tries.kept)
+        return replace(result, retried=tries.repeated, in_doubt=retry is not None, retry=retry)
 
     if not stores_each_try and not outcome.as_expected:
         tries.store_afterwards(outcome)
-    result = seed_result(outcome, tries.kept, tries.repeated)
+    result = _with_claims(seed_result(outcome, tries.kept, tries.repeated), outcome, where)
     if is_alone_on_trial:  # it had no peers, which says nothing about the subject's messages
         result = replace(result, peer_messages=None)
     elif not simulated:
@@ -191,23 +113,13 @@ def run_seed(
     return replace(result, unstored=unstored, in_doubt=shared and needs_try_alone(outcome), retry=retry)
 
 
-def not_started(seed: int, error: BadInput) -> SeedResult:
-    return replace(_skipped(seed, [error.problem.removesuffix(LOG_FOLLOWS)]), not_started=True)
-
-
-def _skipped(seed: int, reasons: list[str], *, wall_s: float = 0.0, kept: str | None = None) -> SeedResult:
-    if kept is not None:
-        mark_skipped(Path(kept), "; ".join(reasons))
-    return SeedResult(
-        seed,
-        "unknown",
-        as_expected=False,
-        anomalies=[],
-        virtual_s=0.0,
-        wall_s=wall_s,
-        lines=[],
-        kept=kept,
-        lacking=reasons,
+def _with_claims(result: SeedResult, outcome: Result, where: Where) -> SeedResult:
+    claims, facts = claims_of(where.subject), facts_of_run(outcome, result.kinds)
+    return replace(
+        result,
+        claims_tested=tested_claims(claims, outcome, facts),
+        claims_broken=broken_claims(claims, outcome, facts),
+        claims_impossible=impossible_claims(claims, outcome),
     )
 
 
@@ -291,46 +203,6 @@ def _execute_or_clear_up(
             wall_s = time.monotonic() - started
             keep_interrupted(store, plan, history, run=path, wall_s=wall_s, virtual=has_virtual_time(where.backend))
         raise
-
-
-def _is_idle(verdict: Verdict) -> bool:
-    """Whether the run is unknown because too few operations succeeded.  `convergence` may follow from that."""
-    if verdict.validity != "unknown":
-        return False
-    undecided = {result.checker: result.figures for result in verdict.results if result.validity == "unknown"}
-    exposure = undecided.get("exposure", {})
-    if exposure.get("too_few_answers") and exposure.get("writes") == 0 and "run" not in undecided:
-        return True  # without any acknowledged write, the checkers of values are unknown, too
-    undecided.pop("convergence", None)
-    if not undecided:
-        return False
-    return all(checker == "progress" or figures.get("too_few_answers") for checker, figures in undecided.items())
-
-
-def _why_unsuited(outcome: Result, where: Where) -> str | None:
-    """Return why the campaign does not suit the subject, if only that makes the run unknown.  Only a run can show it.
-
-    A required fault may turn out to be impossible.  And only the node contract promises answers under faults: a
-    service that cannot reach its store may let its clients wait, so that most of the load never begins.
-    """
-    doubts = [result for result in outcome.verdict.results if result.validity != "valid"]
-    may_wait = bool(outcome.plan.faults) and not where.subject.kind.contract
-    if may_wait and _only_waited(doubts):
-        return CLIENTS_WAITED
-    if len(doubts) != 1:
-        return None
-    figures = doubts[0].figures
-    if not where.subject.kind.contract and keys_have_left(outcome):
-        return KEYS_HAVE_LEFT
-    return figures.get("impossible")
-
-
-def _only_waited(doubts: Sequence[CheckResult]) -> bool:
-    """Whether the clients waited, and each other doubt is that they got too few answers, which follows from that."""
-    others = [doubt for doubt in doubts if not doubt.figures.get("clients_waited")]
-    if len(others) == len(doubts):
-        return False
-    return all(doubt.validity == "unknown" and doubt.figures.get("too_few_answers") for doubt in others)
 
 
 def run_batch(

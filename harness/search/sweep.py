@@ -9,6 +9,7 @@ from pathlib import Path
 
 from harness.backends.registry import has_virtual_time
 from harness.fit.fit import SIMULATOR, Where, plan_for
+from harness.outcome.ledger import Ledger
 from harness.plan.campaign import read_campaign
 from harness.search.coverage import Coverage
 from harness.search.results import SweepResult, SweepTotals
@@ -28,17 +29,19 @@ def sweep_campaign(
     store: Path | None = None,
     shrink_s: float = 0.0,
     coverage: Coverage | None = None,
+    ledger: Ledger | None = None,
+    named: bool = False,
 ) -> SweepResult:
-    """Run `seeds` of the campaign at `path`, and add them to `coverage`.  Raises BadInput if the nodes do not start.
+    """Run `seeds` of the campaign at `path`, and add them to `coverage` and `ledger`.  Raises BadInput.
 
     With `until_caught`, stop at the first unexpected verdict that is not unknown.  With `shrink_s`, search so long for
     the smallest schedule of the first unexpected run with an anomaly.
     """
     work = Work(
-        [CampaignProgress.of(path, where, seeds)],
+        [CampaignProgress.of(path, where, seeds, named=named)],
         jobs,
         store,
-        SweepTotals(coverage=coverage or Coverage()),
+        SweepTotals(ledger or Ledger(), coverage=coverage or Coverage()),
         inline=jobs == 1,
     )
     (progress,) = search(work, Until(failure_ends="campaign" if until_caught else "nothing"))

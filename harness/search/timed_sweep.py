@@ -5,8 +5,8 @@ the first seed, and leaves out those that have a verdict in the store.  So the n
 other seeds.
 
 A run with the expected verdict leaves one line in the store.  A failure is stored with its smallest schedule, which is
-searched while the sweep goes on.  Of failures with the same fingerprint, one is kept, and the others are counted.
-On real nodes, every failure and every repeated try is kept, because such a run cannot be made again.
+searched after the opening, while the sweep goes on.  Of failures with the same fingerprint, one is kept, and the others
+are counted.  On real nodes, every failure and every repeated try is kept, because such a run cannot be made again.
 
 Only shrinking gives a fingerprint, and it is costly.  So the failures of one campaign with one anomaly form a group,
 of which the first SEARCHES are shrunk.  A later failure is *explained* if it has all kinds of faults that one of the
@@ -18,10 +18,11 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count
+from math import ceil
 from pathlib import Path
 from statistics import median
 
@@ -32,6 +33,9 @@ from harness.explain.maelstrom_words import words_of_workload
 from harness.explain.schedule import fingerprint, folded, shrunk_failure
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import runnable_campaigns
+from harness.outcome.evidence import claims_about_faults, facts_of_plan
+from harness.outcome.ledger import Ledger
+from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import large
 from harness.plan.campaign import Campaign, read_campaign
 from harness.plan.stored_plan import read_plan
@@ -40,17 +44,19 @@ from harness.run.store import PLAN, RunDirectory, read_verdict, remove_run, seed
 from harness.search.results import SweepTotals, failure_of
 from harness.search.search import search
 from harness.search.seed import SeedResult, count_result
-from harness.search.turns import in_opening, next_campaign, unfinished_opening
+from harness.search.turns import in_opening, next_campaign, opening_has_ended, unfinished_opening
 from harness.search.work import CampaignProgress, Job, Until, Work
 from harness.shrink.shrink import BUDGET_S
 from harness.shrink.smallest import AT_ONCE_S, SMALLEST, find_smallest, knhk, needed_faults, shown_plans
-from harness.support.errors import EXIT_INVALID
+from harness.subjects.claims import claims_of
+from harness.support.errors import BadInput
 from harness.support.output import say
 
 SEARCHES = 3
 """So many failures of each group are shrunk, even if they are explained."""
 LARGE_S = 60.0
 """A large campaign that was not named begins no run in the last LARGE_S, so that the sweep ends in time."""
+OPENING_MARGIN = 1.5
 SHRINK_SHARE = 0.25
 """One search may take this share of the sweep's remaining time."""
 
@@ -60,7 +66,8 @@ class SweepOptions:
     """The campaigns of a timed sweep, and its workers: `jobs` processes, or those of the scheduler at `dask`.
 
     With `jobs` None, the machine decides.  `with_large` adds the large campaigns in the simulator.  With
-    `needs_fault`, the sweep is unknown unless some fault took effect.  `watch` is called about once a second.
+    `needs_fault`, no campaign was named, and the sweep must test the subject's claims.  `obstacles` says why other
+    campaigns cannot run.  `watch` is called about once a second.
     """
 
     campaigns: Sequence[tuple[Campaign, Where]]
@@ -70,6 +77,10 @@ class SweepOptions:
     with_large: bool = False
     needs_fault: bool = False
     watch: Callable[[], None] | None = None
+    obstacles: Mapping[str, str] = field(default_factory=dict)
+    named: bool = False
+    already_run: Collection[str] = ()
+    """The campaigns that the opening leaves to another part of a nightly run."""
 
 
 def sweep_for(
@@ -86,15 +97,18 @@ def sweep_for(
     def with_new_seeds(campaign: Campaign, where: Where, margin_s: float = 0.0) -> CampaignProgress:
         stored_seeds = seeds_run(store, campaign.name)
         seeds = (seed for seed in count(first_seed) if seed not in stored_seeds)
-        return CampaignProgress(campaign, where, seeds, margin_s=margin_s, stored_runs=len(stored_seeds))
+        stored_runs = len(stored_seeds)
+        return CampaignProgress(campaign, where, seeds, named=options.named, margin_s=margin_s, stored_runs=stored_runs)
 
-    totals = SweepTotals(needs_fault=options.needs_fault)
+    totals = SweepTotals()
     campaigns: list[CampaignProgress] = []
     try:
         campaigns = [with_new_seeds(campaign, where) for campaign, where in options.campaigns]
         if campaigns and options.with_large and seconds > LARGE_S:
             large_campaigns = _large_campaigns(campaigns[0].where, totals)
             campaigns += [with_new_seeds(campaign, where, margin_s=LARGE_S) for campaign, where in large_campaigns]
+        totals.ledger.merge(ledger_before_runs(options))
+        _choose_opening(campaigns, totals.ledger, options)
         gives_way = options.gives_way or options.dask is not None
         work = _NewSeeds(
             campaigns,
@@ -110,12 +124,53 @@ def sweep_for(
         until = Until(seconds, failure_ends="search" if until_caught else "nothing")
         list(search(work, until))
     except KeyboardInterrupt:
-        totals.interrupted = True
-    ended_by_failure = until_caught and totals.exit_code == EXIT_INVALID
-    if not ended_by_failure:
+        totals.ledger.interrupted = True
+    if not totals.ledger.ended_by_failure:
         totals.opening_left = unfinished_opening(campaigns)
         totals.opening_spent_s = sum(progress.first_run_s for progress in campaigns if in_opening(progress))
+        if totals.opening_left:
+            totals.ledger.more_time = for_option(opening_needs_s(totals, seconds))
     return totals
+
+
+def ledger_before_runs(options: SweepOptions) -> Ledger:
+    """Return the ledger with the campaigns and claims of a sweep.  Raises BadInput."""
+    ledger = Ledger()
+    for campaign, _ in options.campaigns:
+        ledger.expect(campaign.name)
+    for name, obstacle in options.obstacles.items():
+        ledger.expect(name, obstacle=obstacle)
+    if not options.needs_fault:
+        return ledger
+    ledger.must_test_claims = True
+    by_backend = {where.backend: where for _, where in options.campaigns}
+    for where in by_backend.values():
+        runnable = {campaign.name: campaign for campaign, there in options.campaigns if there.backend == where.backend}
+        ledger.expect_claims(claims_to_test(where, runnable, options.obstacles))
+    return ledger
+
+
+def _choose_opening(campaigns: Sequence[CampaignProgress], ledger: Ledger, options: SweepOptions) -> None:
+    """The opening has the short runs of the claims, and the user's campaigns that ask for it."""
+    of_claims = {run for claim in ledger.claims.values() for run in claim.runs}.difference(options.already_run)
+    for progress in campaigns:
+        campaign = progress.campaign
+        if campaign.is_bundled and ledger.claims:
+            progress.opens = campaign.name in of_claims
+        else:
+            progress.opens = campaign.fit.opening
+
+
+def opening_needs_s(totals: SweepTotals, seconds: float) -> float:
+    """Return a time in which the opening would end.  The runs that it has had in `seconds` give only a rough pace."""
+    return max(seconds * 1.5, seconds + OPENING_MARGIN * sum(totals.opening_left.values()))
+
+
+def for_option(seconds: float) -> str:
+    """Round up to a time that a person would choose."""
+    if seconds <= 50:
+        return f"--for {10 * ceil(seconds / 10)}s"
+    return f"--for {ceil(seconds / 60)}m"
 
 
 def _large_campaigns(where: Where, totals: SweepTotals) -> list[tuple[Campaign, Where]]:
@@ -125,6 +180,7 @@ def _large_campaigns(where: Where, totals: SweepTotals) -> list[tuple[Campaign, 
     runnable, skipped = runnable_campaigns(large().values(), where)
     for name, reason in skipped:
         totals.coverage.skip(name, where, reason)
+        totals.ledger.expect(name, obstacle=reason)
     return runnable
 
 
@@ -167,11 +223,34 @@ class _NewSeeds(Work):
     endless = True
 
     def choose(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
+        self._note_missing_evidence()
         return next_campaign(campaigns)
+
+    def may_shrink(self) -> bool:
+        """A failure waits for the end of the opening.  Otherwise a few slow failures could take a claim's time."""
+        return opening_has_ended(self.campaigns)
+
+    def _note_missing_evidence(self) -> None:
+        """A claim whose short run has failed needs no further seed of it."""
+        ledger = self.totals.ledger
+        open_claims = [claim for name, claim in ledger.claims.items() if name not in ledger.evidence]
+        may_still_show = {progress.campaign.name for progress in self.campaigns if progress.batches_running}
+        owing = {
+            run
+            for claim in open_claims
+            if not claim.optional and may_still_show.isdisjoint(claim.runs)
+            for run in claim.runs
+        }
+        for progress in filter(in_opening, self.campaigns):
+            has_not_passed = progress.last_run is not None and not progress.last_run.as_expected
+            has_faults = bool(progress.campaign.faults)
+            progress.owes_evidence = progress.campaign.name in owing and has_faults and not has_not_passed
 
     def take(self, progress: CampaignProgress, run: SeedResult) -> None:
         for earlier in run.retried:
             say(f"{progress.campaign.name} seed {run.seed}: {earlier.line()}")
+        if self.totals.opening_ended_s is None and in_opening(progress) and opening_has_ended(self.campaigns):
+            self.totals.opening_ended_s = time.monotonic() - self.totals.begun
         if run.restart_s is not None:
             self._pace_swarms(progress.where.backend, run.restart_s)
         if run.as_expected:
@@ -222,6 +301,7 @@ class _NewSeeds(Work):
         needed_kinds = needed_faults(Path(directory)).intersection(run.kinds)
         group.fingerprints.setdefault(needed_kinds, new_fingerprint)
         group.searches_running -= 1
+        self._blame_faults(progress, run, Path(directory))
         totals = self.totals
         name = f"{progress.campaign.name} seed {run.seed}"
         totals.unshrunk.remove(name)
@@ -242,6 +322,16 @@ class _NewSeeds(Work):
             say(f"{name}: {in_words}", f"  {knhk('show', Path(directory))}")
         self._triage(group)
 
+    def _blame_faults(self, progress: CampaignProgress, run: SeedResult, directory: Path) -> None:
+        """Break the claims about the faults that the run's smallest schedule needs."""
+        try:
+            smallest = read_plan(directory / SMALLEST / PLAN)
+        except BadInput:  # there is none
+            return
+        facts = facts_of_plan(smallest, simulated=has_virtual_time(progress.where.backend))
+        names = claims_about_faults(claims_of(progress.where.subject), facts)
+        self.totals.ledger.break_claims(set(names).difference(run.claims_broken), progress.campaign.name, run)
+
     def _count(self, progress: CampaignProgress, run: SeedResult, fingerprint: str = "") -> None:
         """Count a run in the store, and remove its directory if it has one.  Do nothing if the run must stay."""
         is_real_failure = bool(fingerprint) and not has_virtual_time(progress.where.backend)
@@ -249,7 +339,7 @@ class _NewSeeds(Work):
             return
         problem = count_result(self.store, progress.campaign.name, progress.where, run, fingerprint)
         if problem is not None:
-            self.totals.unstored = problem
+            self.totals.ledger.unstored = problem
         elif run.kept is not None:
             remove_run(Path(run.kept))
 

@@ -1,11 +1,14 @@
 """Decides which campaign a timed sweep runs next.
 
-A sweep has three sorts of campaigns.  The *opening* has one short campaign for each claim of the subject.  *Swarms*
+A sweep has three sorts of campaigns.  The *opening* has the short runs that test the subject's claims.  *Swarms*
 draw other faults for each seed, and search deep.  All *other* campaigns have fixed faults, and give breadth.
 
 The rule has three steps:
 
-1. The opening comes first: each of its campaigns begins once, the one without faults before the others.
+1. The opening comes first: each of its campaigns begins once, the one without faults before the others.  A campaign
+   gets up to OPENING_SEEDS seeds while its claim has no evidence, because a drawn fault may miss.  A campaign whose
+   fault the swarms seldom draw gets a few more, as long as they are cheap.  The one about starts gets many: all other
+   campaigns begin with the same seed, and so start alike.
 2. Then depth and breadth take turns: the swarms get SWARM_SHARE of the time, and the other campaigns the rest.  From
    now on, a campaign of the opening is a campaign like any other.  For consensus in the simulator, the share is larger.
 3. On each side, every campaign runs once, the cheap ones first.  After that, the next campaign is the one that will
@@ -27,6 +30,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from statistics import mean
+from typing import NamedTuple
 
 from faults.kinds.ambush import AmbushSpec
 from faults.kinds.crash_points import CrashPointsSpec
@@ -36,6 +40,15 @@ from faults.kinds.pause import PauseSpec
 from harness.backends.registry import has_virtual_time
 from harness.fit.pace import factor_for
 from harness.search.work import CampaignProgress
+from harness.subjects.claims import COMMON_RUNS, START_RUN
+
+
+class MoreSeeds(NamedTuple):
+    """A short run gets up to so many `seeds` in the opening, but none after it has taken `within_s`."""
+
+    seeds: int
+    within_s: float
+
 
 SWARM_SHARE = 2 / 3
 """Deep bugs need many runs of a swarm.  Most bugs that another campaign can show, it shows in its first run."""
@@ -46,6 +59,9 @@ AMBUSH_WEIGHT = 2.0
 """Its bugs need hundreds of leaders.  A subject in Python has a hundred each second, but a server only a few."""
 NARROW_WEIGHT = 0.3
 """Of a swarm with little to draw, or with little to gain from further runs."""
+OPENING_SEEDS = 3
+MORE_STARTS = MoreSeeds(20, within_s=2.0)
+MORE_OF_RARE_FAULTS = MoreSeeds(5, within_s=1.0)
 IDLE_RATE = 10.0
 """A simulated cluster without clients costs about as much as so many operations a second."""
 START_AND_STOP_S = 10.0
@@ -69,10 +85,35 @@ def next_campaign(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
 
 
 def in_opening(progress: CampaignProgress) -> bool:
-    return progress.campaign.fit.opening
+    return progress.opens
+
+
+def opening_has_ended(campaigns: Sequence[CampaignProgress]) -> bool:
+    for progress in filter(in_opening, campaigns):
+        is_in_first_run = progress.batches_running > 0 and progress.last_run is None
+        if is_in_first_run or (progress.seeds_left and _awaits_a_run(progress)):
+            return False
+    return True
 
 
 def _awaits_a_run(progress: CampaignProgress) -> bool:
+    if _has_not_begun(progress):
+        return True
+    more = _more_seeds(progress)
+    has_passed = progress.last_run is not None and progress.last_run.as_expected
+    if has_passed and progress.seeds_begun < more.seeds and progress.spent_s < more.within_s:
+        return True
+    return progress.owes_evidence and not progress.batches_running and progress.seeds_begun < OPENING_SEEDS
+
+
+def _more_seeds(progress: CampaignProgress) -> MoreSeeds:
+    campaign = progress.campaign
+    if not campaign.is_bundled or campaign.name in COMMON_RUNS:  # each swarm's run has such faults
+        return MoreSeeds(1, within_s=0.0)
+    return MORE_STARTS if campaign.name == START_RUN else MORE_OF_RARE_FAULTS
+
+
+def _has_not_begun(progress: CampaignProgress) -> bool:
     return progress.seeds_begun == len(progress.failed_starts)
 
 
@@ -117,9 +158,12 @@ def _cannot_hit(progress: CampaignProgress) -> bool:
     return all_faults > 0 and faults_that_hit == 0
 
 
-def _rank_in_opening(progress: CampaignProgress) -> tuple[int, bool, float]:
-    has_faults = bool(progress.campaign.faults)
-    return progress.stored_runs, has_faults, cost(progress)
+def _rank_in_opening(progress: CampaignProgress) -> tuple[int, int, bool, bool, float]:
+    """The runs that every subject has come first, because they show most bugs."""
+    campaign = progress.campaign
+    is_rare = campaign.name not in COMMON_RUNS
+    runs_begun = progress.seeds_begun - len(progress.failed_starts)
+    return runs_begun, progress.stored_runs, bool(campaign.faults), is_rare, cost(progress)
 
 
 def _swarms_are_due(swarms: Sequence[CampaignProgress], others: Sequence[CampaignProgress]) -> bool:
@@ -150,7 +194,8 @@ def _share_of_swarms(others: Sequence[CampaignProgress]) -> float:
 
 def _spent_after_opening_s(progress: CampaignProgress) -> float:
     if in_opening(progress):
-        return progress.spent_s - progress.first_run_s
+        of_opening_s = max(progress.first_run_s, _more_seeds(progress).within_s)
+        return max(0.0, progress.spent_s - of_opening_s)
     return progress.spent_s
 
 
@@ -198,7 +243,7 @@ def unfinished_opening(campaigns: Sequence[CampaignProgress]) -> dict[str, float
     """Return the campaigns of the opening that the time did not allow, each with the seconds that it would take."""
     can_run = [progress for progress in campaigns if progress.error is None and not progress.no_worker_can_run]
     opening = [progress for progress in can_run if in_opening(progress)]
-    not_begun = [progress for progress in opening if _awaits_a_run(progress)]
+    not_begun = [progress for progress in opening if _has_not_begun(progress)]
     return {progress.campaign.name: round(_expected_s(progress, opening), 1) for progress in not_begun}
 
 

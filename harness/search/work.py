@@ -39,6 +39,12 @@ class CampaignProgress:
     seeds_left: float = inf
     """How many more seeds may begin.  Setting it to 0 ends the campaign."""
     path: Path = Path()
+    named: bool = False
+    """Whether the user has asked for this campaign by its name."""
+    opens: bool = False
+    """Whether it belongs to the opening of a timed sweep."""
+    owes_evidence: bool = False
+    """Whether it is a short run of a claim that no run has tested yet."""
     stored_runs: int = 0
     """The runs of the campaign that were in the store before the search."""
     margin_s: float = 0.0
@@ -72,19 +78,24 @@ class CampaignProgress:
         return self.campaign.name, self.where.backend
 
     @property
+    def name(self) -> str:
+        """What the ledger calls it."""
+        return self.campaign.name
+
+    @property
     def draws_plans(self) -> bool:
         """Whether each seed has other faults and other machines."""
         return self.campaign.is_swarm or isinstance(self.campaign, OpenCampaign)
 
     @classmethod
-    def of(cls, path: Path, where: Where, seeds: Sequence[int]) -> Self:
+    def of(cls, path: Path, where: Where, seeds: Sequence[int], *, named: bool = False) -> Self:
         """Begin with a campaign's file.  No seeds are left if the campaign cannot run.  Raises BadInput."""
         campaign = read_campaign(path)
         obstacles = campaign_obstacles(campaign, where, seed=seeds[0], source=path.name)
         # Each seed of an open campaign draws its own plan, so the first seed's obstacles need not stop the later ones.
         is_open = isinstance(campaign, OpenCampaign)
         later_seeds_may_run = is_open and len(seeds) > 1 and where.transport in (None, *transports_for(campaign, where))
-        progress = cls(campaign, where, iter(seeds), seeds_left=len(seeds), path=path)
+        progress = cls(campaign, where, iter(seeds), seeds_left=len(seeds), path=path, named=named)
         progress.result.lacking = obstacles
         if obstacles and not later_seeds_may_run:
             progress.seeds_left = 0
@@ -117,7 +128,7 @@ class Work:
     """Campaigns that run one after the other in `jobs` processes, or on the workers of the scheduler at `dask`.
 
     With `jobs` None, real nodes get as many processes as their machine has room for, and the simulator one for each
-    processor.  A timed sweep overrides `choose` and `take`.
+    processor.  A timed sweep overrides `choose`, `may_shrink` and `take`.
     """
 
     campaigns: Sequence[CampaignProgress]
@@ -129,9 +140,9 @@ class Work:
     keep_all: bool = False
     dask: str | None = None
     gives_way: bool = False
+    """Whether the worker processes have the lowest priority."""
     watch: Callable[[], None] | None = None
     """Called whenever the loop wakes, while the workers live."""
-    """Whether the worker processes have the lowest priority."""
     shrinks: deque[Job] = field(default_factory=deque)
     """The failures that wait to be shrunk.  They go before new seeds, so that failures do not pile up."""
     endless: ClassVar[bool] = False
@@ -140,6 +151,10 @@ class Work:
     def choose(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
         """Return the campaign whose seeds come next.  `campaigns` are those that may begin a batch now."""
         return campaigns[0]
+
+    def may_shrink(self) -> bool:
+        """Whether the failures in `shrinks` may have a worker, while the search still begins new runs."""
+        return True
 
     def take(self, progress: CampaignProgress, run: SeedResult) -> None:
         """Keep of a run what the command will print."""

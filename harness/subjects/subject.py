@@ -59,7 +59,9 @@ from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, search_in
 from harness.support.places import ROOT
 
-Tolerated = Literal["strangers", "small-frames", "lost-disks", "byzantine", "rejoins", "duplicates", "skew", "kills"]
+Tolerated = Literal[
+    "strangers", "small-frames", "lost-disks", "leaves", "byzantine", "rejoins", "duplicates", "skew", "kills"
+]  # fmt: skip
 CONFIG = "{config}"
 NODE_PROCESS = "harness.subjects.sans_io.node_process"
 _START = re.compile(rb"^async +def +start\b|^from \S+ import .*\bstart\b", re.MULTILINE)
@@ -229,6 +231,12 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
         if "lost-disks" in self.tolerates:
             return True
         return self.kind.contract and not any(map(_needs_every_disk, types))
+
+    def survives_leaves(self, types: Iterable[str]) -> bool:
+        """Whether the other nodes go on serving objects of these types after a node has gone for good."""
+        if "leaves" in self.tolerates or not {"members", "member-changes"}.isdisjoint(self.offers):
+            return True
+        return self.survives_wipes(types)
 
     @property
     def claims_durability(self) -> bool:

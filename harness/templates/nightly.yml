@@ -37,6 +37,8 @@ jobs:
           path: ${{ env.NIGHTS }}
           key: knhk-nights-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: knhk-nights-
+      # If the harness does not even start, the last steps must not publish the report of the night before.
+      - run: rm -rf "$NIGHTS/latest"
       # A server's disk can lose power only under root. For that, begin with: sudo env "PATH=$PATH"
       - run: knhk nightly --for 15m
       # A red run is kept and published, too.

@@ -67,13 +67,14 @@ def test_a_search_for_leaks_under_reads_has_one_write_to_read(tmp_path):
     assert result.verdict.validity == "valid"
 
 
-def test_a_sweep_skips_a_bundled_campaign_whose_faults_native_writes_make_impossible(tmp_path, capsys):
+def test_a_named_campaign_whose_faults_native_writes_make_impossible_has_no_run_that_counts(tmp_path, capsys):
     mesh = shutil.copytree(EXAMPLE, tmp_path / "example") / "async_set.py"
     native = "import sqlite3; sqlite3.connect('db').execute('create table if not exists t (x)')\n        "
     mesh.write_text(mesh.read_text().replace('self.append(b"")', native + 'self.append(b"")'))
     subject = ["--subject", str(mesh.with_name("subject.toml")), "--store", str(tmp_path / "store")]
-    assert main(["sweep", "disk-errors", "swarm-gossip", "--seeds", "0-1", "--jobs", "1", *subject]) == 0
+    assert main(["sweep", "disk-errors", "swarm-gossip", "--seeds", "0-1", "--jobs", "1", *subject]) == 2
     printed = capsys.readouterr().out
+    assert "disk-errors: no run counts" in printed and "swarm-gossip: 2 seeds, 0 not as expected" in printed
     assert "disk-errors: skipped: no disk errors: sqlite3 writes db" in printed
     assert "power loss" not in printed.partition("faults that took effect")[2].splitlines()[0]
     assert main(["run", "disk-errors", *subject]) == 2

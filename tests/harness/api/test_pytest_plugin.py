@@ -118,6 +118,9 @@ def test_unknown_fails(run):
 def test_what_the_backend_cannot_do_is_a_skip_with_its_reason(run):
     corrupt = HALVES + '\n[[faults]]\nfault = "link"\ncorrupt = 0.1\n'
     code, output = run({"halves": corrupt}, "--knhk-seeds", "1")
+    assert code == 1 and "no run has a verdict" in output  # as a sweep of only this campaign
+    assert run({}, "--knhk-seeds", "1", "--knhk-allow-skips")[0] == 0
+    code, output = run({"other": HALVES.replace('"halves"', '"other"', 1)}, "--knhk-seeds", "1")
     assert code == 0 and "1 skipped" in output and "the sim backend has no corruption faults" in output
 
 

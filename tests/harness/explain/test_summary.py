@@ -143,7 +143,11 @@ def test_a_sweep_ends_with_a_command_that_shows_the_write_before_the_kill(knhk):
 
 def test_campaigns_names_what_its_time_left_out(knhk, monkeypatch):
     monkeypatch.setattr("os.cpu_count", lambda: 1)
-    assert "left out for lack of time: small, small" in knhk("campaigns", *["small.toml"] * 40, "--for", "0.001s")
+    for number in range(20):
+        Path(f"c{number}.toml").write_text(SMALL.replace("small", f"c{number}"))
+    printed = knhk("campaigns", *(f"c{number}.toml" for number in range(20)), "--for", "0.001s", "--verbose", code=2)
+    assert "c1: it had no run to its end" in printed
+    assert re.search("campaigns that did not fit into the time: .*c18, c19", printed)
 
 
 def test_the_example_shows_the_schedule_of_the_readme():

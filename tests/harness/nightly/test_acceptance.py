@@ -9,7 +9,7 @@ import pytest
 
 from harness.backends.registry import BACKENDS
 from harness.cli.parser import main
-from harness.nightly import acceptance, night
+from harness.nightly import acceptance, night, night_sweeps, stored_nights
 from harness.nightly.record import NIGHTS, Night, Part
 from harness.plan.bundled import CAMPAIGNS, bundled, campaign_file
 from harness.plan.campaign import read_campaign
@@ -17,11 +17,12 @@ from harness.plan.reading import append_line
 from harness.plan.stored_plan import read_plan
 from harness.report.nights import nights_until, sign
 from harness.run.store import HISTORY, PLAN, VERDICT
-from harness.search import seed
+from harness.search import seed, timed_sweep
 from harness.search.coverage import Coverage
-from harness.search.results import SweepTotals
+from harness.search.work import CampaignProgress
 from harness.support.errors import EXIT_BAD_INPUT
 from tests.faults.relays import needs_toxiproxy
+from tests.harness.nightly.totals import totals_with
 
 TINY = """
 name = "acceptance"
@@ -42,15 +43,15 @@ def sweeps(monkeypatch):
 
     def sweep_for(seconds, options, **_):
         begun.append(({where.backend for _, where in options.campaigns}, seconds))
-        return SweepTotals(seeds=1, coverage=Coverage(runs={"sim": {"baseline": 1}}))
+        return totals_with("baseline")
 
     docker = BACKENDS["docker"]._replace(setup_obstacle=lambda subject: "docker: no engine")
     monkeypatch.setitem(BACKENDS, "docker", docker)
     monkeypatch.setattr(acceptance, "PLACES", {"docker": "in containers", "sim": "simulated"})
     monkeypatch.setattr(night, "bundled", lambda: {"baseline": bundled()["baseline"]})
     monkeypatch.setattr(night, "REAL", ("baseline",))
-    monkeypatch.setattr(night, "sweep_for", sweep_for)
-    monkeypatch.setattr(night, "begin_laws", lambda *_: None)
+    monkeypatch.setattr(night_sweeps, "sweep_for", sweep_for)
+    monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: None)
     monkeypatch.setattr(night, "_canary", lambda bugs: Part("canary", True, ""))
     monkeypatch.setattr(night, "run_corpus", lambda *_: Part("known bugs", True, ""))
     return begun
@@ -59,7 +60,7 @@ def sweeps(monkeypatch):
 @pytest.fixture
 def nightly(tmp_path, monkeypatch, sweeps):
     names = iter(f"2026010{day}T010000Z" for day in range(1, 9))
-    monkeypatch.setattr(night, "_name", lambda: next(names))
+    monkeypatch.setattr(stored_nights, "name_for_now", lambda: next(names))
     monkeypatch.setattr(acceptance, "campaign_file", lambda _: tmp_path / "tiny.toml")
 
     def nightly(campaign=TINY, seconds=5 * RUN_S, subject=None, **options):
@@ -104,11 +105,16 @@ def test_a_failure_is_gone_only_after_both_transports_have_passed(nightly):
     assert failed.next_seed < short.next_seed < whole.next_seed
 
 
-@pytest.mark.parametrize(("spent_s", "swept"), [(5, [{"local"}, {"sim"}]), (500, [{"sim"}])])
-def test_the_time_of_the_acceptance_test_counts_as_that_of_real_nodes(nightly, sweeps, monkeypatch, spent_s, swept):
+@pytest.mark.parametrize(
+    ("seconds", "spent_s", "real_s"), [(1000, 100, 175), (1000, 500, night_sweeps.AFTER_ACCEPTANCE_S), (30, 500, 0)]
+)
+def test_the_time_of_the_acceptance_test_counts_as_that_of_real_nodes(
+    nightly, sweeps, monkeypatch, seconds, spent_s, real_s
+):
     monkeypatch.setattr(night, "run_acceptance", lambda *_, **__: acceptance.AcceptanceResult(spent_s=spent_s))
-    nightly(seconds=1000)
-    assert [backends for backends, _ in sweeps] == swept
+    nightly(seconds=seconds)
+    assert [backends for backends, _ in sweeps] == ([{"local"}, {"sim"}] if real_s else [{"sim"}])
+    assert sum(for_s for backends, for_s in sweeps if backends == {"local"}) == pytest.approx(real_s, rel=0.1)
 
 
 def test_the_subject_of_a_user_does_not_begin_with_the_acceptance_test(nightly):
@@ -156,6 +162,9 @@ def test_trends_and_open_failures_go_on_under_the_new_name(tmp_path):
 
 @needs_toxiproxy
 def test_the_sweep_of_real_nodes_does_not_open_with_the_acceptance_test_again():
-    real, _, _ = night._lanes(night.Project(), None, 1, Coverage(), only="local")
-    opens = {campaign.name: campaign.fit.opening for campaign, _ in real.campaigns}
-    assert opens[acceptance.ACCEPTANCE] is False and read_campaign(bundled()[acceptance.ACCEPTANCE]).fit.opening
+    real = night._choose_campaigns(night.Project(), None, Coverage(), jobs=1, only="local").real
+    campaigns = [CampaignProgress(campaign, where, iter([0])) for campaign, where in real.campaigns]
+    ledger = timed_sweep.ledger_before_runs(real)
+    timed_sweep._choose_opening(campaigns, ledger, real)
+    opens = {progress.campaign.name: progress.opens for progress in campaigns}
+    assert opens[acceptance.ACCEPTANCE] is False and acceptance.ACCEPTANCE in ledger.claims["tick budgets"].runs

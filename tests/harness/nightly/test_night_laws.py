@@ -8,6 +8,13 @@ import pytest
 
 from harness.nightly import night_laws
 from harness.nightly.night_laws import CRDT_TESTS, LAWS_SAID, Turn, begin_laws, end_laws, read_properties
+from harness.nightly.night_ledger import add_laws
+from harness.nightly.record import Night, Properties
+from harness.outcome.conclusion import conclude
+from harness.outcome.ledger import Ledger
+from harness.report.job_summary import markdown
+from harness.report.nights import compare_last
+from harness.report.overview import Overview
 from harness.support.places import ROOT
 from tests.conftest import NIGHTLY_EXAMPLES
 
@@ -148,10 +155,21 @@ def test_the_crdts_alone_do_not_pass_for_all_properties():
 
 
 def test_the_pipeline_finds_a_property_that_held():
-    pattern = re.search(r"grep -E '(laws: .*?)'", (ROOT / ".ci" / "commands").read_text())[1]
-    for outcome, is_found in (("passed", True), ("collected", False)):
-        _, words = night_laws._summary([Turn("a", outcome, 5)], None)
-        assert bool(re.search(pattern, f"laws: {words}")) == is_found
+    pattern = re.search(r"grep -E '(CRDT laws .*?)'", (ROOT / ".ci" / "commands").read_text())[1]
+    for examples, is_found in ((5, True), (0, False)):
+        ledger = Ledger()
+        add_laws(ledger, Properties(crdt={"a": examples}))
+        night = Night(
+            name="20260101T010000Z",
+            subject="mesh",
+            next_seed=0,
+            failures=[],
+            parts=[],
+            figures={},
+            claims=conclude(ledger).claims,
+        )
+        summary = markdown(Overview([], [], [], [], compare_last([night])))
+        assert bool(re.search(pattern, summary)) == is_found
 
 
 def test_the_properties_of_the_crdts_are_where_the_night_looks():

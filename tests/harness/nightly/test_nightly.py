@@ -14,39 +14,48 @@ from harness.cli.parser import build_parser, main
 from harness.dev.mutants import Hunt, PlantedBug
 from harness.diagnose import canary
 from harness.diagnose.canary import Node
-from harness.fit.fit import Where
-from harness.nightly import known_bugs, night
+from harness.fit.fit import Where, plan_for
+from harness.nightly import known_bugs, night, night_sweeps, stored_nights
 from harness.nightly.night import NIGHTS, Night
 from harness.nightly.night_laws import CRDT_TESTS, TURNS, Turn
 from harness.nightly.night_words import night_lines
 from harness.nightly.outside_load import ProcessorTime
 from harness.node import Answer, Persist
+from harness.outcome.ledger import Ledger
 from harness.plan.campaign import parse_campaign
 from harness.plan.reading import append_line, read_lines
 from harness.report.nights import sign
 from harness.report.stored import read_run, run_directories
-from harness.run.store import RETRIED
+from harness.run.execution import execute
+from harness.run.store import RETRIED, RunDirectory
 from harness.run.where import where_to
-from harness.search import seed, timed_sweep
+from harness.search import timed_sweep
 from harness.search.coverage import Coverage
 from harness.search.seed import run_seed
-from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_VALID
-from tests.harness.search.test_timed_sweep import TINY, WRONG
+from harness.search.skipped_runs import SKIPPED
+from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from tests.harness.nightly.totals import VALID_RUN, totals_with
+from tests.harness.report.test_report import text_of
+from tests.harness.search import test_timed_sweep
+from tests.harness.search.test_timed_sweep import WRONG
 
 ROOT = Path(__file__).resolve().parents[3]
+TINY = test_timed_sweep.TINY + 'faults = [{ fault = "pause", nodes = [0], start_s = 0.05, duration_s = 0.05 }]\n'
+"""Without a fault that takes effect, no night is green."""
 BUG = PlantedBug("a_bug", "Something is wrong", "campaign", "tiny.toml")
 
 
 @pytest.fixture
 def nightly(tmp_path, monkeypatch):
-    """A short night with one small campaign, without its slow parts."""
+    """A short night with one small campaign, without its slow parts.  It is not asked to test the mesh's claims."""
+    monkeypatch.setattr(timed_sweep, "claims_to_test", lambda *_: {})
     names = iter(f"2026010{day}T010000Z" for day in range(1, 9))
     monkeypatch.setattr(night, "bundled", lambda: {"tiny": tmp_path / "tiny.toml"})
     monkeypatch.setattr(night, "REAL", ())
     docker = BACKENDS["docker"]._replace(setup_obstacle=lambda subject: "no engine")
     monkeypatch.setitem(BACKENDS, "docker", docker)
-    monkeypatch.setattr(night, "begin_laws", lambda *_: None)
-    monkeypatch.setattr(night, "_name", lambda: next(names))
+    monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: None)
+    monkeypatch.setattr(stored_nights, "name_for_now", lambda: next(names))
 
     def nightly(campaign, caught_by="durability/lost-write"):
         monkeypatch.setattr(night, "hunt", lambda *_: Hunt(BUG, caught_by, 1))
@@ -82,8 +91,8 @@ def test_the_report_says_what_is_new_what_is_gone_and_what_comes_and_goes(nightl
 
 
 def test_a_part_that_had_time_for_only_some_campaigns_gets_no_tick():
-    part = night._sweep_part("real nodes", timed_sweep.SweepTotals(seeds=2, campaigns=16, without_run=["late"] * 14))
-    assert part.ok and sign(part) == "◐" and part.said.startswith("2 of 16 campaigns ran")
+    part = night_sweeps.sweep_part("real nodes", totals_with("a", "b", without_turn=["c", "d", "e"]))
+    assert part.ok and sign(part) == "◐" and part.said.startswith("2 of 5 campaigns ran")
 
 
 @pytest.mark.parametrize("interrupted", [False, True])
@@ -92,12 +101,12 @@ def test_real_nodes_run_before_all_other_work(nightly, monkeypatch, interrupted)
 
     def sweep_for(seconds, options, **_):
         begun.extend({where.backend for _, where in options.campaigns})
-        return timed_sweep.SweepTotals(seeds=1, coverage=Coverage(runs={"sim": {"tiny": 1}}), interrupted=interrupted)
+        return totals_with("tiny", interrupted=interrupted)
 
     monkeypatch.setattr(night, "REAL", ("baseline",))
-    monkeypatch.setattr(night, "sweep_for", sweep_for)
-    monkeypatch.setattr(night, "begin_laws", lambda *_: begun.append("laws"))
-    assert nightly(TINY) == (EXIT_INVALID if interrupted else EXIT_VALID)
+    monkeypatch.setattr(night_sweeps, "sweep_for", sweep_for)
+    monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: begun.append("laws"))
+    assert nightly(TINY) == (EXIT_INTERRUPTED if interrupted else EXIT_VALID)
     assert begun == (["local", "laws"] if interrupted else ["local", "laws", "sim"])
 
 
@@ -124,8 +133,8 @@ def test_the_report_counts_the_situations(nightly, tmp_path):
     assert "a rare situation: one-victim 0" in (tmp_path / "nights/latest/report/index.html").read_text()
 
 
-def test_a_night_without_a_campaign_that_fits_is_red(nightly, capsys):
-    assert nightly(TINY + 'cluster.observe = ["telemetry"]') == EXIT_INVALID
+def test_a_night_without_a_campaign_that_fits_is_unknown(nightly, capsys):
+    assert nightly(TINY + 'cluster.observe = ["telemetry"]') == EXIT_UNKNOWN
     assert "tested: nothing" in capsys.readouterr().out
 
 
@@ -168,7 +177,8 @@ def test_a_night_that_would_find_nothing_is_red(nightly, tmp_path, capsys):
     assert nightly(TINY, caught_by=None) == EXIT_INVALID
     assert "planted bug reads_from_a_cache was NOT found" in capsys.readouterr().out
     summary = (tmp_path / "nights" / "latest" / "report" / "summary.md").read_text()
-    assert "✗ canary" in summary and "– docker: left out: no engine" in summary
+    assert "✗ canary" in summary
+    assert "– dockerleft out: no engine" in text_of(tmp_path / "nights/latest/report/index.html")
 
 
 def test_the_workflow_to_copy_uses_options_that_exist():
@@ -188,14 +198,14 @@ def test_the_workflow_to_copy_uses_options_that_exist():
 def test_a_campaign_that_fits_one_backend_is_not_skipped_for_the_reason_of_another(tmp_path):
     main(["init", str(tmp_path), "--template", "server"])
     coverage = night.Coverage()
-    real, _, left_out = night._lanes(night.Project(), tmp_path / "subject.toml", 1, coverage)
-    assert all("time was over" in coverage.skipped[campaign.name] for campaign, _ in real.campaigns)
+    real, _, left_out = night._choose_campaigns(night.Project(), tmp_path / "subject.toml", coverage, jobs=1)
+    assert all(campaign.name not in coverage.skipped for campaign, _ in real.campaigns)
     assert left_out and not any("--knhk" in part.said for part in left_out)
 
 
 def test_many_reasons_for_skips_are_one_line_on_the_terminal(tmp_path):
     coverage = Coverage(runs={"sim": {"ran": 1}}, skipped={f"campaign-{n}": f"reason {min(n, 3)}" for n in range(12)})
-    parts = [*night._coverage_parts(coverage)[2:], night.Part("canary", True, "found")]
+    parts = [*night._coverage_parts(coverage, Ledger())[2:], night.Part("canary", True, "found")]
     record = Night(name="n", subject="s", next_seed=0, failures=[], parts=parts, figures={})
     skipped, other = night_lines(record, tmp_path)
     assert "12 campaigns" in skipped and other == "canary: found"
@@ -220,11 +230,14 @@ def test_a_canary_that_hangs_is_ended_and_red(tmp_path, monkeypatch):
 def test_the_terminal_the_title_and_the_table_have_one_number_of_runs(nightly, tmp_path, capsys, monkeypatch):
     """The store also has a repeated try, a skipped seed, and the replay of an earlier failure."""
 
-    def still_there(last, store, subject):
+    def still_there(last, store, subject, runs):
         campaign, where = parse_campaign(TINY.encode(), source="tiny"), where_to("sim", None)
-        _, repeated, skipped = (run_seed(campaign, 900 + n, where, store, keep_all=True).kept for n in range(3))
+        repeated, skipped = (run_seed(campaign, 901 + n, where, store, keep_all=True).kept for n in range(2))
         Path(repeated, RETRIED).write_text('{"number": 1, "reason": "outside-load"}')
-        seed._skipped(902, [seed.IDLE], kept=skipped)
+        Path(skipped, SKIPPED).write_text("too few operations succeeded")
+        replay = RunDirectory.in_store(store, "tiny", 900)
+        outcome = execute(plan_for(campaign, 900, where, source="tiny"), directory=replay)
+        runs.take_from_last_night(where, outcome, replay)
         return {"earlier": ("tiny", "sim")}, set()
 
     nightly(TINY)
@@ -241,19 +254,19 @@ def test_the_terminal_the_title_and_the_table_have_one_number_of_runs(nightly, t
     assert (report / "summary.md").read_text().count(f"failure in {runs} runs") == 1
 
 
-def test_a_large_campaign_without_a_run_is_named_as_skipped(nightly, tmp_path, monkeypatch):
-    ran = Coverage(runs={"sim": {"tiny": 1}})
-    totals = timed_sweep.SweepTotals(seeds=1, campaigns=2, not_run=1, without_run=["long-calm"], coverage=ran)
-    monkeypatch.setattr(night, "sweep_for", lambda *_, **__: totals)
+def test_a_large_campaign_without_a_run_is_named(nightly, tmp_path, monkeypatch):
+    totals = totals_with("tiny", without_turn=["long-calm"])
+    monkeypatch.setattr(night_sweeps, "sweep_for", lambda *_, **__: totals)
     nightly(TINY)
     (record,) = read_lines(tmp_path / "nights" / NIGHTS, Night)
-    assert f"skipped long-calm: {night.NO_TIME}" in [reason for part in record.parts for reason in part.reasons]
+    reasons = [reason for part in record.parts for reason in part.reasons]
+    assert "campaigns that did not fit into the time: long-calm" in reasons
 
 
 def test_a_fault_that_one_transport_allows_is_not_called_impossible():
     coverage = Coverage()
-    night._lanes(night.Project(), None, 1, coverage, only="local")
-    coverage.add_replay("acceptance", Where("local", transport="tcp"))
+    night._choose_campaigns(night.Project(), None, coverage, jobs=1, only="local")
+    coverage.add("acceptance", Where("local", transport="tcp"), VALID_RUN)
     assert coverage.impossible["corruption"] is None
 
 
@@ -265,20 +278,20 @@ def test_the_examples_of_earlier_nights_reach_the_next_one(nightly, tmp_path, mo
         append_line(store / TURNS, Turn(law, "passed", 25, tried=20))
         return "running"
 
-    monkeypatch.setattr(night, "begin_laws", begin_laws)
-    monkeypatch.setattr(night, "end_laws", lambda _: (None, "some had no turn", ""))
+    monkeypatch.setattr(night_sweeps, "begin_laws", begin_laws)
+    monkeypatch.setattr(night_sweeps, "end_laws", lambda _: (None, "some had no turn", ""))
     for _ in range(3):
         nightly(TINY)
     assert given == [{}, {law: 20}, {law: 40}]
     summary = (tmp_path / "nights/latest/report/summary.md").read_text()
-    assert "✓ CRDT laws: kept" in summary and "◐ laws: some had no turn" in summary
+    assert "| CRDT laws | ✓ held |" in summary and "◐ laws: some had no turn" in summary
 
 
 def test_load_beside_the_simulator_keeps_its_rate_out_of_the_trends(nightly, tmp_path, monkeypatch):
     def look(meter):
         meter.spent = ProcessorTime(total_s=100, idle_s=0, own_s=40)
 
-    monkeypatch.setattr(night.LoadMeter, "look", look)
+    monkeypatch.setattr(night_sweeps.LoadMeter, "look", look)
     nightly(TINY)
     (record,) = read_lines(tmp_path / "nights" / NIGHTS, Night)
     assert (record.load.beside_simulator, record.disturbed) == (0.6, ["seeds a second, simulator"])

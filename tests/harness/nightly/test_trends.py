@@ -1,3 +1,5 @@
+from dataclasses import replace
+
 import pytest
 
 from harness.backends.real.own_load import Usage
@@ -7,7 +9,7 @@ from harness.nightly.outside_load import LoadMeter, ProcessorTime, outside_share
 from harness.nightly.trends import night_figures
 from harness.run.measured import FULL_SHARE
 from harness.run.store import Counted, count_run
-from harness.search.results import SweepTotals
+from tests.harness.nightly.totals import totals_with
 
 
 def count(store, campaign, backend, transport, converged_after_ms, *, full=0.0, **more):
@@ -46,7 +48,7 @@ def test_a_run_on_a_full_machine_gives_way_to_quiet_ones_or_is_called_disturbed(
     ("full_runs", "beside_simulator", "sweeps"), [(0, 0.1, []), (3, 0.1, ["real nodes"]), (0, 0.5, ["simulator"])]
 )
 def test_the_rate_of_a_sweep_is_disturbed_by_the_load_during_that_sweep(tmp_path, full_runs, beside_simulator, sweeps):
-    totals = {"real nodes": SweepTotals(seeds=4, real_runs=4, full_runs=full_runs), "simulator": SweepTotals(seeds=9)}
+    totals = {"real nodes": replace(totals_with("a"), real_runs=4, full_runs=full_runs), "simulator": totals_with("a")}
     figures = night_figures(tmp_path, totals, beside_simulator=beside_simulator)
     assert figures.disturbed == [f"seeds a second, {sweep}" for sweep in sweeps]
 

@@ -30,6 +30,8 @@ def test_unreadable_runs_are_counted_apart_from_failures():
         headline(Overview([], [], [], ["a"])),
         headline(Overview([failure("unknown")], [], [], [])),
         "✗ Nightly run of 2026-01-01: no failure in 2 runs, but these parts failed: canary",
+        "? Nightly run of 2026-01-01: no failure in 2 runs, but not tested: durability",
+        "✗ Nightly run of 2026-01-01: a known bug has returned: An add is lost",
     ],
 )
 def test_the_next_report_knows_each_headline_as_its_own(line, tmp_path):

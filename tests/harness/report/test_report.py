@@ -17,7 +17,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.history import read_history
 from harness.cli import commands
 from harness.cli.parser import main
-from harness.report import charts, overview
+from harness.report import charts, job_summary
 from harness.report.charts import chart_data
 from harness.report.diagram import diagram
 from harness.report.html import EMPTY
@@ -129,13 +129,13 @@ def test_the_report_is_also_json_and_markdown(store):
     (failure,) = json.loads((directory / "report.json").read_text())["failures"]
     summary = (directory / "summary.md").read_text()
     assert failure["name"] == "wrong-value" and [line.count(": done") for line in failure["schedule"]] == [1, 1, 0, 0]
-    assert failure["repeat"] in summary and "| baseline | sim | 1 | 1 | 0 |" in summary
+    assert failure["repeat"] in summary and "1 of 2 runs passed, in 2 campaigns" in summary
 
 
 def test_a_summary_is_cut_where_it_is_too_long(store, monkeypatch):
-    monkeypatch.setattr(overview, "SUMMARY_BYTES_MAX", 300)
+    monkeypatch.setattr(job_summary, "SUMMARY_BYTES_MAX", 300)
     summary = (write_report(store).parent / "summary.md").read_text()
-    assert len(summary) < 400 and "The rest is in report.json." in summary
+    assert len(summary.encode()) <= 300 and summary.endswith(f"{job_summary.MORE}\n")
 
 
 @pytest.fixture
@@ -282,8 +282,9 @@ def test_a_repeated_try_is_counted_and_shown_with_its_reason(store, tmp_path):
     found = overview_of(tmp_path)
     (tally,) = found["campaigns"]
     assert found["failures"] == [] and (tally["runs"], tally["passed"], tally["retried"]) == (2, 1, 1)
-    for name in ("index.html", "summary.md", "x-1.html"):
+    for name in ("index.html", "x-1.html"):
         assert "1 was repeated, because load from outside" in (tmp_path / "report" / name).read_text()
+    assert "1 of 1 run passed, in 1 campaign; repeated tries: 1" in (tmp_path / "report/summary.md").read_text()
 
 
 def test_copied_runs_have_their_own_pages_and_quoted_commands(store, tmp_path):

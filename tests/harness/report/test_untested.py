@@ -57,7 +57,7 @@ def test_the_report_names_the_checkers_that_the_terminal_names(command, tmp_path
     index = write_report(tmp_path / "store")
     pages = [text_of(page) for page in index.parent.glob("*.html")]
     assert len(pages) == (2 if command == ("run",) else 1)
-    for text in (*pages, index.with_name("summary.md").read_text()):
+    for text in pages:
         assert all(note in text.partition("Not tested")[2] for note in notes)
 
 
@@ -66,7 +66,5 @@ def test_the_report_says_in_how_many_runs_and_when_it_does_not_know(tmp_path):
     lines = [run | {"untested": ["cas | <b>"]}, run | {"untested": []}, run | {"campaign": "old"}]
     (tmp_path / "counted.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
     index = write_report(tmp_path)
-    summary = index.with_name("summary.md").read_text()
     assert "cas | <b>a on sim (1 of 2 runs)" in text_of(index)
-    assert r"| cas \| \<b\> | a on sim (1 of 2 runs) |" in summary
-    assert "an earlier version counted these runs | old on sim |" in summary
+    assert "an earlier version counted these runsold on sim" in text_of(index)

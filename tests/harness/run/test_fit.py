@@ -119,6 +119,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
         "scheduling",
         "kill_loses",
         "may_fill_machine",
+        "may_stop_under_skew",
         "takes",
         "fitted",
         "tolerates",

@@ -12,10 +12,10 @@ from faults.kinds.disk import Disk
 from harness.fit.claims import with_least_answers
 from harness.fit.fit import Where, plan_for, transports_for
 from harness.fit.obstacles import campaign_obstacles
+from harness.outcome.rules import _only_waited
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.claim import wiped_by
-from harness.search.seed import _only_waited
 from harness.subjects.roles import RoleTable
 from harness.subjects.subject import subject_obstacles
 from harness.support.errors import BadInput

@@ -7,6 +7,7 @@ import pytest
 
 from harness.api.pytest_plugin import summary_lines
 from harness.fit.fit import SIMULATOR
+from harness.outcome.outcome import Judged
 from harness.plan.campaign import parse_campaign
 from harness.search import timed_sweep
 from harness.search.coverage import NO_PEER_MESSAGES, Coverage
@@ -49,7 +50,7 @@ def test_an_unknown_run_is_no_distinct_failure(validity, end, tmp_path, monkeypa
     monkeypatch.setattr(timed_sweep, "needed_faults", lambda run: frozenset())
     progress = CampaignProgress(parse_campaign(TINY.encode(), source="tiny"), SIMULATOR, iter(()))
     work = timed_sweep._NewSeeds([progress], store=tmp_path)
-    work.totals.failed[validity] += 1
+    work.totals.ledger.add(Judged("tiny", run_with(validity)))
     work.take(progress, run_with(validity))
     work.shrinks.popleft().then(("a fingerprint", str(tmp_path)))
     assert work.totals.state().endswith(end)

@@ -10,6 +10,8 @@ import pytest
 
 from harness.cli.parser import main
 from harness.nightly import night
+from harness.nightly.night_sweeps import sweep_part
+from harness.outcome.ledger import CampaignTally
 from harness.run.store import VERDICT, RunDirectory
 from harness.search import all_campaigns, loop, timed_sweep, workers
 from harness.search.coverage import LEFT_OUT
@@ -84,14 +86,14 @@ def test_a_timed_sweep_gives_one_cause_for_all_campaigns_that_do_not_start(capsy
     assert output.count("lost: ") == 1 and "could not run: other, pair" in output
 
 
-def test_a_night_has_a_red_row_for_a_campaign_whose_nodes_do_not_start(monkeypatch, capsys):
+def test_a_night_is_unknown_and_names_a_campaign_whose_nodes_do_not_start(monkeypatch, capsys):
     monkeypatch.setattr(night, "bundled", lambda: {name: Path(f"{name}.toml") for name in ("pair", "single")})
     monkeypatch.setattr(night, "BACKENDS", {"sim": night.BACKENDS["sim"]})
     monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
-    assert main(["nightly", "--for", "1s", "--jobs", "2", "--subject", "lonely.toml"]) == EXIT_INVALID
+    assert main(["nightly", "--for", "1s", "--jobs", "2", "--subject", "lonely.toml"]) == EXIT_UNKNOWN
     output = capsys.readouterr().out
-    assert "simulator: 1 of 2 campaigns ran" in output
-    assert re.search(r"simulator, pair: could not run: .*\| RuntimeError: no room for a peer", output)
+    assert "the nightly run is unknown" in output and "simulator: 1 of 2 campaigns ran" in output
+    assert re.search(r"lost: pair, seed 0: .*RuntimeError: no room for a peer", output)
 
 
 def hangs(campaign, seed, where, store, **_):
@@ -130,7 +132,9 @@ def test_a_failure_outlives_a_hang_in_its_batch_and_in_its_search(monkeypatch, c
 
 
 def test_a_failure_without_a_fingerprint_makes_the_night_red():
-    assert night._sweep_part("simulator", timed_sweep.SweepTotals(seeds=5, unshrunk=["wrong seed 0"])).ok is False
+    totals = timed_sweep.SweepTotals(unshrunk=["wrong seed 0"])
+    totals.ledger.campaigns["wrong"] = CampaignTally(passed=4, failed=1)
+    assert sweep_part("simulator", totals).ok is False and totals.exit_code == EXIT_INVALID
 
 
 def test_a_sweep_ends_when_the_dask_workers_are_gone(monkeypatch, capsys):

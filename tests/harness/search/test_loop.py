@@ -1,14 +1,12 @@
-"""The search loop runs each seed once, stops where `Until` says, and gives every command the same exit code."""
+"""The search loop runs each seed once, and stops where `Until` says."""
 
 import json
-from collections import Counter
 from pathlib import Path
 
 import pytest
 
 from harness.cli.parser import main
 from harness.fit.fit import SIMULATOR
-from harness.search.results import SweepTotals
 from harness.search.search import search
 from harness.search.seed import SeedResult
 from harness.search.sweep import one_seed_each
@@ -50,21 +48,3 @@ def test_several_workers_run_each_seed_once_and_the_lines_keep_their_order(paths
 def test_one_seed_of_each_campaign(paths):
     runs = one_seed_each([(path, SIMULATOR) for path in paths], seed=3, simulated=2, real=1, store=None)
     assert {at: run.validity for at, run in runs} == {0: "invalid", 1: "valid"}
-
-
-@pytest.mark.parametrize(
-    ("found", "code"),
-    [
-        ({}, 0),
-        ({"seeds": 0}, 2),
-        ({"failed": Counter(["unknown"])}, 2),
-        ({"failed": Counter(["unknown", "valid"]), "lost": ["a batch"], "errors": {"pair": []}}, 1),
-        ({"unreached": ["a situation"]}, 1),
-        ({"lost": ["a batch"]}, 2),
-        ({"errors": {"pair": []}, "failed": Counter(["unknown"])}, 64),
-        ({"unstored": "the disk is full"}, 64),
-        ({"interrupted": True, "failed": Counter(["invalid"])}, 130),
-    ],
-)
-def test_exit_codes(found, code):
-    assert SweepTotals(**{"seeds": 5} | found).exit_code == code

@@ -10,8 +10,7 @@ import pytest
 import knhk
 from harness.cli.parser import main
 from harness.fit.fit import SIMULATOR, Where, plan_for
-from harness.plan.bundled import bundled
-from harness.plan.campaign import parse_campaign, read_campaign
+from harness.plan.campaign import parse_campaign
 from harness.run.execution import execute
 from harness.run.observer import Observer
 from harness.search import loop, seed, workers
@@ -22,7 +21,10 @@ from harness.search.work import CampaignProgress, Until, Work
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, NotReady
 from tests.harness.aio.programs_here import a_program
+from tests.harness.outcome.test_claims import to_test
 from tests.harness.search.test_timed_sweep import TINY, WRONG
+
+REAL = Where("local")
 
 
 @pytest.fixture(autouse=True)
@@ -74,8 +76,8 @@ def test_a_plain_sweep_without_a_fault_is_unknown_and_says_how_long_it_needs(mon
     output = capsys.readouterr().out
     assert "no fault took effect in any run" in output
     minutes = int(re.search(r"at least --for (\d+)m", output)[1])
-    opening = [path for path in bundled().values() if read_campaign(path).fit.opening]
-    assert 1 < minutes <= ceil(len(opening) * 20 / 60)  # each run takes 20 s
+    opening = {run for claim in to_test(SIMULATOR).values() for run in claim.runs}
+    assert (len(opening) - 1) * 20 / 60 <= minutes <= ceil(2 * len(opening) * 20 / 60)  # each run takes 20 s
     assert main(["sweep", "baseline", "--for", "0.5s", "--jobs", "1", "--store", "store"]) == EXIT_VALID
 
 
@@ -91,14 +93,16 @@ def test_a_campaign_of_the_opening_gets_another_seed_if_its_nodes_did_not_start(
 
     monkeypatch.setattr(seed, "run_seed", stand_in)
     campaigns = [parse_campaign(TINY.replace("tiny", name) + "[fit]\nopening = true", source=name) for name in "abc"]
-    work = Work([CampaignProgress(campaign, SIMULATOR, iter(range(9)), 9) for campaign in campaigns], 1, inline=True)
-    work.endless, work.totals.needs_fault, work.choose = True, True, next_campaign
+    work = Work(
+        [CampaignProgress(campaign, REAL, iter(range(9)), 9, opens=True) for campaign in campaigns], inline=True
+    )
+    work.endless, work.totals.ledger.must_test_claims, work.choose = True, True, next_campaign
     list(search(work, Until(failure_ends="search")))
     assert tried[:4] == [("a", 0), ("b", 0), ("b", 1), ("c", 0)]
     assert work.totals.not_started == ["b seed 0: node 0 is not ready"] and not work.totals.lost
 
 
-def searched(monkeypatch, failing, *, swarm, error=None):
+def searched(monkeypatch, failing, *, swarm, error=None, where=REAL):
     def stand_in(campaign, number, *_, **__):
         if number in failing:
             raise error or NotReady("node 0 is not ready", ["no leader"]).as_bad_input(campaign.name, "sim")
@@ -106,7 +110,7 @@ def searched(monkeypatch, failing, *, swarm, error=None):
 
     monkeypatch.setattr(seed, "run_seed", stand_in)
     campaign = parse_campaign(TINY + ("[swarm]" if swarm else ""), source="tiny")
-    work = Work([CampaignProgress(campaign, SIMULATOR, iter(range(20)), 20)], 1)
+    work = Work([CampaignProgress(campaign, where, iter(range(20)), 20)], 1)
     list(search(work, Until()))
     return work.totals
 
@@ -116,6 +120,11 @@ def test_only_the_seed_whose_nodes_do_not_start_is_left_out(monkeypatch, failing
     totals = searched(monkeypatch, failing, swarm=swarm)
     assert (totals.exit_code, totals.seeds) == (EXIT_VALID, 20 - len(failing))
     assert totals.not_started == [f"tiny seed {number}: node 0 is not ready" for number in sorted(failing)]
+
+
+def test_no_simulated_seed_is_left_out_because_its_nodes_do_not_start(monkeypatch):
+    totals = searched(monkeypatch, {2}, swarm=True, where=SIMULATOR)
+    assert (totals.exit_code, totals.seeds, len(totals.lost)) == (EXIT_UNKNOWN, 19, 1)
 
 
 @pytest.mark.parametrize(

@@ -6,8 +6,8 @@ from msgspec.structs import replace
 from harness.explain.schedule import schedule_lines
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import campaign_obstacles
+from harness.fit.single_node import DOES_NOT_SERVE
 from harness.search.seed import run_seed
-from harness.search.single_node import DOES_NOT_SERVE
 from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import read_subject
 from tests.harness.search.test_swarms import campaign, totals
@@ -77,7 +77,7 @@ def test_the_schedule_says_in_words_what_a_power_loss_waits_for(tmp_path):
 def test_a_run_of_a_node_that_does_not_serve_alone_is_skipped_and_not_repeated(tmp_path, way, name):
     swept = totals(campaign(name), where(tmp_path, way), range(5))
     assert (swept.skipped, swept.seeds, swept.not_started) == (1, 0, [])
-    assert swept.coverage.skipped[name].startswith(DOES_NOT_SERVE)
+    assert swept.ledger.campaigns[name].details["one-node-does-not-serve"].startswith(DOES_NOT_SERVE)
 
 
 @pytest.mark.parametrize(

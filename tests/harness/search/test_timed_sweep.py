@@ -75,8 +75,6 @@ def test_each_campaign_goes_on_after_its_own_seeds(tmp_path):
 def test_a_sweep_without_a_failure_leads_with_its_result(sweep, capsys):
     assert sweep() == EXIT_VALID
     assert re.fullmatch(r"result: no failure in \d+ runs?", capsys.readouterr().out.strip().splitlines()[0])
-    assert SweepTotals(seeds=0).conclusion().startswith("result: unknown")
-    assert SweepTotals(seeds=1, opening_left={"kills": 5}).conclusion().endswith("the opening did not end")
 
 
 def test_a_crash_is_known_by_its_exception(sweep, tmp_path, capsys):

@@ -1,6 +1,7 @@
 """A timed sweep touches each claim first, and then lets swarms and the other campaigns take turns."""
 
 import json
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 
@@ -9,7 +10,6 @@ from msgspec.structs import replace
 
 from harness.cli.parser import main
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import runnable_campaigns
 from harness.plan.bundled import bundled
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.reading import read_lines
@@ -17,11 +17,13 @@ from harness.run.execution import execute
 from harness.run.store import COUNTED, Counted
 from harness.search.restarts import restart_time
 from harness.search.results import SweepTotals
+from harness.search.search import search
 from harness.search.seed import SeedResult
-from harness.search.timed_sweep import _NewSeeds
+from harness.search.timed_sweep import _NewSeeds, for_option, opening_needs_s
 from harness.search.turns import next_campaign, unfinished_opening
-from harness.search.work import CampaignProgress
+from harness.search.work import CampaignProgress, Until
 from harness.subjects.subject import read_subject
+from tests.harness.outcome.test_claims import to_test
 from tests.harness.search.test_timed_sweep import TINY
 
 EXAMPLES = Path(__file__).parents[3] / "docs" / "examples"
@@ -33,7 +35,8 @@ def example(name, backend="sim", **fields):
 
 
 def progress_of(names, where):
-    return [CampaignProgress(read_campaign(bundled()[name]), where, iter(())) for name in sorted(names)]
+    campaigns = [read_campaign(bundled()[name]) for name in sorted(names)]
+    return [CampaignProgress(campaign, where, iter(()), opens=campaign.fit.opening) for campaign in campaigns]
 
 
 def end_a_run(progress, seconds):
@@ -62,12 +65,49 @@ def test_the_opening_comes_first_and_begins_without_faults(where):
 
 def test_the_opening_of_a_lease_has_the_paused_holders_and_that_of_the_mesh_the_byzantine_nodes():
     def opening(where):
-        return {campaign.name for campaign, _ in runnable_campaigns(paths, where)[0]}
+        return {run for claim in to_test(where).values() for run in claim.runs}
 
-    paths = [path for path in bundled().values() if read_campaign(path).fit.opening]
-    assert opening(example("raft", types=("lease",))) == {*OPENING, "opening-single-node", "lease"}
-    byzantine = {"acceptance", "flawed-commits", "flawed-frames", "flawed-records", "behind"}
-    assert opening(Where()) == {*OPENING, *byzantine} - {"opening-leader"}
+    of_lease = {*OPENING, "opening-single-node", "opening-start", "opening-failover", "opening-skew", "lease"}
+    assert opening(example("raft", types=("lease",))) == of_lease
+    byzantine = {"acceptance", "flawed-commits", "flawed-frames", "flawed-records", "behind", "opening-twins"}
+    assert byzantine < opening(Where()) and "opening-leader" not in opening(Where())
+
+
+def test_a_short_run_gets_more_seeds_while_its_claim_has_no_evidence():
+    partition, _ = campaigns = progress_of(["opening-partition", "swarm-consensus"], example("raft"))
+    partition.owes_evidence = True
+    assert turns(campaigns, 4) == [*["opening-partition"] * 3, "swarm-consensus"]
+
+
+@pytest.mark.parametrize(
+    ("name", "seconds", "seeds"),
+    [("start", 0.01, 20), ("start", 0.5, 4), ("start", 9, 1), ("failover", 0.01, 5), ("partition", 0.01, 1)],
+)
+def test_the_opening_gives_more_seeds_to_starts_and_rare_faults_if_they_are_cheap(name, seconds, seeds):
+    order = turns(progress_of([f"opening-{name}", "swarm-consensus"], example("raft")), 21, seconds)
+    assert order.index("swarm-consensus") == seeds
+
+
+def test_nothing_is_shrunk_before_the_opening_has_ended(tmp_path, monkeypatch):
+    steps = tmp_path / "steps"
+    monkeypatch.setattr("harness.search.seed.run_seed", partial(fails_at_first, steps))
+    monkeypatch.setattr("harness.search.timed_sweep.keep", partial(shrinks, steps))
+    campaigns = [CampaignProgress(c.campaign, c.where, iter([0]), 1, opens=True) for c in progress_of(OPENING, Where())]
+    list(search(_NewSeeds(campaigns, store=tmp_path, seconds=60), Until(60)))
+    assert steps.read_text().split() == [*["run"] * len(OPENING), "shrink"]
+
+
+def fails_at_first(steps, campaign, seed, *_, **__):
+    is_valid = steps.exists()
+    with steps.open("a") as file:
+        file.write("run ")
+    return SeedResult(seed, "valid" if is_valid else "invalid", is_valid, [], 0.0, 0.01, [])
+
+
+def shrinks(steps, *_):
+    with steps.open("a") as file:
+        file.write("shrink ")
+    return "a fingerprint", str(steps.parent)
 
 
 def test_each_other_campaign_runs_once_between_the_swarms_and_the_cheap_ones_first():
@@ -118,8 +158,7 @@ def test_an_unfinished_opening_names_what_is_untested_and_its_time():
     turns(campaigns, 1, seconds=10)  # 4 s of load, and 6 s to start and stop
     left = unfinished_opening(campaigns)
     assert left == {"opening-latency": 10, "opening-power-loss": 9.5}
-    last_line = SweepTotals(seeds=1, opening_left=left).lines()[-1]
-    assert "opening-latency, opening-power-loss" in last_line and "20 s" in last_line
+    assert for_option(opening_needs_s(SweepTotals(opening_left=left), 10)) == "--for 40s"
     turns(campaigns, 2)
     assert unfinished_opening(campaigns) == {}
 
@@ -128,7 +167,7 @@ def test_short_sweeps_into_one_store_finish_the_opening_from_the_given_seed(tmp_
     subject = EXAMPLES / "raft" / "subject.toml"
     words = ["sweep", *OPENING[:2], "--for", "0.001s", "--jobs", "1", "--seed", "1000", "--json"]
     for untested in reversed(OPENING[:2]):
-        assert main([*words, "--subject", str(subject), "--store", str(tmp_path)]) == 0
+        assert main([*words, "--subject", str(subject), "--store", str(tmp_path)]) == 2  # a named campaign had no run
         assert list(json.loads(capsys.readouterr().out)["opening_left"]) == [untested]
     runs = read_lines(tmp_path / COUNTED, Counted)
     assert [(run.campaign, run.seed) for run in runs] == [(name, 1000) for name in OPENING[:2]]

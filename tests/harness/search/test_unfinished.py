@@ -12,6 +12,7 @@ from harness.search import unfinished
 from harness.search.results import SweepTotals
 from harness.support.errors import EXIT_INTERRUPTED, EXIT_VALID
 from tests.harness.namespaces.servers_here import needs_namespaces
+from tests.harness.outcome.outcomes import ledger_with
 from tests.harness.search.test_timed_sweep import TINY
 
 ADAPTER = """
@@ -86,7 +87,7 @@ def test_the_logs_of_killed_workers_are_kept_up_to_a_limit():
 
 
 def test_a_line_of_progress_does_not_look_like_the_summary():
-    totals = SweepTotals(seeds=20)
+    totals = SweepTotals(ledger_with(passed=20))
     assert "still running" in totals.progress() and "seeds:" not in totals.progress()
 
 

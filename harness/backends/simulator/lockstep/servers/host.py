@@ -16,6 +16,7 @@ from typing import Any, cast
 
 from faults.kinds.custom import Custom
 from faults.kinds.disk import Disk
+from faults.kinds.failover import Failover
 from faults.kinds.join import Join
 from faults.kinds.kill import POWER_LOSSES, Kill
 from faults.kinds.lag import Lag
@@ -330,5 +331,5 @@ def _needs_followed_disks(plan: Plan) -> bool:
 
     A script and a user's own fault may inject any fault.
     """
-    kinds = (Kill, Restart, Operator, Lag, Disk, SlowDisk, Join, Custom, ReactiveFault)
+    kinds = (Kill, Restart, Operator, Lag, Failover, Disk, SlowDisk, Join, Custom, ReactiveFault)
     return plan.is_open or any(isinstance(planned.fault, kinds) for planned in plan.faults)

@@ -1,15 +1,19 @@
 """Some bundled campaigns try a cluster of one node, which the subject has never claimed to support.
 
-So such a run counts only if the node has served before the first fault that may end it.
-Otherwise the campaign is skipped.
+A correct node may wait for a peer after its restart, so such a cluster need not serve again.  It is judged only by the
+data that it returns, and by crashes after it has served.
 """
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
+from checkers.compose import traits_of
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.spans import FOREVER
 from harness.plan.campaign import Campaign
 from harness.plan.custom import workload_of
+from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 
 DOES_NOT_SERVE = "a cluster of one node does not serve"
@@ -17,6 +21,16 @@ DOES_NOT_SERVE = "a cluster of one node does not serve"
 
 def is_trial(campaign: Campaign, subject: Subject) -> bool:
     return campaign.fit.only == "single-node" and not subject.layout
+
+
+def judged_by_data(plan: Plan, subject: Subject) -> Plan:
+    """Leave out the checkers that demand answers, or answers in time.  A type's own checker judges data, and stays."""
+    of_types = {entry.checker for entry in plan.objects}
+    checks = tuple(
+        check for check in plan.checks if check.name in of_types or not traits_of(check.name).depends_on_time
+    )
+    note = f"only data and crashes are judged: the file of {subject.name} does not ask for a cluster of one node"
+    return replace(plan, checks=checks, fitted=(*plan.fitted, note))
 
 
 def why_not_serving(evidence: Evidence) -> str | None:

@@ -1,0 +1,222 @@
+"""When a search is green.  `sweep`, `campaigns`, `nightly` and pytest all take their result from `conclude`.
+
+A search has **failed** if
+    - a run had an unexpected verdict that is not unknown, or a check without seeds has failed;
+    - a campaign had SEEDS_TO_REACH runs, and never reached a situation that it requires.
+
+Otherwise it is **unknown** if
+    - a run or a check is unknown, or a seed was lost;
+    - the search was interrupted or stopped, a campaign could not run, or a run could not be stored;
+    - no run counts, or the runs had faults and none took effect;
+    - a rule has left out more seeds of a campaign than its limit allows;
+    - a campaign that the user has named has no run that counts, or none in which a fault took effect;
+    - the search must test the subject's claims, and has not tested one.  A claim that the backend cannot test does not
+      count, nor a failover that is only implied.  A word of `tolerates` counts even if the file's roles forbid its
+      fault.
+
+Otherwise it has **passed**.  A claim is tested if some valid run has its evidence, which `harness.subjects.claims`
+names.
+
+A seed that is left out or lost is evidence for nothing.  So it can add a reason, and never takes one away.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Literal, NamedTuple
+
+import msgspec
+
+from checkers.words import counted
+from harness.outcome.ledger import CampaignTally, ClaimEvidence, ExpectedClaim, Ledger, Result
+from harness.outcome.rules import RULES
+from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+
+SEEDS_TO_REACH = 100
+"""A campaign with fewer runs need not reach the situations that it requires."""
+NO_EFFECT = "no fault took effect in any run"
+
+State = Literal["held", "broken", "not tested"]
+
+
+class Reason(msgspec.Struct, frozen=True):
+    """Why a search has not passed.  `name` is that of the campaign, the claim or the check, if it is about one."""
+
+    result: Result
+    topic: Literal["runs", "situation", "check", "lost", "search", "interrupt", "store", "limit", "campaign", "claim"]
+    words: str
+    name: str = ""
+
+
+class ClaimRow(msgspec.Struct, frozen=True):
+    """The answer for one claim.  `counts` is false if the row cannot change the result."""
+
+    name: str
+    state: State
+    runs: int
+    detail: str
+    says: str
+    counts: bool = True
+
+
+class Conclusion(NamedTuple):
+    result: Result
+    reasons: list[Reason]
+    claims: list[ClaimRow]
+    exit_code: int
+
+
+def conclude(ledger: Ledger) -> Conclusion:
+    claims = [_claim_row(name, claim, ledger) for name, claim in ledger.claims.items()]
+    reasons = [*_of_search(ledger), *_of_checks(ledger)]
+    for name, campaign in ledger.campaigns.items():
+        reasons += _of_campaign(name, campaign, has_error=name in ledger.errors)
+    if ledger.must_test_claims:
+        untested = [row for row in claims if row.state == "not tested" and row.counts]
+        reasons += [
+            Reason("unknown", "claim", f"{row.name} was not tested: {row.detail}", row.name) for row in untested
+        ]
+    result: Result = "passed"
+    if reasons:
+        result = "failed" if any(reason.result == "failed" for reason in reasons) else "unknown"
+    return Conclusion(result, reasons, claims, _exit_code(result, reasons, ledger))
+
+
+def _exit_code(result: Result, reasons: list[Reason], ledger: Ledger) -> int:
+    """Of the unknown searches, those that the user's input explains have their own code."""
+    if ledger.interrupted:
+        return EXIT_INTERRUPTED
+    if result != "unknown":
+        return EXIT_VALID if result == "passed" else EXIT_INVALID
+    could_not_run = bool(ledger.errors) and not ledger.lost
+    only_unstored = ledger.unstored is not None and len(reasons) == 1
+    return EXIT_BAD_INPUT if could_not_run or only_unstored else EXIT_UNKNOWN
+
+
+def _of_search(ledger: Ledger) -> Iterator[Reason]:
+    if ledger.interrupted:
+        yield Reason("unknown", "interrupt", "the search was interrupted")
+    if ledger.stopped:
+        yield Reason("unknown", "search", ledger.stopped)
+    if ledger.unstored is not None:
+        yield Reason("unknown", "store", f"not stored: {ledger.unstored}")
+    for line in ledger.lost:
+        yield Reason("unknown", "lost", f"lost: {line}")
+    for campaign in ledger.errors:
+        yield Reason("unknown", "runs", f"{campaign} could not run", campaign)
+    if not ledger.runs:
+        yield Reason("unknown", "search", "no run has a verdict")
+        return
+    campaigns = ledger.campaigns.values()
+    expects_fault = ledger.must_test_claims or any(campaign.with_faults for campaign in campaigns)
+    all_passed = not ledger.failed_runs and not ledger.unknown_runs
+    has_own_reason = any(campaign.named and campaign.with_faults for campaign in campaigns)
+    if expects_fault and all_passed and not has_own_reason and not any(campaign.with_effect for campaign in campaigns):
+        yield Reason("unknown", "search", NO_EFFECT)
+
+
+def _of_checks(ledger: Ledger) -> Iterator[Reason]:
+    for check in ledger.checks:
+        if check.result != "passed":
+            yield Reason(check.result, "check", f"{check.name}: {check.detail}", check.name)
+
+
+def _of_campaign(name: str, campaign: CampaignTally, *, has_error: bool) -> Iterator[Reason]:
+    if campaign.failed or campaign.unknown:
+        result: Result = "failed" if campaign.failed else "unknown"
+        yield Reason(result, "runs", f"{name}: {campaign.first_unexpected}", name)
+    for line in unreached(name, campaign.judged, campaign.situations):
+        yield Reason("failed", "situation", line, name)
+    over_limit = list(_over_limit(campaign))
+    for words in over_limit:
+        yield Reason("unknown", "limit", f"{name}: {words}", name)
+    if campaign.named and not has_error and not over_limit and (shortfall := _shortfall_of_named(campaign)):
+        yield Reason("unknown", "campaign", f"{name}: {shortfall}", name)
+
+
+def _over_limit(campaign: CampaignTally) -> Iterator[str]:
+    for rule_name, seeds in campaign.left_out.items():
+        rule = RULES[rule_name]
+        if not rule.limit.allows(seeds, campaign.judged, named=campaign.named):
+            share = f"{seeds} of its {counted(seeds + campaign.judged, 'seed')}"
+            yield f"{share} cannot be judged, because {campaign.details[rule_name]}. {rule.cure}"
+
+
+def _shortfall_of_named(campaign: CampaignTally) -> str:
+    """A named campaign that cannot run here is skipped.  Any other one must test something."""
+    if campaign.judged:
+        has_no_effect = campaign.with_faults and campaign.passed == campaign.judged and not campaign.with_effect
+        return "no fault took effect in any of its runs" if has_no_effect else ""
+    after_a_run = [detail for rule, detail in campaign.details.items() if rule not in ("cannot-run", "time-over")]
+    if after_a_run:
+        return f"no run counts: {after_a_run[0]}"
+    return "" if campaign.obstacle else "it had no run to its end"
+
+
+def unreached(campaign: str, seeds: int, situations: dict[str, int]) -> list[str]:
+    """Return one line with the situations that no seed reached.  Nothing with fewer than SEEDS_TO_REACH seeds."""
+    missing = [name for name, count in situations.items() if not count]
+    if not missing or seeds < SEEDS_TO_REACH:
+        return []
+    return [f"{campaign}: {seeds} seeds never reached {', '.join(missing)}"]
+
+
+def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
+    counts = not claim.optional
+    evidence = ledger.evidence.get(name, ClaimEvidence())
+    if evidence.words:
+        return ClaimRow(name, _state_of(evidence), 0, evidence.words, claim.says)
+    if evidence.broken:
+        detail = evidence.first_broken
+        if claim.optional:
+            detail = f"missing in {detail}; that fails nothing, unless the subject's file says majority = true"
+        return ClaimRow(name, "broken", evidence.broken, detail, claim.says, counts)
+    if evidence.held:
+        return ClaimRow(name, "held", evidence.held, "", claim.says, counts)
+    own_runs = {run: ledger.campaigns.get(run, CampaignTally()) for run in claim.runs}
+    possible = {run: campaign for run, campaign in own_runs.items() if not campaign.obstacle}
+    waiting = [run for run, campaign in possible.items() if not campaign.has_had_its_turn]
+    if claim.blocked_by_file:
+        detail = f"{claim.obstacle}; change the subject's file, or take the word out of tolerates"
+    elif obstacle := claim.obstacle or evidence.impossible or _obstacle_of_all(own_runs):
+        detail, counts = f"cannot be tested here: {obstacle}", False
+    elif waiting and ledger.ended_by_failure:
+        detail = "the search ended at a failure"
+    elif waiting:
+        detail = _why_waiting(waiting, ledger)
+    else:
+        detail = _why_no_evidence(claim, possible)
+    return ClaimRow(name, "not tested", 0, detail, claim.says, counts)
+
+
+def _state_of(evidence: ClaimEvidence) -> State:
+    if evidence.broken:
+        return "broken"
+    return "held" if evidence.held else "not tested"
+
+
+def _obstacle_of_all(campaigns: dict[str, CampaignTally]) -> str:
+    """Dask workers tell only during the search that they cannot run a campaign."""
+    obstacles = [campaign.obstacle for campaign in campaigns.values()]
+    return obstacles[0] if obstacles and all(obstacles) else ""
+
+
+def _why_waiting(waiting: list[str], ledger: Ledger) -> str:
+    if not_started := [
+        run for run in waiting if run in ledger.errors or ledger.campaigns.get(run, CampaignTally()).lost
+    ]:
+        return f"{not_started[0]} came to no verdict"
+    words = f"{', '.join(waiting)} had no run"
+    return f"{words}; that needs {ledger.more_time}" if ledger.more_time else words
+
+
+def _why_no_evidence(claim: ExpectedClaim, campaigns: dict[str, CampaignTally]) -> str:
+    for run, campaign in campaigns.items():
+        if campaign.failed or campaign.unknown:
+            return f"{run} was {'invalid' if campaign.failed else 'unknown'}, and no other run has tested it"
+        for rule, detail in campaign.details.items():
+            if not campaign.judged and RULES[rule].cure:
+                return f"{run} was left out, because {detail}; {RULES[rule].cure}"
+    needed = f"a fault of the kind {' or '.join(claim.faults)}" if claim.faults else "a fault"
+    words = f"no valid run had {needed} that took effect, and all else that it needs"
+    return f"{words}; `knhk run {next(iter(campaigns))}` shows what its short run lacks" if campaigns else words

@@ -1,0 +1,150 @@
+"""Which claims a run has tested, and which it has broken.
+
+A run tests a claim if it is valid, and has what the claim `needs`.  The same question is asked of a plan, with the hope
+that all its faults will take effect.  So a search knows before its first run which claims it can test.
+
+A failed run breaks the claim that names the checker of its anomaly, or else the guarantee of the object's type.  It
+also breaks a claim about faults, if it is that claim's own short run, or if its smallest schedule needs these faults.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from checkers.compose import CHECKERS
+from checkers.service import failover
+from checkers.verdict import Anomaly
+from faults.kinds import kind_of
+from faults.planned import PlannedFault
+from harness.explain.summary import hits_on_subject
+from harness.fit.fit import fault_kinds
+from harness.plan.plan import Plan
+from harness.run.execution import Result
+from harness.subjects.claims import FAILOVER, Claim, Needs
+
+
+class Facts(NamedTuple):
+    """What a run has had, in the terms of `Needs`.  `actions` is None for a plan, of which any action may succeed."""
+
+    faults: frozenset[str]
+    checkers: frozenset[str]
+    types: frozenset[str]
+    seeds: bool
+    actions: frozenset[str] | None
+
+    def meet(self, needs: Needs) -> bool:
+        has_fault = bool(self.faults.intersection(needs.faults) if needs.faults else self.faults)
+        has_checker = not needs.checker or needs.checker in self.checkers
+        has_action = not needs.action or self.actions is None or needs.action in self.actions
+        has_type = not needs.types or not self.types.isdisjoint(needs.types)
+        return has_fault and has_checker and has_action and has_type and (self.seeds or not needs.seeds)
+
+
+def facts_of_plan(plan: Plan, *, simulated: bool) -> Facts:
+    kinds = {kind for of_fault in fault_kinds(plan).values() for kind in of_fault}
+    unable = {name for name, checker in CHECKERS.items() if checker.why_not(simulated=simulated)}
+    return Facts(
+        faults=frozenset(kinds.union(_other_names(plan.faults))),
+        checkers=frozenset(check.name for check in plan.checks if check.name not in unable),
+        types=frozenset(name for entry in plan.objects for name in (entry.type, entry.workload)),
+        seeds=bool(plan.cluster.seeds),
+        actions=None,
+    )
+
+
+def facts_of_run(result: Result, effective_kinds: Collection[str]) -> Facts:
+    """`effective_kinds` are the kinds of the faults that took effect."""
+    plan = result.plan
+    hits = hits_on_subject(result.verdict)
+    effective = [planned for planned in plan.faults if hits.get(planned.id)]
+    succeeded = [op for op in result.evidence.operations if op.ok and op.invoke.by_client]
+    served = {op.object for op in succeeded}
+    return Facts(
+        faults=frozenset((*effective_kinds, *_other_names(effective))),
+        checkers=frozenset(found.checker for found in result.verdict.results if found.validity == "valid"),
+        types=frozenset(
+            name for entry in plan.objects if entry.name in served for name in (entry.type, entry.workload)
+        ),
+        seeds=bool(plan.cluster.seeds),
+        actions=frozenset(name for op in succeeded for name in (op.action, op.invoke.level)),
+    )
+
+
+def _other_names(faults: Iterable[PlannedFault]) -> Iterator[str]:
+    """Yield what claims call these faults, besides the kinds that a summary lists."""
+    for planned in faults:
+        yield kind_of(planned.fault)
+        if word := planned.fault.tolerance():
+            yield word
+        if planned.leader:
+            yield "leader"
+
+
+def tested_claims(claims: Sequence[Claim], result: Result, facts: Facts) -> list[str]:
+    if result.verdict.validity != "valid" or not result.as_expected:
+        return []
+    tested = [claim.name for claim in claims if facts.meet(claim.needs)]
+    if _has_failed_over(result) is not True:
+        return [name for name in tested if name != FAILOVER]
+    return tested
+
+
+def impossible_claims(claims: Sequence[Claim], result: Result) -> dict[str, str]:
+    """Return why the backend cannot test a claim, if only the claim's short run could show that.
+
+    For example, the simulator learns during a run that native code writes the files, which no power loss then reaches.
+    """
+    kinds = fault_kinds(result.plan)
+    own = [claim for claim in claims if result.plan.campaign in claim.runs and not claim.needs.types]
+    impossible: dict[str, str] = {}
+    for _, event in result.evidence.faults:
+        if reason := event.evidence.get("skipped"):
+            of_fault = set(kinds.get(event.fault, ()))
+            impossible |= {claim.name: str(reason) for claim in own if of_fault.intersection(claim.needs.faults)}
+    return impossible
+
+
+def broken_claims(claims: Sequence[Claim], result: Result, facts: Facts) -> list[str]:
+    """An optional claim can be broken by a valid run."""
+    broken = set()
+    allowed = result.plan.expect.allowed
+    for found in result.verdict.results:
+        for anomaly in found.anomalies:
+            if anomaly.name not in allowed:
+                broken.update(_claims_of_anomaly(claims, found.checker, anomaly, result.plan))
+    if broken:
+        own = [claim for claim in claims if result.plan.campaign in claim.runs]
+        broken.update(claims_about_faults(own, facts))
+    if _has_failed_over(result) is False:
+        broken.add(FAILOVER)
+    return [claim.name for claim in claims if claim.name in broken]
+
+
+def claims_about_faults(claims: Sequence[Claim], facts: Facts) -> list[str]:
+    """Return the claims that a failure breaks if it needs the faults in `facts`.
+
+    Only its checkers can break the guarantee of a type, or an optional claim.
+    """
+    about_faults = [claim for claim in claims if not claim.optional and not claim.needs.types]
+    return [claim.name for claim in about_faults if _has_faults_of(claim.needs, facts)]
+
+
+def _has_faults_of(needs: Needs, facts: Facts) -> bool:
+    return not facts.faults.isdisjoint(needs.faults) or (needs.seeds and facts.seeds)
+
+
+def _claims_of_anomaly(claims: Sequence[Claim], checker: str, anomaly: Anomaly, plan: Plan) -> list[str]:
+    if naming := [claim.name for claim in claims if checker in claim.checkers]:
+        return naming
+    objects = [entry for entry in plan.objects if entry.name == anomaly.data.get("object")]
+    objects = objects or [entry for entry in plan.objects if entry.checker == checker] or list(plan.objects)
+    types = {name for entry in objects for name in (entry.type, entry.workload)}
+    return [claim.name for claim in claims if types.intersection(claim.needs.types)]
+
+
+def _has_failed_over(result: Result) -> bool | None:
+    """Return None if the run does not show it."""
+    figures = (found.figures for found in result.verdict.results if found.checker == failover.NAME)
+    served: bool | None = next(figures, {}).get(failover.SERVED)
+    return served

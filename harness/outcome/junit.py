@@ -1,0 +1,71 @@
+"""Writes the conclusion of a search as a JUnit file, which CI servers show as tests.
+
+Each claim, each campaign and each check is a test case.  What has failed is a `failure`, and what is unknown is an
+`error`.  So the file has one of these exactly if the search has not passed.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from xml.etree import ElementTree
+
+from harness.outcome.conclusion import ClaimRow, Reason, conclude
+from harness.outcome.ledger import CampaignTally, Ledger
+from harness.support.errors import BadInput
+from harness.support.output import plain
+
+
+def write_junit(path: Path | None, ledger: Ledger, *, subject: str, seconds: float) -> None:
+    """Do nothing without a `path`.  Raises BadInput."""
+    if path is None:
+        return
+    document = ElementTree.Element("testsuites")
+    document.append(_suite(ledger, subject, seconds))
+    ElementTree.indent(document)
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(ElementTree.tostring(document, encoding="utf-8", xml_declaration=True))
+    except OSError as error:
+        raise BadInput("--junit", str(path), f"cannot be written: {error.strerror}") from None
+
+
+def _suite(ledger: Ledger, subject: str, seconds: float) -> ElementTree.Element:
+    conclusion = conclude(ledger)
+    reasons = conclusion.reasons
+    suite = ElementTree.Element("testsuite", name=plain(subject), time=f"{seconds:.3f}")
+    for row in conclusion.claims:
+        about_it = [reason for reason in reasons if reason.topic == "claim" and reason.name == row.name]
+        if row.state == "broken" and row.counts:
+            about_it.append(Reason("failed", "claim", row.detail))
+        _add_case(suite, f"{subject}.claims", row.name, about_it, skipped=_why_claim_is_skipped(row))
+    for name, campaign in ledger.campaigns.items():
+        about_it = [reason for reason in reasons if reason.name == name and reason.topic not in ("claim", "check")]
+        _add_case(suite, f"{subject}.campaigns", name, about_it, skipped=_why_campaign_is_skipped(campaign))
+    for name in dict.fromkeys(check.name for check in ledger.checks):
+        about_it = [reason for reason in reasons if reason.topic == "check" and reason.name == name]
+        _add_case(suite, f"{subject}.checks", name, about_it)
+    _add_case(suite, subject, "the search", [reason for reason in reasons if not reason.name])
+    suite.set("tests", str(len(suite)))
+    for attribute, tag in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
+        suite.set(attribute, str(len(suite.findall(f"*/{tag}"))))
+    return suite
+
+
+def _why_claim_is_skipped(row: ClaimRow) -> str:
+    return "" if row.state == "held" else row.detail
+
+
+def _why_campaign_is_skipped(campaign: CampaignTally) -> str:
+    if campaign.judged:
+        return ""
+    return campaign.obstacle or next(iter(campaign.details.values()), "it had no run")
+
+
+def _add_case(suite: ElementTree.Element, group: str, name: str, reasons: list[Reason], *, skipped: str = "") -> None:
+    case = ElementTree.SubElement(suite, "testcase", classname=plain(group), name=plain(name))
+    if reasons:
+        tag = "failure" if any(reason.result == "failed" for reason in reasons) else "error"
+        lines = [plain(reason.words) for reason in reasons]
+        ElementTree.SubElement(case, tag, message=lines[0]).text = "\n".join(lines)
+    elif skipped:
+        ElementTree.SubElement(case, "skipped", message=plain(skipped))

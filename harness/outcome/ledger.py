@@ -1,0 +1,240 @@
+"""The outcomes of one search, added up by campaign and by claim.
+
+A ledger is plain data.  So pytest's workers can send theirs to the controller, and a nightly run can join those of its
+sweeps.  The order of the outcomes changes no count.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from typing import Literal, TypeVar
+
+import msgspec
+
+from harness.outcome.outcome import Judged, LeftOut, Lost, Outcome
+from harness.outcome.rules import RuleName
+from harness.outcome.seed_result import SeedResult
+
+K = TypeVar("K")
+Result = Literal["passed", "unknown", "failed"]
+
+
+class CampaignTally(msgspec.Struct, kw_only=True):
+    named: bool = False
+    """Whether the user has asked for this campaign by its name."""
+    obstacle: str = ""
+    """Why the campaign cannot run here.  That is known before its first seed."""
+    passed: int = 0
+    unknown: int = 0
+    failed: int = 0
+    first_unexpected: str = ""
+    """The seed, the verdict and the place of the first run that failed, or else of the first unknown one."""
+    left_out: dict[RuleName, int] = {}
+    details: dict[RuleName, str] = {}
+    """Why the first seed was left out, for each rule."""
+    lost: int = 0
+    with_faults: int = 0
+    with_effect: int = 0
+    """The runs that had faults, and those of them that passed although a fault took effect."""
+    situations: dict[str, int] = {}
+    """For each situation that the campaign requires, the number of runs that reached it."""
+
+    @property
+    def judged(self) -> int:
+        return self.passed + self.unknown + self.failed
+
+    @property
+    def has_had_its_turn(self) -> bool:
+        """Whether a seed has come to its end.  The end of the time is no such end."""
+        return bool(self.judged or self.left_out.keys() - {"time-over"})
+
+    def add_run(self, run: SeedResult) -> None:
+        effective_faults, all_faults = run.faults
+        self.with_faults += all_faults > 0
+        self.situations = {name: runs + (name in run.situations) for name, runs in self.situations.items()}
+        if run.as_expected:
+            self.passed += 1
+            self.with_effect += effective_faults > 0
+            return
+        is_failure = run.validity != "unknown"
+        if not self.first_unexpected or (is_failure and not self.failed):
+            self.first_unexpected = _in_words(run)
+        if is_failure:
+            self.failed += 1
+        else:
+            self.unknown += 1
+
+    def merge(self, other: CampaignTally) -> None:
+        if not self.first_unexpected or (other.failed and not self.failed):
+            self.first_unexpected = other.first_unexpected
+        self.named |= other.named
+        self.obstacle = self.obstacle if other.obstacle else ""  # one place where it can run is enough
+        self.passed += other.passed
+        self.unknown += other.unknown
+        self.failed += other.failed
+        self.lost += other.lost
+        self.with_faults += other.with_faults
+        self.with_effect += other.with_effect
+        self.left_out = _added(self.left_out, other.left_out)
+        self.situations = _added(self.situations, other.situations)
+        self.details = other.details | self.details
+
+
+class ExpectedClaim(msgspec.Struct, kw_only=True):
+    """A claim as it is known before the first run.  `harness.subjects.claims` explains the first fields."""
+
+    says: str
+    optional: bool = False
+    faults: tuple[str, ...] = ()
+    runs: list[str] = []
+    """Its campaigns in the opening of this search."""
+    obstacle: str = ""
+    """Why this search cannot test it."""
+    blocked_by_file: bool = False
+    """Whether the backend could test it, and only another key of the subject's file prevents that."""
+
+    def merged(self, other: ExpectedClaim) -> ExpectedClaim:
+        """One backend that can test the claim is enough."""
+        obstacle = self.obstacle if other.obstacle else ""
+        return msgspec.structs.replace(
+            self,
+            runs=list(dict.fromkeys([*self.runs, *other.runs])),
+            obstacle=obstacle,
+            blocked_by_file=bool(obstacle) and (self.blocked_by_file or other.blocked_by_file),
+        )
+
+
+class ClaimEvidence(msgspec.Struct, kw_only=True):
+    held: int = 0
+    """The valid runs with the claim's evidence."""
+    broken: int = 0
+    first_broken: str = ""
+    impossible: str = ""
+    """Why the backend cannot test the claim, as its short run has shown."""
+    words: str = ""
+    """What stands in place of runs, for a claim that property tests judge."""
+
+    def merge(self, other: ClaimEvidence) -> None:
+        self.held += other.held
+        self.broken += other.broken
+        self.first_broken = self.first_broken or other.first_broken
+        self.impossible = self.impossible or other.impossible
+        self.words = self.words or other.words
+
+
+class Check(msgspec.Struct, frozen=True):
+    """A part of a search that has no seeds, such as the known bugs of a nightly run."""
+
+    name: str
+    result: Result
+    detail: str
+
+
+class Ledger(msgspec.Struct, kw_only=True):
+    campaigns: dict[str, CampaignTally] = {}
+    claims: dict[str, ExpectedClaim] = {}
+    """The claims that the summary lists.  It has none if the user has named the campaigns."""
+    evidence: dict[str, ClaimEvidence] = {}
+    must_test_claims: bool = False
+    """That is so in a nightly run, and in a timed sweep that names no campaign."""
+    more_time: str = ""
+    """The option with which the opening would end, such as "--for 2m"."""
+    checks: list[Check] = []
+    lost: list[str] = []
+    """A line for each seed that was lost, and for each dask worker that could not be used."""
+    errors: dict[str, list[str]] = {}
+    """Why campaigns could not run: for example, their nodes did not start."""
+    stopped: str | None = None
+    """Why further runs had no use, and what to do instead."""
+    unstored: str | None = None
+    interrupted: bool = False
+    ended_by_failure: bool = False
+    """Whether the search was to end at its first failure, and has."""
+
+    def expect(self, campaign: str, *, named: bool = False, obstacle: str = "", situations: Iterable[str] = ()) -> None:
+        """Note a campaign of the search, before its first seed."""
+        self._merge_campaign(
+            campaign, CampaignTally(named=named, obstacle=obstacle, situations=dict.fromkeys(situations, 0))
+        )
+
+    def add(self, outcome: Outcome) -> None:
+        tally = self.campaigns.setdefault(outcome.campaign, CampaignTally())
+        match outcome:
+            case Judged(campaign, run):
+                tally.add_run(run)
+                for name in run.claims_tested:
+                    self.evidence_for(name).held += 1
+                for name, reason in run.claims_impossible.items():
+                    self.evidence_for(name).impossible = reason
+                self.break_claims(run.claims_broken, campaign, run)
+            case LeftOut(_, _, rule, detail):
+                tally.left_out[rule] = tally.left_out.get(rule, 0) + 1
+                tally.details.setdefault(rule, detail)
+            case Lost(_, _, _, detail):
+                tally.lost += 1
+                self.lost.append(detail)
+
+    def evidence_for(self, claim: str) -> ClaimEvidence:
+        return self.evidence.setdefault(claim, ClaimEvidence())
+
+    def expect_claims(self, claims: Mapping[str, ExpectedClaim]) -> None:
+        for name, claim in claims.items():
+            self.claims[name] = self.claims[name].merged(claim) if name in self.claims else claim
+
+    def break_claims(self, names: Iterable[str], campaign: str, run: SeedResult) -> None:
+        for name in names:
+            claim = self.evidence_for(name)
+            claim.broken += 1
+            place = f"{campaign} seed {run.seed}"
+            claim.first_broken = claim.first_broken or (f"{run.main_anomaly} in {place}" if run.main_anomaly else place)
+
+    def merge(self, other: Ledger) -> None:
+        for name, campaign in other.campaigns.items():
+            self._merge_campaign(name, campaign)
+        self.expect_claims(other.claims)
+        for name, evidence in other.evidence.items():
+            self.evidence_for(name).merge(evidence)
+        self.must_test_claims |= other.must_test_claims
+        self.more_time = self.more_time or other.more_time
+        self.checks += other.checks
+        self.lost += other.lost
+        self.errors = other.errors | self.errors
+        self.stopped = self.stopped or other.stopped
+        self.unstored = self.unstored or other.unstored
+        self.interrupted |= other.interrupted
+        self.ended_by_failure |= other.ended_by_failure
+
+    def _merge_campaign(self, name: str, campaign: CampaignTally) -> None:
+        self.campaigns.setdefault(name, CampaignTally(obstacle=campaign.obstacle)).merge(campaign)
+
+    @property
+    def runs(self) -> int:
+        return sum(tally.judged for tally in self.campaigns.values())
+
+    @property
+    def failed_runs(self) -> int:
+        return sum(tally.failed for tally in self.campaigns.values())
+
+    @property
+    def unknown_runs(self) -> int:
+        return sum(tally.unknown for tally in self.campaigns.values())
+
+    @property
+    def left_out(self) -> Counter[RuleName]:
+        return sum((Counter(tally.left_out) for tally in self.campaigns.values()), Counter[RuleName]())
+
+    @property
+    def without_turn(self) -> list[str]:
+        """The campaigns that could have run, if the search had gone on."""
+        could_run = {name: tally for name, tally in self.campaigns.items() if not tally.obstacle and not tally.lost}
+        return [name for name, tally in could_run.items() if not tally.has_had_its_turn and name not in self.errors]
+
+
+def _added(first: dict[K, int], second: dict[K, int]) -> dict[K, int]:
+    return {key: first.get(key, 0) + second.get(key, 0) for key in first | second}
+
+
+def _in_words(run: SeedResult) -> str:
+    words = f"seed {run.seed}: {', '.join([run.validity, *run.anomalies[:1]])}"
+    return f"{words}; run: {run.kept}" if run.kept else words

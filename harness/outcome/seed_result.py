@@ -1,0 +1,104 @@
+"""What a worker tells about one seed.  It is small plain data, and never the history.  `--json` prints its fields."""
+
+from __future__ import annotations
+
+import msgspec
+
+from checkers.verdict import Validity
+from harness.outcome.rules import RULES, RuleName
+from harness.run.store import RETRY_WORDS, RetryReason
+
+
+class Try(msgspec.Struct, frozen=True):
+    """A try that another one followed.  `kept` is its directory."""
+
+    number: int
+    reason: RetryReason
+    kept: str | None
+
+    def line(self) -> str:
+        return f"try {self.number} was repeated, because {RETRY_WORDS[self.reason]}: {self.kept or 'not stored'}"
+
+
+class SeedResult(msgspec.Struct, frozen=True):
+    """The result of one seed.  `lines` explains an unexpected verdict.  `kept` is the directory of the stored run."""
+
+    seed: int
+    validity: Validity
+    as_expected: bool
+    anomalies: list[str]
+    virtual_s: float
+    wall_s: float
+    lines: list[str]
+    kept: str | None = None
+    faults: tuple[int, int] = (0, 0)
+    """(number of faults that took effect, number of all faults)."""
+    unstored: str | None = None
+    figures: dict[str, float] = {}
+    situations: list[str] = []
+    """The situations of `checkers.exposure.situations` that the run reached."""
+    kinds: list[str] = []
+    """The kinds of the faults that took effect."""
+    fitted: tuple[str, ...] = ()
+    retried: list[Try] = []
+    causes: list[str] = []
+    """What tells crashes apart."""
+    lacking: list[str] = []
+    """Why the seed is left out.  Such a seed is not a run."""
+    summary: list[str] = []
+    """The short form of `lines`."""
+    exceptions: dict[str, list[str]] = {}
+    """The traceback of each unhandled exception, by its cause."""
+    untested: list[str] = []
+    untested_actions: list[str] = []
+    """The actions that were never sent, or never succeeded."""
+    sometimes: dict[str, bool] = {}
+    """Whether the run satisfied each assertion that some run should satisfy."""
+    idle: bool = False
+    """Whether a swarm has left the clients too little time."""
+    in_doubt: bool = False
+    """Whether this try must be followed by one alone, if it had neighbours.  Only a `shared` try says so."""
+    retry: RetryReason | None = None
+    """Why another try must follow this `shared` one, even if it had no neighbours."""
+    restart_s: float | None = None
+    """How long real nodes took to serve again after a kill, if the run shows that."""
+    transport: str = ""
+    unmet: dict[str, str] = {}
+    """What each checker found that the campaign does not expect: an anomaly, or "unknown"."""
+    peer_messages: int | None = None
+    """How many messages the nodes sent to each other, if the backend has counted them."""
+    not_started: bool = False
+    """Whether the nodes did not start."""
+    refusal: str | None = None
+    """What the program did that the backend cannot follow."""
+    snapshot_sent: bool = False
+    """Whether a node that lagged was sent a snapshot."""
+    ends_campaign: bool = False
+    """Whether each further seed would be left out for the same reason."""
+    kinds_planned: list[str] = []
+    """The kinds of all its faults, with or without an effect."""
+    main_anomaly: str = ""
+    """The one of `anomalies` that a small plan shows best.  Only the verdict tells that for a user's checker."""
+    rule: RuleName | None = None
+    """The rule that has left the seed out.  `idle`, `not_started` and `ends_campaign` repeat it for `--json`."""
+    claims_tested: list[str] = []
+    claims_broken: list[str] = []
+    claims_impossible: dict[str, str] = {}
+    """Why the backend cannot test these claims, as this run has shown."""
+
+
+def left_out(seed: int, rule: RuleName, reasons: list[str]) -> SeedResult:
+    return SeedResult(
+        seed,
+        "unknown",
+        as_expected=False,
+        anomalies=[],
+        virtual_s=0.0,
+        wall_s=0.0,
+        lines=[],
+        lacking=reasons,
+        rule=rule,
+        idle=rule == "too-few-answers",
+        not_started=rule == "not-started",
+        ends_campaign=RULES[rule].then == "leave out the campaign",
+    )

@@ -1,0 +1,59 @@
+"""Decides before a search which of the subject's claims it can test on a backend, and by which runs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from checkers.compose import CHECKERS
+from harness.backends.registry import has_virtual_time
+from harness.fit.fit import Where, plan_for
+from harness.fit.obstacles import fault_support
+from harness.outcome.evidence import facts_of_plan
+from harness.outcome.ledger import ExpectedClaim
+from harness.plan.campaign import Campaign
+from harness.subjects.claims import Claim, Needs, claims_of
+
+
+def claims_to_test(
+    where: Where, runnable: Mapping[str, Campaign], obstacles: Mapping[str, str]
+) -> dict[str, ExpectedClaim]:
+    """Return each claim by its name.  `obstacles` says why the other campaigns cannot run.  Raises BadInput."""
+    expected = {}
+    for claim in claims_of(where.subject):
+        runs = [name for name in claim.runs if name in runnable]
+        entry = ExpectedClaim(says=claim.says, optional=claim.optional, runs=runs, faults=claim.needs.faults)
+        takes_any_run = claim.needs._replace(types=()) == Needs()
+        if not takes_any_run and not any(_may_test(runnable[name], claim, where) for name in runs):
+            entry.runs = runs if claim.needs.types else []  # a type's runs without faults still show bugs
+            entry.obstacle = _obstacle(claim, where, obstacles)
+            entry.blocked_by_file = bool(claim.word) and _backend_has_fault(claim, where)
+        expected[claim.name] = entry
+    return expected
+
+
+def _may_test(campaign: Campaign, claim: Claim, where: Where) -> bool:
+    plan = plan_for(campaign, 0, where, source=campaign.name, outline=True)
+    return facts_of_plan(plan, simulated=has_virtual_time(where.backend)).meet(claim.needs)
+
+
+def _backend_has_fault(claim: Claim, where: Where) -> bool:
+    support = fault_support(where)
+    return any(kind in support and support[kind] is None for kind in _kinds(claim))
+
+
+def _kinds(claim: Claim) -> tuple[str, ...]:
+    """Return the kinds of faults that could test the claim, as a backend's support names them."""
+    for_word = {"byzantine": ("twins", "alter"), "rejoins": ("member",)}
+    return for_word.get(claim.name, claim.needs.faults)
+
+
+def _obstacle(claim: Claim, where: Where, obstacles: Mapping[str, str]) -> str:
+    checker = CHECKERS.get(claim.needs.checker)
+    if checker and (reason := checker.why_not(simulated=has_virtual_time(where.backend))):
+        return reason
+    if claim.runs[0] in obstacles:
+        return obstacles[claim.runs[0]]
+    support = fault_support(where)
+    if of_faults := [against for kind in _kinds(claim) if (against := support.get(kind))]:
+        return of_faults[0]
+    return f"{claim.runs[0]} runs without what would test it; `knhk run {claim.runs[0]} --verbose` says why"

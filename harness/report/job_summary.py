@@ -1,0 +1,135 @@
+"""summary.md, the job summary of a CI server.  It fits a screen: what has failed, the claims, and what ran.
+
+The first page of the report has all the rest, so each list here ends after a few entries.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from checkers.words import clip
+from harness.explain.schedule import folded
+from harness.nightly.night_facts import full_machine
+from harness.report.claims import shown_claim
+from harness.report.nights import Compared, by_urgency, part_line, sign
+from harness.report.overview import Failure, Overview, count, headline, seen, subjects_line
+from harness.report.promises import STATUS_SIGNS
+from harness.report.stored import STOPPED_EARLY
+from harness.support.output import plain
+
+SUMMARY_BYTES_MAX = 1_000_000
+"""GitHub takes a job summary of at most 1 MiB."""
+LISTED_MAX = 3
+SCHEDULE_LINES_MAX = 12
+LINE_MAX = 240
+"""Other text is cut after so many characters.  A command is never cut."""
+ANSWER_MAX = 600
+"""The answer about ticks, in the night of an earlier version, has several sentences with figures."""
+MORE = "index.html in the report has all runs, campaigns and trends, and what was not tested."
+
+
+def markdown(overview: Overview) -> str:
+    lines = [f"## {_literal(headline(overview))}", "", _literal(subjects_line(overview)), ""]
+    night = overview.night
+    if night is not None:
+        lines += [*_returned_bugs(night), *_warnings(night)]
+    lines += _failures(overview)
+    if night is not None:
+        lines += [*_claims(overview, night), "", *_what_ran(night)]
+    else:
+        lines += _campaigns(overview)
+    lines += _some([f"unreadable: {line}" for line in overview.unreadable])
+    ending = f"\n\n{MORE}\n"
+    body = "\n".join(lines).encode()[: SUMMARY_BYTES_MAX - len(ending)]
+    return body.decode(errors="ignore") + ending
+
+
+def _returned_bugs(night: Compared) -> Iterator[str]:
+    """The headline has named the first bug."""
+    if not night.returned:
+        return
+    first, *others = night.returned
+    yield from (f"The run of this bug is {_literal(first.run)}. To repeat it:", "", *_fenced([first.command]), "")
+    if others:
+        yield from (*_some([f"also returned: {bug.bug}" for bug in others]), "")
+
+
+def _warnings(night: Compared) -> Iterator[str]:
+    if night.reasons:
+        yield from (*_some(night.reasons), "")
+    if warning := full_machine(night.load):
+        yield from (f"**{warning}**", "")
+
+
+def _failures(overview: Overview) -> Iterator[str]:
+    """Explain the first failure, whose schedule is small.  Name the others."""
+    if not overview.failures:
+        return
+    first, *others = overview.failures
+    subject = overview.subjects[first.subject.identity]
+    schedule = [clip(line, LINE_MAX) for line in first.schedule[:SCHEDULE_LINES_MAX]]
+    if hidden := len(first.schedule) - len(schedule):
+        schedule.append(f"... and {count(hidden, 'more line')}")
+    yield from (f"### {_literal(_title(first, overview))}", "", _literal(f"{subject}: {first.message}"), "")
+    yield from (*_fenced([*schedule, first.repeat]), "")
+    if first.shrinking_stopped:
+        yield from (STOPPED_EARLY, "")
+    if others:
+        yield from (*_some([f"also {_title(failure, overview)}" for failure in others]), "")
+
+
+def _title(failure: Failure, overview: Overview) -> str:
+    of_subject = f" of {overview.subjects[failure.subject.identity]}" if len(overview.subjects) > 1 else ""
+    return f"{failure.name} in {failure.runs[-1].campaign}{of_subject}{seen(failure, overview.night)}"
+
+
+def _claims(overview: Overview, night: Compared) -> Iterator[str]:
+    if not night.claims:  # the night of an earlier version
+        for promise in overview.promises:
+            answer = _literal(promise.answer, width=ANSWER_MAX)
+            yield f"- {STATUS_SIGNS[promise.status]} {promise.name}: {answer}"
+        return
+    yield from ("| claim | result | evidence |", "|---|---|---|")
+    for row in night.claims:
+        shown = shown_claim(row, overview.promises)
+        yield f"| {_literal(row.name)} | {STATUS_SIGNS[shown.status]} {shown.state} | {_literal(shown.evidence)} |"
+
+
+def _what_ran(night: Compared) -> Iterator[str]:
+    """The parts that have failed or prove little, and those that count what was tested and what was not."""
+    parts, _ = by_urgency(night.parts)
+    failed = [part for part in parts if part.ok is False]
+    counts = [part for part in parts if part.ok is not False and (part.name == "tested" or part.reasons)]
+    partial = [part for part in parts if part.ok and part.partial]
+    for group in (failed, counts, partial):
+        yield from _some([f"{sign(part)} {part_line(part)}" for part in group])
+    yield from _some([f"not seen tonight: {folded(name)}: {when}" for name, when in night.gone.items()])
+
+
+def _campaigns(overview: Overview) -> Iterator[str]:
+    for identity, subject in list(overview.subjects.items())[:LISTED_MAX]:
+        tallies = [tally for tally in overview.campaigns if tally.subject.identity == identity]
+        campaigns = count(len({tally.campaign for tally in tallies}), "campaign")
+        passed, runs = sum(tally.passed for tally in tallies), sum(tally.judged for tally in tallies)
+        line = f"{subject}: {passed} of {count(runs, 'run')} passed, in {campaigns}"
+        if repeated := sum(tally.retried for tally in tallies):
+            line += f"; repeated tries: {repeated}"
+        yield f"- {_literal(line)}"
+
+
+def _some(lines: Sequence[str]) -> list[str]:
+    items = [f"- {_literal(line)}" for line in lines[:LISTED_MAX]]
+    if len(lines) > LISTED_MAX:
+        items.append(f"- and {len(lines) - LISTED_MAX} more")
+    return items
+
+
+def _fenced(lines: list[str]) -> list[str]:
+    """A code block of Markdown.  Its fence is longer than any in the lines, so that a command stays as it is."""
+    fence = "`" + max(["``", *re.findall("`+", " ".join(lines))], key=len)
+    return [fence, *map(plain, lines), fence]
+
+
+def _literal(text: str, *, width: int = LINE_MAX) -> str:
+    return re.sub(r"([\\`*_{}\[\]<>|#~&])", r"\\\1", plain(clip(text, width)))

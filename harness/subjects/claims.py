@@ -1,0 +1,353 @@
+"""What a subject's file claims.  That is decided here, before the first run, and no run changes it.
+
+Each claim has the short runs that test it, and the evidence that counts.  These runs are the *opening* of a timed
+sweep.  `harness.outcome` says when a claim has held, and docs/claims.md has this table for users.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import lru_cache
+from typing import NamedTuple
+
+from faults.kinds.failover import NODES_MIN
+from faults.roles import exposed, size_of
+from harness.plan.custom import workload_named
+from harness.subjects.maelstrom.workloads import NAMES as MAELSTROM_WORKLOADS
+from harness.subjects.subject import Subject, why_no_roster
+
+FEW_TYPES = 3
+"""If more types than these have the same guarantee, they share one claim."""
+
+
+class Needs(NamedTuple):
+    """The evidence for a claim: what a valid run must have had."""
+
+    faults: tuple[str, ...] = ()
+    """One of these must have taken effect: a kind of fault, or "leader" for any that was aimed at the leader.
+
+    If there is none, any fault counts.
+    """
+    checker: str = ""
+    action: str = ""
+    """An action that must have succeeded, or a level of a write, such as "stable"."""
+    seeds: bool = False
+    """Whether the nodes must have known only their seeds."""
+    types: tuple[str, ...] = ()
+    """One of these must have had load."""
+
+
+class Claim(NamedTuple):
+    name: str
+    says: str
+    runs: tuple[str, ...]
+    """The bundled campaigns that test it.  Any other run with its evidence counts, too."""
+    needs: Needs = Needs()
+    checkers: tuple[str, ...] = ()
+    """An anomaly of these breaks the claim.  A claim about faults is also broken by any failure that needs them."""
+    in_swarms: tuple[str, ...] = ()
+    """The campaigns whose faults the swarms draw.  It is empty if the bundled swarms have these faults anyway."""
+    optional: bool = False
+    """Whether the file only implies the claim.  It is then reported, and fails nothing."""
+    word: str = ""
+    """The word of `tolerates`, if the file has it."""
+
+
+class Row(NamedTuple):
+    """`when` says for the manual what `applies` decides."""
+
+    when: str
+    applies: Callable[[Subject], bool]
+    claim: Claim
+
+
+GUARANTEE = Claim(
+    "the guarantee of each type",
+    "clients see what the type promises",
+    ("opening-race", "opening-latency", "opening-partition", "lease"),
+)
+"""Each checker that no other claim names judges this one."""
+START_RUN = "opening-start"
+COMMON_RUNS = (*GUARANTEE.runs, "opening-power-loss", "opening-single-node", "opening-leader")
+FAILOVER = "failover"
+TICK_BUDGETS = "tick budgets"
+
+
+def _tolerates(word: str) -> Callable[[Subject], bool]:
+    return lambda subject: word in subject.tolerates
+
+
+def _offers(offer: str) -> Callable[[Subject], bool]:
+    return lambda subject: offer in subject.offers
+
+
+def _survives_wipes(subject: Subject) -> bool:
+    return "lost-disks" in subject.tolerates or (bool(subject.types) and subject.survives_wipes(subject.types))
+
+
+def _fails_over(subject: Subject) -> bool:
+    """A single server of a linearizable type implies no failover."""
+    has_few_nodes = bool(subject.layout) and len(subject.layout[0].nodes) < NODES_MIN
+    return subject.majority is True or (subject.needs_majority and not has_few_nodes)
+
+
+def _compacts(subject: Subject) -> bool:
+    has_such_type = any(workload.removes_offer == "compaction" for workload in subject.workloads.values())
+    return has_such_type and "compaction" in subject.offers
+
+
+def _under(name: str, says: str, faults: tuple[str, ...], *runs: str) -> Claim:
+    """Return the claim that all other claims also hold under these faults, which the swarms then draw, too."""
+    return Claim(name, says, runs, Needs(faults), in_swarms=runs)
+
+
+TABLE = (
+    Row(
+        "its data is `durable`",
+        lambda subject: subject.claims_durability,
+        Claim(
+            "durability",
+            "no acknowledged write is lost, not even in a power loss",
+            ("opening-power-loss", "opening-single-node"),
+            Needs(faults=("power loss", "torn write")),
+            checkers=("durability",),
+        ),
+    ),
+    Row(
+        "always",
+        lambda subject: True,
+        Claim(
+            "recovery",
+            "no node or task crashes, and the nodes serve again after faults",
+            ("opening-partition", "opening-power-loss", START_RUN),
+            checkers=("crashes", "recovery", "availability"),
+        ),
+    ),
+    Row(
+        "`invariants`",
+        lambda subject: bool(subject.invariants),
+        Claim(
+            "invariants",
+            "the file's invariants always hold",
+            ("opening-partition",),
+            Needs(checker="invariants"),
+            checkers=("invariants",),
+        ),
+    ),
+    Row(
+        "`majority = true`; only reported if the file just implies a majority",
+        _fails_over,
+        Claim(
+            FAILOVER,
+            "the others serve while any one node is away",
+            ("opening-failover",),
+            Needs(faults=("failover",), checker="failover"),
+            checkers=("failover",),
+            in_swarms=("opening-failover",),
+        ),
+    ),
+    Row(
+        "offers `leader`",
+        _offers("leader"),
+        Claim("leader changes", "nothing breaks when the leader falls", ("opening-leader",), Needs(faults=("leader",))),
+    ),
+    Row(
+        "offers `stable`, `events` and `visibility`",
+        lambda subject: why_no_roster(subject) is None,
+        Claim(
+            "quorum safety",
+            "stable writes last, and quorum reads see them",
+            ("behind", "minority-readonly", "acceptance"),
+            Needs(checker="quorum", action="stable"),
+            checkers=("quorum", "accountability", "partition"),
+        ),
+    ),
+    Row(
+        "offers `ticks`",
+        _offers("ticks"),
+        Claim(
+            TICK_BUDGETS,
+            "each phase of a node's work keeps its budget",
+            ("acceptance",),
+            Needs(checker="ticks"),
+            checkers=("ticks",),
+        ),
+    ),
+    Row(
+        "offers `telemetry`",
+        _offers("telemetry"),
+        Claim(
+            "telemetry",
+            "what the nodes export agrees with the history",
+            ("telemetry",),
+            Needs(checker="telemetry"),
+            checkers=("telemetry",),
+        ),
+    ),
+    Row(
+        "offers `members`",
+        _offers("members"),
+        Claim(
+            "membership",
+            "the nodes agree on their live members",
+            ("opening-partition", "opening-leave"),
+            Needs(checker="membership"),
+            checkers=("membership",),
+        ),
+    ),
+    Row(
+        "offers `discovery`",
+        _offers("discovery"),
+        Claim(
+            "discovery",
+            "the nodes find each other through their seeds",
+            ("opening-discovery",),
+            Needs(seeds=True),
+            in_swarms=("opening-discovery",),
+        ),
+    ),
+    Row(
+        "offers `compaction`, with the type `log`",
+        _compacts,
+        Claim("compaction", "a compacted log keeps what it must", ("opening-partition",), Needs(action="compact")),
+    ),
+    Row(
+        "offers `member-changes`",
+        _offers("member-changes"),
+        Claim("member changes", "members can be removed and added", ("opening-member",), Needs(faults=("member",))),
+    ),
+    Row(
+        "tolerates `rejoins`",
+        _tolerates("rejoins"),
+        Claim("rejoins", "a removed member can return with its disk", ("opening-rejoin",), Needs(faults=("rejoins",))),
+    ),
+    Row(
+        "tolerates `leaves`, or implies it",
+        lambda subject: subject.survives_leaves(subject.types),
+        _under("leaves", "the others go on when a node goes for good", ("leave",), "opening-leave"),
+    ),
+    Row(
+        "tolerates `lost-disks`, or implies it",
+        _survives_wipes,
+        _under("lost-disks", "the data survives the loss of a disk", ("wipe", "restore"), "opening-lost-disk"),
+    ),
+    Row(
+        "tolerates `byzantine`",
+        _tolerates("byzantine"),
+        Claim(
+            "byzantine",
+            "a Byzantine node cannot break the correct ones",
+            ("opening-twins", "opening-altered-frames", "flawed-commits", "flawed-frames", "flawed-records"),
+            Needs(faults=("byzantine",)),
+            checkers=("acceptance",),
+            in_swarms=("opening-twins", "opening-altered-frames"),
+        ),
+    ),
+    Row(
+        "tolerates `strangers`",
+        _tolerates("strangers"),
+        _under("strangers", "the nodes ignore other clusters", ("stranger",), "strangers"),
+    ),
+    Row(
+        "tolerates `small-frames`",
+        _tolerates("small-frames"),
+        _under("small-frames", "the nodes work with frames of 1,400 bytes", ("small frames",), "small-frames"),
+    ),
+    Row(
+        "tolerates `duplicates`",
+        _tolerates("duplicates"),
+        _under("duplicates", "a message may arrive twice", ("duplication",), "opening-duplicates"),
+    ),
+    Row(
+        "tolerates `skew`, or offers `clock`",
+        lambda subject: "skew" in subject.tolerates or "clock" in subject.offers or subject.kind.hosted,
+        Claim("skew", "wrong wall clocks change no result", ("opening-skew",), Needs(faults=("skew",))),
+    ),
+    Row(
+        "tolerates `kills`",
+        _tolerates("kills"),
+        Claim("kills", "a node may restart", ("opening-power-loss",), Needs(faults=("kill", "power loss"))),
+    ),
+    Row(
+        "`previous`",
+        lambda subject: bool(subject.previous),
+        _under("upgrades", "this version and the previous one work together", ("upgrade",), "rolling-upgrade"),
+    ),
+    Row(
+        "`data_files`",
+        lambda subject: bool(subject.data_files),
+        _under("damaged files", "a damaged file on one node loses nothing", ("file damage",), "opening-damage"),
+    ),
+)
+
+
+@lru_cache(maxsize=8)
+def claims_of(subject: Subject) -> tuple[Claim, ...]:
+    """Return the subject's claims, first those of its types.  Raises BadInput."""
+    claims = list(_guarantees(subject))
+    for row in TABLE:
+        if not row.applies(subject):
+            continue
+        claim = row.claim
+        if claim.name in subject.tolerates:
+            claim = claim._replace(word=claim.name)
+        if claim.name == FAILOVER and subject.majority is None:
+            claim = claim._replace(optional=True)
+        claims.append(claim)
+    return tuple(claims)
+
+
+def _guarantees(subject: Subject) -> Iterator[Claim]:
+    by_guarantee: dict[str, list[str]] = {}
+    for type in subject.types:
+        by_guarantee.setdefault(_guarantee_of(type, subject), []).append(type)
+    needs = Needs(faults=("partition",) if _must_meet_partitions(subject) else ())
+    for guarantee, types in by_guarantee.items():
+        if len(types) > FEW_TYPES:
+            says = f"clients see what each type promises: {', '.join(types)}"
+            yield GUARANTEE._replace(name=guarantee, says=says, needs=needs._replace(types=tuple(types)))
+            continue
+        for type in types:
+            name = f"{guarantee} of {type}"
+            yield GUARANTEE._replace(name=name, says=demand_on(type, subject), needs=needs._replace(types=(type,)))
+
+
+def _must_meet_partitions(subject: Subject) -> bool:
+    """Whether the nodes must use links that a partition may hit.  Those of a Maelstrom program need not talk at all."""
+    if not subject.networked or subject.kind.judged_by_protocol:
+        return False
+    roles = subject.layout
+    return not roles or (size_of(roles) > 1 and bool(exposed(roles, "partition")))
+
+
+def _guarantee_of(type: str, subject: Subject) -> str:
+    """Return the field's name for what a type promises."""
+    if type in subject.weak_types:
+        return f"{subject.consistency} consistency"
+    workload = subject.workloads[type]
+    if workload.claim:
+        return "guarantee"
+    if workload.linearizable:
+        return "linearizability"
+    return "convergence" if workload.writes or workload.owned else "guarantee"
+
+
+def demand_on(type: str, subject: Subject) -> str:
+    """Return what the checkers demand of a type, as a clause."""
+    if type in subject.weak_types:
+        return f"the reads and writes of {type} keep {subject.consistency} consistency"
+    in_maelstrom = MAELSTROM_WORKLOADS.get(subject.maelstrom_workload)
+    if in_maelstrom and in_maelstrom.claim:
+        return in_maelstrom.claim
+    workload = workload_named(type)
+    if workload.claim:
+        return workload.claim
+    if workload.linearizable:
+        return f"each {type} is linearizable"
+    if workload.owned:
+        return "all nodes learn the last write of each key's owner"
+    if workload.writes:
+        return f"each {type} converges to the result of its acknowledged writes"
+    if workload.converges:
+        return f"each {type} passes its checker and converges"
+    return f"each {type} passes its checker"
