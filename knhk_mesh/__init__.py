@@ -20,6 +20,7 @@ from knhk_mesh.errors import (
     Overloaded,
     Refused,
     StorageError,
+    VotersDiffer,
 )
 
 if TYPE_CHECKING:
@@ -44,6 +45,7 @@ __all__ = [
     "StorageError",
     "TransportError",
     "Value",
+    "VotersDiffer",
     "Written",
     "node_id",
 ]

@@ -30,7 +30,7 @@ from knhk_mesh.formats.certificates import Roster, check_roster
 from knhk_mesh.formats.commits import network_id
 from knhk_mesh.formats.frames import FRAME_BYTES_MIN
 from knhk_mesh.formats.peer_records import ADDRESS, REGION_CHARACTERS_MAX
-from knhk_mesh.identity import AGENT_ID_BYTES
+from knhk_mesh.identity import AGENT_ID_BYTES, Signer
 
 FALSE_DORMANCY = 0.001
 TIMEOUT_ROUNDS_MIN = 10
@@ -55,11 +55,13 @@ class DiscoveryConfig(msgspec.Struct, frozen=True):
     """This node's admission, the address that it tells its peers, and the members that it greets first.
 
     A seed may have UNKNOWN_AGENT as its id.  The transport then finds out which agent has that address.
+    `authority` is the authority's private key, if the nodes share it.  Each then signs its own admission and roster.
     """
 
     admission: Admission
     advertise: str
     seeds: tuple[PeerConfig, ...] = ()
+    authority: Signer | None = None
 
 
 class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):

@@ -5,6 +5,7 @@
     ├── Refused           a request that was certainly not carried out
     │   ├── InvalidRequest
     │   ├── NoQuorum
+    │   │   └── VotersDiffer
     │   ├── Overloaded
     │   └── NotRunning
     ├── OutcomeUnknown    a write that may or may not take effect
@@ -54,6 +55,10 @@ class InvalidRequest(Refused, ValueError):
 
 class NoQuorum(Refused):
     """The node does not reach a quorum, or has not yet caught up with one."""
+
+
+class VotersDiffer(NoQuorum):
+    """Live peers have another list of voters, so the quorums of this node need not overlap with theirs."""
 
 
 class Overloaded(Refused):

@@ -5,6 +5,7 @@
     timer(now, timer)            a timer that the node had set
     persisted(now, token)        a Persist effect, and all before it, is durable
     submit(now, request, what)   a client's request; the Reply effect has the same number
+    abandon(now, request)        the client no longer waits for the answer to a wait without a time limit
     leave(now)                   the node is about to go for good
 
 An effect is released only when all records that it depends on are durable (`output_commit`).
@@ -16,16 +17,32 @@ node checks again before it releases the answer, because its state may have chan
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 
 from knhk_mesh.config import NodeConfig
+from knhk_mesh.convergence import Convergence
 from knhk_mesh.crdt import InvalidOperation
 from knhk_mesh.discovery.exchange import Discovery
 from knhk_mesh.effects import Changes, Effect, Event, Instant, RandomSource, Record, Reply, Send, SetTimer
-from knhk_mesh.errors import BadFrame, ConfigError, InvalidRequest, Overloaded
+from knhk_mesh.errors import BadFrame, ConfigError, InvalidRequest, NoQuorum, Overloaded
 from knhk_mesh.formats.commits import Verify, open_commit
-from knhk_mesh.formats.frames import Delta, Echo, Hello, Known, Peers, Probe, Propose, Pull, Push, is_free
+from knhk_mesh.formats.frames import (
+    Ask,
+    Certificates,
+    Delta,
+    Echo,
+    Frontier,
+    Hello,
+    Known,
+    Peers,
+    Probe,
+    Propose,
+    Pull,
+    Push,
+    Votes,
+    is_free,
+)
 from knhk_mesh.gossip.coordinator import GossipCoordinator
 from knhk_mesh.gossip.outbox import Outbox
 from knhk_mesh.identity import AgentId, Signer, verify
@@ -35,12 +52,14 @@ from knhk_mesh.output_commit import OutputCommit
 from knhk_mesh.peer_registry.registry import PeerRegistry
 from knhk_mesh.peer_registry.selection import PeerInfo
 from knhk_mesh.quorum.ballots import ASKED_A_PEER_MAX
-from knhk_mesh.quorum.member import Member
+from knhk_mesh.quorum.member import Member, MemberFrame
+from knhk_mesh.quorum.voter_lists import VoterLists
 from knhk_mesh.requests import (
     CertificateOf,
     Command,
     Digest,
     Digests,
+    HandOver,
     Indefinite,
     Kept,
     Members,
@@ -51,6 +70,7 @@ from knhk_mesh.requests import (
     StatusReport,
     Value,
     View,
+    Wait,
     Write,
     Written,
 )
@@ -65,11 +85,15 @@ TOLD_EVERY_ROUNDS = 10
 """The number of rounds between two reports of selections and resources."""
 EFFECTS_A_CALL_MAX = 4096
 """The most effects that one call can add before the node notices that its disk has stalled."""
+HAS_LEFT = "this node has left the mesh; restart it to join again"
 KNOWN_RECORDS = ("incarnation", "commit", "enrolled", "vote", "certificate", "peer")
 
 
 class Node:
-    """One member of the mesh.  `records` is the content of its journal, in order.  A new or wiped disk has none."""
+    """One member of the mesh.  `records` is the content of its journal, in order.  A new or wiped disk has none.
+
+    `Replica.recover` explains `records_are_intact` and `reports_again`.
+    """
 
     def __init__(
         self,
@@ -82,9 +106,10 @@ class Node:
         opener: OpenCommit = open_commit,
         verify: Verify = verify,
         records: Iterable[Record] = (),
+        records_are_intact: bool = False,
+        reports_again: bool = True,
     ) -> None:
-        records = list(records)
-        _check_kinds(records)
+        journal = _Journal(records)
         if config.roster is not None and signer.agent_id not in config.roster.members:
             raise ConfigError("roster: does not name this node")
         self.agent_id = signer.agent_id
@@ -98,7 +123,7 @@ class Node:
         self._configured = frozenset(peer.agent_id for peer in config.peers)
         members = {signer.agent_id, *self._configured}
         self.replica = Replica(config, signer, random=random, opener=opener, members=members)
-        self._recovered = self.replica.recover(records)
+        self._recovered = self.replica.recover(journal.read(), intact=records_are_intact, reports=reports_again)
         self.validator = ByzantineValidator(
             self.registry, frame_bytes_max=config.frame_bytes_max, quota_share=config.quota_share
         )
@@ -147,13 +172,25 @@ class Node:
             verify=verify,
             sample=self._sample,
         )
-        self.member.recover(records)
+        self.member.recover(journal.without_commits)
         self.discovery: Discovery | None = None
+        self._voter_lists: VoterLists | None = None
         if config.discovery is not None:
+            if config.roster is not None and config.discovery.authority is not None:
+                self._voter_lists = VoterLists(config.roster)
             self.discovery = Discovery(
-                config, signer, self.registry, self.validator, outbox, authors=members, random=random, verify=verify
+                config,
+                signer,
+                self.registry,
+                self.validator,
+                outbox,
+                authors=members,
+                random=random,
+                verify=verify,
+                voters_tag=self._voter_lists.tag if self._voter_lists is not None else b"",
             )
-            self.discovery.recover(records)
+            self.discovery.recover(journal.without_commits)
+        self.convergence = Convergence(self.replica, self.registry, outbox, self.discovery)
         self.outbox = outbox
         needs_probes = config.probe_sample or config.roster or config.strategy != "random"
         self._probing = bool(config.probe_interval_ns and needs_probes)
@@ -162,7 +199,8 @@ class Node:
         self._gated: set[int] = set()
         self._random = random
         self._next_round = 0
-        self._read_bytes = sum(len(record.data) for record in records)
+        self._started = 0
+        self._read_bytes = journal.bytes
         self._journal_bytes = 0
 
     def start(self, now: Instant) -> list[Effect]:
@@ -173,6 +211,7 @@ class Node:
             )
         # The time after which a silent peer becomes dormant begins now, not in the first gossip round.
         self.registry.prune_stale_peers(now.monotonic, self.config.peer_timeout_ns)
+        self._started = now.monotonic
         records = self.replica.begin()
         assert self.replica.incarnation is not None
         self._next_round = now.monotonic + int(self._random.random() * self.config.gossip_interval_ns)
@@ -196,6 +235,11 @@ class Node:
         """Tell the peers that this node leaves, and refuse writes from now on.  Does nothing with static peers."""
         return self._release(self.discovery.leave(now)) if self.discovery is not None else []
 
+    def abandon(self, now: Instant, request: int) -> list[Effect]:
+        """Forget the wait with this number, if it is still open.  It then gets no Reply."""
+        self.convergence.abandon(request)
+        return []
+
     def receive(self, now: Instant, peer: AgentId, frame: bytes) -> list[Effect]:
         """Process a frame from `peer`.
 
@@ -218,22 +262,47 @@ class Node:
             self.phases.validate(self.phases.now() - start)
         self.registry.touch_peer(peer, now.monotonic)
         self.member.heard_last = peer
-        kind = type(message)
-        if kind is Push:
-            return self._release(self.gossip.on_push(now, peer, message))  # type: ignore[arg-type]
-        if kind is Pull:
-            return self._release(self.gossip.on_pull(now, peer, message))  # type: ignore[arg-type]
-        if kind is Delta:
-            return self._took_in(now, partial(self.gossip.merge_state, now, message.commits, source=peer))  # type: ignore[union-attr]
+        if isinstance(message, Push):
+            self.convergence.shown(peer, message.root)
+            return self._release_and_settle(now, self.gossip.on_push(now, peer, message))
+        if isinstance(message, Pull):
+            self.convergence.shown(peer, message.root, message.heads)
+            return self._release_and_settle(now, self.gossip.on_pull(now, peer, message))
+        if isinstance(message, Delta):
+            return self._took_in(now, partial(self.gossip.merge_state, now, message.commits, source=peer))
         if isinstance(message, (Hello, Known, Peers)):
-            return self._release(self.discovery.on_frame(now, peer, message)) if self.discovery is not None else []
+            return self._release(self._on_discovery_frame(now, peer, message))
         if isinstance(message, (Probe, Echo)) and self._sample is not None and self._sample.covers(peer):
             return self._release(self.member.on_sampled_probe(now, peer, message))
-        if peer not in self._configured:  # a discovered peer must not count towards a quorum
+        if isinstance(message, Frontier) and self.convergence.takes(peer, message):
+            return self._release_and_settle(now, [])
+        return self._on_member_frame(now, peer, message)
+
+    def _on_discovery_frame(self, now: Instant, peer: AgentId, frame: Hello | Known | Peers) -> Changes:
+        if self.discovery is None:
+            return []
+        out = self.discovery.on_frame(now, peer, frame)
+        if isinstance(frame, Hello) and self._voter_lists is not None:
+            out += self._voter_lists.heard(peer, frame.voters_tag)
+        return out
+
+    def _on_member_frame(self, now: Instant, peer: AgentId, frame: MemberFrame) -> list[Effect]:
+        # A discovered peer must not count towards a quorum.  It may ask for the frontier, in order to catch up.
+        if peer not in self._configured and not isinstance(frame, Ask):
             self.validator.rejected["no-voter"] += 1
             return []
-        frames = partial(self.member.on_frame, now, peer, message)  # type: ignore[arg-type]
-        return self._took_in(now, frames) if kind is Propose else self._release(frames())
+        has_other_voters = self._voter_lists is not None and self._voter_lists.differs(peer)
+        if has_other_voters and isinstance(frame, (Propose, Votes, Certificates)):
+            self.validator.rejected["other-voters"] += 1
+            return []
+        take = partial(self.member.on_frame, now, peer, frame)
+        return self._took_in(now, take) if isinstance(frame, Propose) else self._release(take())
+
+    def _release_and_settle(self, now: Instant, out: Sequence[Record | Effect]) -> list[Effect]:
+        """Release `out`, and the answers to the waits for convergence that are over now."""
+        if len(self.convergence):
+            out = [*out, *self.convergence.settle(now.monotonic)]
+        return self._release(out)
 
     def _took_in(self, now: Instant, take: Callable[[], Changes]) -> list[Effect]:
         """Call `take`, which merges commits, and then handle newly accepted commits and newly proven authors."""
@@ -245,7 +314,7 @@ class Node:
                 self.registry.prove_faulty(liar)
         if len(log.accepted) != accepted:
             out += self.member.accepted(now)
-        return self._release(out)
+        return self._release_and_settle(now, out)
 
     def timer(self, now: Instant, timer: str) -> list[Effect]:
         """Run a round of gossip or of probes, and set the timer for the next one.
@@ -257,13 +326,15 @@ class Node:
             if not self._stalled:
                 out = [*self.gossip.check_convergence(), *self.gossip.gossip_round(now)]
                 out += self._observations()
+                if len(self.convergence):
+                    out += self.convergence.round(now.monotonic)
             if self.discovery is not None:
                 out += self.discovery.round(stalled=self._stalled)
             self._next_round = _following(self._next_round, self.config.gossip_interval_ns, now)
             return self._release([*out, SetTimer(GOSSIP_TIMER, self._next_round)])
         if timer == PROBE_TIMER:
             out = [
-                *self.member.on_timer(now, stalled=self._stalled),
+                *self.member.on_timer(now, stalled=self._stalled, may_recover=not self._must_compare_voters(now)),
                 *self.topology.rebalance_topology(now.monotonic),
             ]
             self._next_probe = _following(self._next_probe, self.config.probe_interval_ns, now)
@@ -359,11 +430,39 @@ class Node:
             return self._release(
                 [Reply(request, Refusal("overloaded: too many effects wait for the disk", Overloaded))]
             )
+        if isinstance(what, Wait):
+            return self._release(self._begin_wait(now, request, what))
+        needs_quorum = isinstance(what, (Write, Read)) and what.level != "local"
+        if needs_quorum and (refusal := self._refusal_of_voters(now)) is not None:
+            return self._release([Reply(request, refusal)])
         if isinstance(what, Write):
             return self._release(self._write(now, request, what))
         if isinstance(what, Read) and what.level == "quorum":
             return self._release(self.member.after_quorum(now, request, partial(self._read, what)))
         return self._release([Reply(request, self._answer(now, what))])
+
+    def _begin_wait(self, now: Instant, request: int, what: Wait) -> Changes:
+        if len(self.convergence) >= self.config.requests_waiting_max:
+            return [Reply(request, Refusal("overloaded: too many requests wait for the peers", Overloaded))]
+        if self.discovery is not None and self.discovery.left:
+            return [Reply(request, Refusal(HAS_LEFT))]
+        if isinstance(what, HandOver):
+            return self.convergence.hand_over(now.monotonic, request)
+        return self.convergence.catch_up(now.monotonic, request)
+
+    def _refusal_of_voters(self, now: Instant) -> Refusal | None:
+        """Why the lists of voters allow no stable write and no quorum read now, or None."""
+        if self._voter_lists is None:
+            return None
+        if self._must_compare_voters(now):
+            return Refusal("recovering: this node has not yet compared its voters with a peer's", NoQuorum)
+        return self._voter_lists.refusal(self.live_peers(now), self.member.detector.reachable(now.monotonic))
+
+    def _must_compare_voters(self, now: Instant) -> bool:
+        """A node that is its only voter needs no peer for a quorum.  It still gives the peers time to contradict."""
+        if self._voter_lists is None or self._configured or self._voter_lists.has_heard_a_peer:
+            return False
+        return self.convergence.expects_peers and now.monotonic - self._started < self.config.peer_timeout_ns
 
     def _answer(self, now: Instant, what: Read | Digest | CertificateOf | Status | Members) -> Result:
         if isinstance(what, Read):
@@ -387,16 +486,16 @@ class Node:
             why = "this node's own key is proven to have forked: nobody would take in what it writes"
             return [Reply(request, Refusal(why))]
         if self.discovery is not None and self.discovery.left:
-            return [Reply(request, Refusal("this node has left the mesh; restart it to join again"))]
+            return [Reply(request, Refusal(HAS_LEFT))]
         shut = self.member.gate(now, what.level)
         if shut is not None:
             return [Reply(request, shut)]
         try:
-            operations, resolved = prepare_operations(self.replica.state, what.operations)
+            prepared = prepare_operations(self.replica.state, what.operations)
         except InvalidOperation as error:
             return [Reply(request, Refusal(str(error), InvalidRequest))]
-        commit, out = self.replica.write(now, operations)
-        written = Written(commit=commit.id, resolved=resolved)
+        commit, out = self.replica.write(now, prepared.operations, dots_ahead=prepared.dots_ahead)
+        written = Written(commit=commit.id, resolved=prepared.resolved)
         if self.member.gated(what.level):
             self._gated.add(request)
         if what.level == "stable":
@@ -440,8 +539,8 @@ class Node:
         """
         records = [one for one in out if isinstance(one, Record)]
         effects = [one for one in out if not isinstance(one, Record)]
-        if self.discovery is not None:  # voters are known before their addresses are
-            effects = [one for one in effects if not isinstance(one, Send) or one.peer in self.discovery.routes]
+        if self.discovery is not None:
+            effects = [one for one in effects if not isinstance(one, Send) or self.discovery.may_send(one)]
         if self.registry.changes:
             effects = [*self._standing(), *effects]
         for record in records:
@@ -467,7 +566,20 @@ def _following(at: int, interval: int, now: Instant) -> int:
     return at + (missed + 1) * interval
 
 
-def _check_kinds(records: Iterable[Record]) -> None:
-    for place, record in enumerate(records):
-        if record.kind not in KNOWN_RECORDS:
-            raise ConfigError(f'journal record {place} is of unknown kind "{record.kind}"')
+class _Journal:
+    """Passes over a node's records once, so that the bytes of all commits are never in memory twice."""
+
+    _COMMIT = Record("commit", b"")
+
+    def __init__(self, records: Iterable[Record]) -> None:
+        self._records = records
+        self.bytes = 0
+        self.without_commits: list[Record] = []  # an empty record keeps each commit's place, which errors name
+
+    def read(self) -> Iterator[Record]:
+        for place, record in enumerate(self._records):
+            if record.kind not in KNOWN_RECORDS:
+                raise ConfigError(f'journal record {place} is of unknown kind "{record.kind}"')
+            self.bytes += len(record.data)
+            self.without_commits.append(self._COMMIT if record.kind == "commit" else record)
+            yield record

@@ -71,7 +71,16 @@ class Members(msgspec.Struct, frozen=True, tag_field="request", tag="members"):
     """Asks for the members that the node holds to be live."""
 
 
-Command = Write | Read | Digest | CertificateOf | Status | Members
+class CatchUpWithPeers(msgspec.Struct, frozen=True, tag_field="request", tag="catch-up"):
+    """Answer when this node has all that its live peers have now.  It has no time limit."""
+
+
+class HandOver(msgspec.Struct, frozen=True, tag_field="request", tag="hand-over"):
+    """Answer when the live peers have all that this node has written until now.  It has no time limit."""
+
+
+Wait = CatchUpWithPeers | HandOver
+Command = Write | Read | Digest | CertificateOf | Status | Members | Wait
 
 
 class Written(msgspec.Struct, frozen=True):
@@ -116,6 +125,10 @@ class View(msgspec.Struct, frozen=True):
     members: tuple[bytes, ...]
 
 
+class Converged(msgspec.Struct, frozen=True):
+    """The answer to `CatchUpWithPeers` and to `HandOver`."""
+
+
 class StatusReport(msgspec.Struct, frozen=True):
     """The state of the node.  `monotonic` and `wall` are its own clocks in nanoseconds."""
 
@@ -152,5 +165,5 @@ class Indefinite(msgspec.Struct, frozen=True):
     reason: str
 
 
-Result = Written | Value | Digests | Kept | View | StatusReport | Refusal | Indefinite
+Result = Written | Value | Digests | Kept | View | Converged | StatusReport | Refusal | Indefinite
 Request = Command  # the released name

@@ -25,6 +25,7 @@ from knhk_mesh.transport.carrier import split_address
 TOKEN_CHARACTERS_MIN = 16
 SECRET_BYTES_MAX = 4096
 FILE_BYTES_MAX = 1 << 20
+COLLECTOR_URL = r"https?://[^/]+"
 _DEEP_KEY = re.compile(rb"""(?:\.[ \t]*+(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+){100}""")
 """A dotted key with too many parts.  The parser's memory grows with the square of their number."""
 _PLACE = re.compile(r" - at `(?:key in )?\$\.?(.*)`$")
@@ -199,7 +200,7 @@ def _settings(file: NodeFile, base: Path) -> Settings:
         raise ConfigError("gossip.interval_ms: is not in 1 .. 60000")
     if not 1 <= file.probes.interval_ms <= 60_000:
         raise ConfigError("probes.interval_ms: is not in 1 .. 60000")
-    if file.telemetry is not None and not re.match(r"(https?://[^/]+|$)", file.telemetry.endpoint):
+    if file.telemetry is not None and file.telemetry.endpoint and not re.match(COLLECTOR_URL, file.telemetry.endpoint):
         raise ConfigError(f"telemetry.endpoint: {file.telemetry.endpoint} is no URL of a collector, http://host:port")
     config = NodeConfig(
         network=file.network,

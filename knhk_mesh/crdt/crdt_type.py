@@ -9,9 +9,12 @@ have equal states, in whatever order the commits arrived.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import Any, ClassVar, Self
+from typing import Any, ClassVar, Self, TypeAlias
 
 from knhk_mesh.crdt.dot import Stamp
+
+Scope: TypeAlias = tuple[int | str, ...]
+"""A part of an object, as a path: an element of a set, or a key of a map, the type under it and a part of that."""
 
 
 class CrdtType(ABC):
@@ -37,6 +40,11 @@ class CrdtType(ABC):
         The result must still pass `check`.
         """
         return value
+
+    @classmethod
+    def scope(cls, action: str, value: Any) -> Scope | None:
+        """The part of the object in which a client's valid request names all earlier operations.  None if in none."""
+        return None
 
     @classmethod
     def resolved(cls, action: str, value: Any) -> dict[str, int]:

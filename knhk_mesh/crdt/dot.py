@@ -43,16 +43,13 @@ def unknown_action(type_name: str, action: object, known: tuple[str, ...]) -> In
     return InvalidOperation(f"{type_name}: unknown action {str(action)[:40]!r}; one of {', '.join(known)}")
 
 
-def check_dots(value: object, *, limit: int | None = None) -> list[Dot]:
+def check_dots(value: object) -> list[Dot]:
     """The dots (names of operations) in `value`, which has the form `[[commit id, index], ...]`.
 
-    Raises InvalidOperation unless they are pairs of 32 bytes and an index below 2**32, strictly ascending,
-    and at most `limit` of them.
+    Raises InvalidOperation unless they are pairs of 32 bytes and an index below 2**32, strictly ascending.
     """
     if not isinstance(value, (list, tuple)):
         raise InvalidOperation(f"dots: expected a list of [commit id, index], got {type(value).__name__}")
-    if limit is not None and len(value) > limit:
-        raise InvalidOperation(f"dots: {len(value)} of them; one operation names at most {limit}")
     dots = [_check_dot(item) for item in value]
     if any(left >= right for left, right in pairwise(dots)):
         raise InvalidOperation("dots: must be strictly ascending")

@@ -28,16 +28,12 @@ from typing import Any, Self, TypeAlias
 
 import msgspec
 
-from knhk_mesh.crdt.crdt_type import CrdtType
+from knhk_mesh.crdt.crdt_type import CrdtType, Scope
 from knhk_mesh.crdt.dot import Dot, InvalidOperation, Stamp, check_dots, sorted_dots, unknown_action
 from knhk_mesh.crdt.element import Element, sorted_elements
 
 DOTS_MAX = 768
-"""The greatest number of dots in one operation.  They take at most 40 bytes each, and fit a commit's body of 32 KiB.
-
-An operation that would have to name more is refused.  If it named only some of them, an element could stay in its set
-after an acknowledged remove.
-"""
+"""The most dots in a commit that has only dots.  A remove that names more needs several (`ledger/named_dots.py`)."""
 
 Entry: TypeAlias = tuple[Any, ...]
 
@@ -71,6 +67,10 @@ class Dotted(CrdtType):
     @classmethod
     def check(cls, action: str, value: object) -> None:
         cls._parts(action, value)
+
+    @classmethod
+    def scope(cls, action: str, value: Any) -> Scope | None:
+        return (cls._key(action, value),) if action in cls.NAMES_SEEN else None
 
     def prepare(self, action: str, value: object) -> object:
         """The value of the operation that a client requested.
@@ -114,7 +114,7 @@ class Dotted(CrdtType):
             return cls._key(action, value), value, []
         if not isinstance(value, (list, tuple)) or len(value) != 2:
             raise InvalidOperation(f"{cls.__name__}: the value of {action} is a pair [client's value, dots seen]")
-        return cls._key(action, value[0]), value[0], check_dots(value[1], limit=DOTS_MAX)
+        return cls._key(action, value[0]), value[0], check_dots(value[1])
 
     def _add(self, key: Element, dot: Dot, entry: Entry) -> None:
         removed = self._removed.get(key)

@@ -7,18 +7,22 @@ needs an operation that resets it.  `dotted.py` has the state and the join.
 An update is `[key, type, action, value]`.  One key with two types has two values.  The dots that an inner operation
 names are those of other updates of the map, because these have made the inner value.
 
+The values under a key are computed when they are first needed, and each further update is applied to them.  Otherwise
+each update of a key would take longer than the one before.  After a remove they are computed again.
+
 Definition: Almeida, Shoker and Baquero, "Delta state replicated data types" (J.  Parallel Distrib.  Comput. 111, 2018),
 section 7.4; the keys with types are those of Riak's map (Brown et al., "Riak DT map", PaPEC 2014).
 """
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Any, ClassVar
 
 from knhk_mesh import crdt  # the other types, which are registered only after this module
-from knhk_mesh.crdt.crdt_type import CrdtType
+from knhk_mesh.crdt.crdt_type import CrdtType, Scope
 from knhk_mesh.crdt.dot import Dot, InvalidOperation, Stamp, sorted_dots
-from knhk_mesh.crdt.dotted import Dotted
+from knhk_mesh.crdt.dotted import Dotted, Entry
 from knhk_mesh.crdt.element import Element, check_element
 
 MAPS_MAX = 8
@@ -31,10 +35,22 @@ class ORMap(Dotted):
     Its actions are `update`, with `[key, type, action, value]` as value, and `remove`, with the key as value.
     """
 
-    __slots__ = ()
+    __slots__ = ("_computed",)
 
     ACTIONS: ClassVar[tuple[str, ...]] = ("update", "remove")
     NAMES_SEEN: ClassVar[tuple[str, ...]] = ACTIONS
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._computed: dict[Element, dict[str, CrdtType]] = {}
+
+    @classmethod
+    def scope(cls, action: str, value: Any) -> Scope | None:
+        if action != "update":
+            return super().scope(action, value)
+        key, name, inner, argument = value
+        inside = crdt.TYPES[name].scope(inner, argument)
+        return None if inside is None else (key, name, *inside)
 
     def prepare(self, action: str, value: Any) -> object:
         """The value of the operation that a client requested.  It names the updates that it replaces or removes."""
@@ -83,15 +99,35 @@ class ORMap(Dotted):
             kind.check(inner, _operation(kind, asked, sorted_dots(dots)))
         return key, asked, dots
 
+    def _add(self, key: Element, dot: Dot, entry: Entry) -> None:
+        if dot in self._present.get(key, ()):  # in a forged state, `entry` may replace another update
+            self._computed.pop(key, None)
+        super()._add(key, dot, entry)
+        if key in self._computed and dot in self._present[key]:
+            _apply_update(self._computed[key], dot, entry)
+
+    def _remove(self, key: Element, dots: Collection[Dot]) -> None:
+        super()._remove(key, dots)
+        self._computed.pop(key, None)
+
     def _values(self, key: Element) -> dict[str, CrdtType]:
-        """The objects under a key, by type, computed from its updates.  The order of the updates does not matter."""
-        found: dict[str, CrdtType] = {}
-        for dot, (clock, author, asked, dots) in self._present.get(key, {}).items():
-            _, name, inner, _ = asked
-            if name not in found:
-                found[name] = crdt.TYPES[name]()
-            found[name].apply(inner, _operation(type(found[name]), asked, dots), Stamp(clock, author, dot))
-        return found
+        """The objects under a key, by type, only for reading.  The order of the key's updates does not matter."""
+        if key not in self._present:
+            return {}
+        if key not in self._computed:
+            self._computed[key] = {}
+            for dot, entry in self._present[key].items():
+                _apply_update(self._computed[key], dot, entry)
+        return self._computed[key]
+
+
+def _apply_update(values: dict[str, CrdtType], dot: Dot, entry: Entry) -> None:
+    clock, author, asked, dots = entry
+    _, name, inner, _ = asked
+    kind = crdt.TYPES[name]
+    if name not in values:
+        values[name] = kind()
+    values[name].apply(inner, _operation(kind, asked, dots), Stamp(clock, author, dot))
 
 
 def _operation(kind: type[CrdtType], asked: Any, dots: Any) -> Any:

@@ -11,6 +11,11 @@ HELLO_ROUNDS gossip rounds.  Silent peers are greeted for ever, because a dead p
 A record says where a member is, and not that the member is alive.  Only a frame from the member itself shows that.  So
 gossip cannot revive a dead node, and a Byzantine node cannot declare a correct one dead.  The price is n / HELLO_ROUNDS
 hellos per node and round.
+
+**A new authority**, as after a change of the shared secret, has admitted none of the stored peers.  Their commits are
+still in the past of all later ones, and a new node accepts only the commits of members.  So a node that has the
+authority's key *retires* its stored peers at its start, and spreads these records like others.  It greets them, and
+sends them nothing else.  A peer that has got the new secret answers with a newer record, and is a member again.
 """
 
 from __future__ import annotations
@@ -20,6 +25,7 @@ from collections.abc import Iterable
 
 import msgspec
 
+from knhk_mesh.admission import retire
 from knhk_mesh.config import HELLO_ROUNDS, NodeConfig
 from knhk_mesh.discovery.table import PeerTable
 from knhk_mesh.effects import Changes, Instant, RandomSource, Record, Send
@@ -40,6 +46,7 @@ class Discovery:
     """The discovery of one node.  It adds each admitted member to `authors`, whose commits the replica accepts.
 
     `routes` has the address of each peer that the transport must dial.  `revision` grows when the routes change.
+    Each hello carries `voters_tag`.  `unvouched` has the stored peers of a former authority that are not retired.
     """
 
     def __init__(
@@ -53,12 +60,18 @@ class Discovery:
         authors: set[AgentId],
         random: RandomSource,
         verify: Verify,
+        voters_tag: bytes = b"",
     ) -> None:
         assert config.discovery is not None
         self.table = PeerTable(config.discovery.admission, verify)
         self.routes: dict[AgentId, str] = {}
         self.revision = 0
         self.left = False
+        self.unvouched: set[AgentId] = set()
+        self._voters_tag = voters_tag
+        self._admitted: set[AgentId] = set()  # the peers that have not left and are not retired
+        self._same_table: set[AgentId] = set()  # the peers that have once had the same table as this node
+        self._started = 0
         self._config = config
         self._own = config.discovery
         self._signer = signer
@@ -78,7 +91,7 @@ class Discovery:
         return any(seed.agent_id != self._me and seed.addr != self._own.advertise for seed in self._own.seeds)
 
     def recover(self, records: Iterable[Record]) -> None:
-        """Load the peers from the journal, except those of a former authority.  Raises ConfigError."""
+        """Load the peers from the journal, and retire those of a former authority.  Raises ConfigError."""
         newest: dict[AgentId, PeerRecord] = {}
         for place, entry in enumerate(records):
             if entry.kind == "peer":
@@ -88,11 +101,29 @@ class Discovery:
                     raise ConfigError(f"journal record {place} is no peer record: {error}") from None
                 newest[record.agent] = record
         for record in newest.values():
-            if self.table.defect(record) is None:
+            defect = self.table.defect(record)
+            if defect is None:
                 self._store(record)
+            elif defect == "unadmitted":
+                self._retire(record)
+
+    def _retire(self, record: PeerRecord) -> None:
+        """The journal keeps the former record, so each start retires it again, under the authority of that time."""
+        if self._own.authority is None:
+            if record.agent != self._me:
+                self.unvouched.add(record.agent)
+            return
+        retirement = retire(self._own.authority, self._own.admission.network, record.agent)
+        retired = msgspec.structs.replace(record, admission=retirement)
+        if self.table.defect(retired) is not None:
+            return
+        self._store(retired)
+        if record.agent != self._me and not record.left:
+            self._route(record.agent, record.address)
 
     def start(self, now: Instant) -> Changes:
         """Greet the seeds and the stored peers.  A configured address is used until the peer's record arrives."""
+        self._started = now.monotonic
         for seed in (*self._config.peers, *self._own.seeds):
             if seed.addr and seed.agent_id not in (self._me, UNKNOWN_AGENT):
                 self._route(seed.agent_id, seed.addr)
@@ -109,8 +140,24 @@ class Discovery:
             self._route(agent, address)
 
     def has_left(self, agent: AgentId) -> bool:
-        record = self.table.records.get(agent)
-        return record is not None and record.left
+        """Whether the agent was a member, and has left or is retired."""
+        return agent in self.table.records and agent not in self._admitted and agent != self._me
+
+    def may_send(self, send: Send) -> bool:
+        """A seed or a retired peer has shown no admission, so it gets no data.  A voter may have no address yet."""
+        return send.peer in self._admitted or (send.peer in self.routes and is_hello(send.frame))
+
+    def knows_members_of(self, now: int, peers: Iterable[AgentId]) -> bool:
+        """Whether this node has learnt the members that its seeds and `peers` know.  `now` is monotonic ns.
+
+        Like a silent peer, a silent seed counts only for the peer timeout.
+        """
+        if not self._same_table.issuperset(peers):
+            return False
+        if now - self._started >= self._config.peer_timeout_ns:
+            return True
+        seeds = (self._found_seeds.get(seed.addr, seed.agent_id) for seed in self._own.seeds)
+        return all(agent in self.table.records for agent in seeds) and self._admitted.issuperset(self.routes)
 
     def leave(self, now: Instant) -> Changes:
         """Send this node's tombstone to all peers.  The node joins again at its next start."""
@@ -132,12 +179,11 @@ class Discovery:
         return frames
 
     def introduce(self, now: Instant, peer: AgentId, data: bytes) -> Changes:
-        """If `data` is the hello of a peer that is unknown or has left, take its record.
+        """If `data` is the hello of a peer that is unknown, has left or is retired, take its record.
 
         This comes before the validator, which refuses all frames of such a peer.
         """
-        known = self.table.records.get(peer)
-        if (known is not None and not known.left) or not is_hello(data):
+        if peer in self._admitted or not is_hello(data):
             return []
         try:
             hello = decode_frame(data, bytes_max=self._config.frame_bytes_max)
@@ -158,7 +204,9 @@ class Discovery:
         out = self._merge(now, peer, [frame.record])
         if peer in self.routes:
             self._route(peer, self.table.records[peer].address)
-            if frame.digest != self.table.digest():
+            if frame.table_digest == self.table.digest():
+                self._same_table.add(peer)
+            else:
                 self._differing[peer] = None
         return out
 
@@ -177,7 +225,7 @@ class Discovery:
                 out += self._announce(now)
             else:
                 out.append(self._store(record))
-                if not record.left:
+                if record.agent in self._admitted:
                     out.append(self._hello(record.agent))
         return out
 
@@ -196,11 +244,22 @@ class Discovery:
         self.table.put(record)
         self._authors.add(agent)
         if agent != self._me:
-            peer = PeerInfo(agent_id=agent, addr=record.address, public_key=agent, region=record.region)
-            self._registry.register_peer(peer)
-            self._registry.set_left(agent, record.left)
-            self._route(agent, None if record.left else record.address)
+            self._register(record)
         return Record("peer", msgspec.msgpack.encode(record))
+
+    def _register(self, record: PeerRecord) -> None:
+        agent = record.agent
+        self._admitted.discard(agent)
+        if self.table.is_retired(agent):
+            if self._registry.get_peer(agent) is not None:
+                self._registry.set_left(agent, True)
+            return
+        peer = PeerInfo(agent_id=agent, addr=record.address, public_key=agent, region=record.region)
+        self._registry.register_peer(peer)
+        self._registry.set_left(agent, record.left)
+        self._route(agent, None if record.left else record.address)
+        if not record.left:
+            self._admitted.add(agent)
 
     def _route(self, peer: AgentId, address: str | None) -> None:
         if self.routes.get(peer) == address:
@@ -217,5 +276,6 @@ class Discovery:
 
     def _hello(self, peer: AgentId) -> Send:
         outbox = self._outbox
-        hello = Hello(outbox.session, outbox.next(peer, free=True), self.table.records[self._me], self.table.digest())
+        digest = self.table.digest() + self._voters_tag
+        hello = Hello(outbox.session, outbox.next(peer, free=True), self.table.records[self._me], digest)
         return outbox.send(peer, hello, free=True)

@@ -2,6 +2,7 @@
 
 A record replaces only an older record of the same member, so replayed gossip changes nothing.  The record of a member
 that has left stays as a tombstone.  The tombstone refuses older records, and shows that the member's commits are valid.
+So does the record of a member of a former authority, which has a retirement in place of its admission.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from hashlib import blake2b
 
 from knhk_mesh.admission import Admission
 from knhk_mesh.formats.commits import Verify
+from knhk_mesh.formats.frames import TABLE_DIGEST_BYTES
 from knhk_mesh.formats.peer_records import FINGERPRINT_BYTES, PeerRecord
 from knhk_mesh.identity import AgentId
 from knhk_mesh.security.quotas import TokenBucket
@@ -31,21 +33,40 @@ class PeerTable:
         self._fingerprints: dict[AgentId, bytes] = {}
         self._quotas: dict[AgentId, TokenBucket] = {}
         self._digest: bytes | None = None
+        self._retirements: dict[AgentId, bytes] = {}  # those that `defect` has verified
+
+    def is_retired(self, agent: AgentId) -> bool:
+        """Whether the table's record of `agent` has a retirement, and no admission."""
+        record = self.records.get(agent)
+        return record is not None and record.admission == self._retirements.get(agent)
 
     def is_new(self, record: PeerRecord) -> bool:
         """Whether `record` is newer than the table's.  The signature breaks ties, so all nodes keep the same record."""
         known = self.records.get(record.agent)
-        return known is None or (record.version, record.signature) > (known.version, known.signature)
+        if known is None:
+            return True
+        if record.signature == known.signature and self.is_retired(record.agent):
+            return record.admission != known.admission  # an admission outranks a retirement
+        return (record.version, record.signature) > (known.version, known.signature)
 
     def defect(self, record: PeerRecord) -> str | None:
         """Why every node refuses `record`: "unadmitted" or "forged".  None if the record is valid."""
         self.verified += 1
-        if not self._admission.admits(record.agent, record.admission, self._verify):
+        if not self._is_vouched_for(record):
             return "unadmitted"
         self.verified += 1
         if not self._verify(record.agent, record.statement(self._admission.network), record.signature):
             return "forged"
         return None
+
+    def _is_vouched_for(self, record: PeerRecord) -> bool:
+        if self._admission.admits(record.agent, record.admission, self._verify):
+            return True
+        self.verified += 1
+        if not self._admission.retires(record.agent, record.admission, self._verify):
+            return False
+        self._retirements[record.agent] = record.admission
+        return True
 
     def has_room(self, now: int, agent: AgentId) -> bool:
         """Whether the limits allow another record of `agent` now.  A true answer uses the agent's quota."""
@@ -67,7 +88,7 @@ class PeerTable:
     def digest(self) -> bytes:
         """A hash that is equal for equal tables."""
         if self._digest is None:
-            self._digest = blake2b(self.fingerprints(), digest_size=16, person=b"knhk.peers").digest()
+            self._digest = blake2b(self.fingerprints(), digest_size=TABLE_DIGEST_BYTES, person=b"knhk.peers").digest()
         return self._digest
 
     def missing_from(self, fingerprints: bytes) -> list[PeerRecord]:

@@ -17,7 +17,7 @@ verifier needs only the standard library and PyNaCl (or any Ed25519), and no cod
     id        = H("commit", header)            H: BLAKE2b-256, the name is its personalisation
     signature = Ed25519(author, header)
     deps      = dependency ids, strictly ascending, 32 bytes each, without `prev`
-    body      = msgpack [operations, proof | nil]
+    body      = msgpack [operations, proof | nil], or [[], nil, dots ahead] (`ledger/named_dots.py`)
 
 A *slot* is (author, incarnation, seq).  Two commits for one slot are a *fork*.  Their two signed headers are the
 *proof* of the fork, which every node can verify without other data (docs/specification/byzantine.md).
@@ -57,7 +57,7 @@ Slot = tuple[bytes, bytes, int]
 Verify = Callable[[AgentId, bytes, bytes], bool]
 
 
-class Operation(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
+class Operation(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
     """One change to one object.
 
     `type` is a key of `crdt.TYPES`.  Objects of different types may have the same name.
@@ -90,6 +90,12 @@ class Body(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=T
     proof: Proof | None = None
 
 
+class _BodyWithDots(Body, frozen=True):
+    """A body with dots for the operations of a later commit.  Other bodies leave this field out."""
+
+    dots_ahead: bytes = b""
+
+
 class WireCommit(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
     """The encoded form of a commit, as it is sent and stored.  The module's docstring has the layout."""
 
@@ -104,7 +110,7 @@ class WireCommit(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fi
         return HEADER_BYTES + 80 + len(self.deps) + len(self.body)
 
 
-class Commit(msgspec.Struct, frozen=True, eq=False):
+class Commit(msgspec.Struct, frozen=True, eq=False, gc=False):
     """A decoded commit.  It is well-formed and signed by its author.  `CommitLog.check` checks its past."""
 
     id: bytes
@@ -119,6 +125,7 @@ class Commit(msgspec.Struct, frozen=True, eq=False):
     accused: AgentId | None
     parents: tuple[bytes, ...]
     wire: WireCommit
+    dots_ahead: bytes = b""
 
     @property
     def slot(self) -> Slot:
@@ -127,7 +134,7 @@ class Commit(msgspec.Struct, frozen=True, eq=False):
 
 
 _encode_body = msgspec.msgpack.Encoder().encode
-_decode_body = msgspec.msgpack.Decoder(Body).decode
+_decode_body = msgspec.msgpack.Decoder(_BodyWithDots).decode
 encode_wire: Callable[[WireCommit], bytes] = msgspec.msgpack.Encoder().encode
 decode_wire: Callable[[bytes], WireCommit] = msgspec.msgpack.Decoder(WireCommit).decode
 
@@ -161,11 +168,13 @@ def make_commit(
     clock: int,
     operations: Sequence[Operation] = (),
     proof: Proof | None = None,
+    dots_ahead: bytes = b"",
 ) -> Commit:
     """Sign a commit.  `deps` may have any order, without `prev`.  The caller must give correct seq, prev and clock."""
     ordered = tuple(sorted(deps))
     packed = b"".join(ordered)
-    body = _encode_body(Body(operations=tuple(operations), proof=proof))
+    content = _BodyWithDots(tuple(operations), proof, dots_ahead) if dots_ahead else Body(tuple(operations), proof)
+    body = _encode_body(content)
     author = signer.agent_id
     header = _HEADER.pack(DOMAIN, network, author, incarnation, seq, prev, _deps_hash(packed), _body_hash(body), clock)
     return Commit(
@@ -181,6 +190,7 @@ def make_commit(
         accused=_header_author(proof.first) if proof else None,
         parents=ordered if seq == 0 else (prev, *ordered),
         wire=WireCommit(header, signer.sign(header), packed, body),
+        dots_ahead=dots_ahead,
     )
 
 
@@ -218,10 +228,11 @@ def open_commit(network: bytes, wire: WireCommit, verify: Verify = verify) -> Co
         accused=check_proof(network, body.proof, verify) if body.proof else None,
         parents=deps if seq == 0 else (prev, *deps),
         wire=wire,
+        dots_ahead=body.dots_ahead,
     )
 
 
-def _open_body(data: bytes) -> Body:
+def _open_body(data: bytes) -> _BodyWithDots:
     try:
         body = _decode_body(data)
     # The decoder's greatest depth depends on the stack, but the validity of a commit must not.  So unknown fields are

@@ -14,7 +14,8 @@ A frame is one msgpack array.  Its first element names the kind:
     ["propose", session, sequence, commits]                  commits of my own: vote for them
     ["votes", session, sequence, votes]                      my votes for commits of yours
     ["certificates", session, sequence, certificates]        certificates that members have made
-    ["hello", session, sequence, record, digest]             my peer record, and a hash of my peer table
+    ["hello", session, sequence, record, digest]             my peer record; a hash of my peer table, and after it
+                                                             perhaps a tag of my voters (`quorum/voter_lists.py`)
     ["known", session, sequence, fingerprints]               my peer table: send me the records that I lack
     ["peers", session, sequence, records]                    peer records
 
@@ -58,6 +59,7 @@ FRONTIER_MAX = DEPENDENCIES_MAX + 1
 VOTES_MAX = 64
 CERTIFICATES_MAX = 16
 RECORDS_MAX = 64
+TABLE_DIGEST_BYTES = 16
 
 _HEAD = struct.Struct(">8sQ32s")
 
@@ -173,6 +175,15 @@ class Hello(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="he
     sequence: Counter64
     record: PeerRecord
     digest: bytes
+
+    @property
+    def table_digest(self) -> bytes:
+        return self.digest[:TABLE_DIGEST_BYTES]
+
+    @property
+    def voters_tag(self) -> bytes:
+        """It shares a field with the table's hash, because a node of 0.5.0 would refuse a further field."""
+        return self.digest[TABLE_DIGEST_BYTES:]
 
 
 class Known(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="known", gc=False, frozen=True):

@@ -2,6 +2,7 @@
 
 The member signs b"knhk.peer.v1" and zeros (16), the network's id (32), and the msgpack array
 [agent, version, address, region, left].  The record also carries the member's admission, so any peer may pass it on.
+The member does not sign the admission, so a later authority can put a retirement in its place.
 """
 
 from __future__ import annotations

@@ -2,39 +2,92 @@
 
 An operation must have the same effect on every replica.  So its details are resolved here with the state of this node,
 for example the dots that a remove removes.
+
+Each operation of a batch has seen those before it, so the batch has the effect of its operations one after the other.
+The node's objects must not change yet, because a later operation may be refused, and a copy of a large object would
+take long.  So the batch is also applied to empty objects.  An operation names what it finds in both.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any, NamedTuple
 
-from knhk_mesh.crdt import InvalidOperation, type_called
+from msgspec.structs import replace
+
+from knhk_mesh.crdt import CrdtType, InvalidOperation, Stamp, type_called
+from knhk_mesh.crdt.crdt_type import Scope
 from knhk_mesh.formats.commits import BODY_BYTES_MAX, OPERATIONS_MAX, Operation, check_operation, fits_a_commit
-from knhk_mesh.ledger.state import VersionedState
+from knhk_mesh.ledger.named_dots import THIS_COMMIT, send_dots_ahead
+from knhk_mesh.ledger.state import ObjectKey, VersionedState
 from knhk_mesh.requests import ClientOperation
 
 
-def prepare_operations(
-    state: VersionedState, asked: Sequence[ClientOperation]
-) -> tuple[list[Operation], tuple[dict[str, int], ...]]:
-    """The operations of a commit that does what a client `asked`.  Raises InvalidOperation.
+class Prepared(NamedTuple):
+    """The operations of a commit, and the dots that go ahead of it (`named_dots`).
 
-    Also returns for each one what the client is told about it (`CrdtType.resolved`).
+    `resolved` has for each operation what the client is told about it (`CrdtType.resolved`).
     """
+
+    operations: list[Operation]
+    dots_ahead: list[bytes]
+    resolved: tuple[dict[str, int], ...]
+
+
+def prepare_operations(state: VersionedState, asked: Sequence[ClientOperation]) -> Prepared:
+    """The commit that does what a client `asked`.  Raises InvalidOperation."""
+    if not asked:
+        raise InvalidOperation("operations: at least one")
+    if len(asked) > OPERATIONS_MAX:
+        raise _too_large()
+    batch = _Batch(state)
     operations: list[Operation] = []
-    resolved: list[dict[str, int]] = []
     for index, one in enumerate(asked):
         try:
-            value = state.shown(one.type, one.object).prepare(one.action, one.value)
-            operation = Operation(one.object, one.type, one.action, value)
-            check_operation(operation)
+            operations.append(batch.prepare(one, index))
         except InvalidOperation as error:
             raise InvalidOperation(f"operations[{index}]: {error}") from None
-        operations.append(operation)
-        resolved.append(type_called(one.type).resolved(one.action, value))
-    if not operations:
-        raise InvalidOperation("operations: at least one")
+    resolved = tuple(type_called(one.type).resolved(one.action, one.value) for one in operations)
+    if fits_a_commit(operations):
+        return Prepared(operations, [], resolved)
+    operations, dots_ahead = send_dots_ahead(operations)
     if not fits_a_commit(operations):
-        limits = f"{OPERATIONS_MAX} operations and {BODY_BYTES_MAX} bytes"
-        raise InvalidOperation(f"operations: more than a commit holds, which is {limits}")
-    return operations, tuple(resolved)
+        raise _too_large()
+    return Prepared(operations, dots_ahead, resolved)
+
+
+def _too_large() -> InvalidOperation:
+    limits = f"{OPERATIONS_MAX} operations and {BODY_BYTES_MAX} bytes"
+    return InvalidOperation(f"operations: more than a commit holds, which is {limits}")
+
+
+class _Batch:
+    """Prepares the operations of one request, in their order."""
+
+    def __init__(self, state: VersionedState) -> None:
+        self._state = state
+        self._objects: dict[ObjectKey, CrdtType] = {}  # with only the operations of this batch
+        self._cleared: set[tuple[ObjectKey, Scope]] = set()  # where the batch has named all that the node had
+
+    def prepare(self, asked: ClientOperation, index: int) -> Operation:
+        key = (asked.type, asked.object)
+        kind = type_called(asked.type)
+        if key not in self._objects:
+            self._objects[key] = kind()
+        of_batch = self._objects[key]
+        value: Any = of_batch.prepare(asked.action, asked.value)
+        operation = Operation(asked.object, asked.type, asked.action, value)
+        check_operation(operation)
+        if kind.NAMES_SEEN:
+            of_batch.apply(asked.action, value, Stamp(clock=0, author=b"", dot=(THIS_COMMIT, index)))
+        scope = kind.scope(asked.action, asked.value)
+        if scope is None or self._is_cleared(key, scope):
+            return operation
+        self._cleared.add((key, scope))
+        of_node: Any = self._state.shown(*key).prepare(asked.action, asked.value)
+        # THIS_COMMIT is the least id, so the dots still ascend.
+        return replace(operation, value=[asked.value, [*value[1], *of_node[1]]])
+
+    def _is_cleared(self, key: ObjectKey, scope: Scope) -> bool:
+        """Whether an earlier operation had this scope or a wider one, such as the key of the map around it."""
+        return any((key, scope[:length]) in self._cleared for length in range(1, len(scope) + 1))

@@ -17,7 +17,7 @@ that, and is not implemented.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -42,6 +42,7 @@ from knhk_mesh.formats.commits import (
 )
 from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.ledger.log import CLOCK_ALLOWANCE_MS, CommitLog
+from knhk_mesh.ledger.named_dots import operations_of
 from knhk_mesh.ledger.pending import PendingCommits
 from knhk_mesh.ledger.reconcile import HeadTable
 from knhk_mesh.ledger.state import VersionedState
@@ -88,6 +89,7 @@ class Replica:
         self._random = random
         self._open = opener
         self.chain = b""  # the incarnation in the commits of this process
+        self.last_own: Commit | None = None  # the newest commit of this node, also of an earlier process
         self._next_seq = 0
         self._tip = NO_COMMIT
         self._members = members
@@ -95,22 +97,27 @@ class Replica:
         self._disks: set[tuple[AgentId, bytes]] = set()
         self.verified = 0
 
-    def recover(self, records: Iterable[Record]) -> list[Event]:
+    def recover(self, records: Iterable[Record], *, intact: bool = False, reports: bool = True) -> list[Event]:
         """Load the records of this node's journal, in order.  Raises ConfigError if this node cannot have written them.
 
-        The returned events report this node's own commits again, because the events from before a crash may be lost.
+        The signatures were verified before the records were written.  If checksums show the records to be `intact`,
+        that is not repeated.  With `reports`, the returned events report this node's own commits again, because the
+        events from before a crash may be lost.
         """
         events: list[Event] = []
         for place, record in enumerate(records):
             if record.kind == "incarnation":
                 self.incarnation = record.data
             elif record.kind == "commit":
-                events += self._recover_commit(place, record.data)
+                commit = self._recover_commit(place, record.data, intact=intact)
+                if reports and commit is self.last_own:
+                    events += self._reports_of(commit)
         return events
 
-    def _recover_commit(self, place: int, data: bytes) -> list[Event]:
+    def _recover_commit(self, place: int, data: bytes, *, intact: bool) -> Commit:
         try:
-            commit = self._opened(decode_wire(data))
+            wire = decode_wire(data)
+            commit = open_commit(self.network, wire, _was_verified) if intact else self._opened(wire)
         except (BadCommit, msgspec.MsgspecError) as error:
             raise ConfigError(f"journal record {place} is no commit of this network: {error}") from None
         if self.log.missing_past(commit):
@@ -124,12 +131,16 @@ class Replica:
                 )
             self.log.learn(me, proof)  # as in `_take_in`: a node writes no fence against itself
         self._hold(commit)
-        if not own:
-            return []
-        if commit.proof is None or commit.accused is None:
-            return [committed(commit)]
-        self.log.learn(commit.accused, commit.proof)
-        return [_proven(commit.accused, commit.proof), committed(commit)]
+        if own:
+            self.last_own = commit
+            if commit.proof is not None and commit.accused is not None:
+                self.log.learn(commit.accused, commit.proof)
+        return commit
+
+    def _reports_of(self, own: Commit) -> list[Event]:
+        if own.proof is None or own.accused is None:
+            return [committed(own, self.log.held)]
+        return [_proven(own.accused, own.proof), committed(own, self.log.held)]
 
     def begin(self) -> list[Record]:
         """Name the chain of this process.  If the journal has no incarnation, choose one and return its record.
@@ -146,23 +157,38 @@ class Replica:
         return self._random.getrandbits(8 * count).to_bytes(count, "big")
 
     def write(
-        self, now: Instant, operations: Sequence[Operation] = (), proof: Proof | None = None
+        self,
+        now: Instant,
+        operations: Sequence[Operation] = (),
+        proof: Proof | None = None,
+        *,
+        dots_ahead: Sequence[bytes] = (),
     ) -> tuple[Commit, Changes]:
-        """Sign and accept this node's next commit.  Its past is everything that the node has accepted."""
-        gathered: Changes = []
-        while True:
-            deps = [one for one in self.log.frontier if one != self._tip]
-            # A proven author's own commits are not accepted, so they cannot join heads.  It names as many as it can.
-            if len(deps) <= DEPENDENCIES_MAX or self._signer.agent_id in self.log.proofs:
-                deps = deps[:DEPENDENCIES_MAX]
-                commit = self._append(now, deps, operations, proof)
-                return commit, [*gathered, _record(commit), committed(commit)]
-            # There are more heads than one commit may name.  Commits without operations join them first.
-            commit = self._append(now, deps[:DEPENDENCIES_MAX], (), None)
-            gathered += [_record(commit), committed(commit)]
+        """Sign and accept this node's next commit.  Its past is everything that the node has accepted.
 
-    def _append(self, now: Instant, deps: list[bytes], operations: Sequence[Operation], proof: Proof | None) -> Commit:
+        Each item of `dots_ahead` becomes a commit right before it (`named_dots`).
+        """
+        commits: list[Commit] = []
+        # A proven author's own commits are not accepted, so they cannot join heads.  It names as many as it can.
+        can_join = self._signer.agent_id not in self.log.proofs
+        while can_join and len(self._other_heads()) > DEPENDENCIES_MAX:
+            # There are more heads than one commit may name.  Commits without operations join them first.
+            commits.append(self._append(now, (), None))
+        commits += [self._append(now, (), None, dots) for dots in dots_ahead]
+        commits.append(self._append(now, operations, proof))
+        changes: Changes = []
+        for commit in commits:
+            changes += [_record(commit), committed(commit, self.log.held)]
+        return commits[-1], changes
+
+    def _other_heads(self) -> list[bytes]:
+        return [one for one in self.log.frontier if one != self._tip]
+
+    def _append(
+        self, now: Instant, operations: Sequence[Operation], proof: Proof | None, dots_ahead: bytes = b""
+    ) -> Commit:
         assert self.chain
+        deps = self._other_heads()[:DEPENDENCIES_MAX]
         floor = self.log.clock_of(deps if self._next_seq == 0 else [self._tip, *deps])
         wall = (now.wall // 1_000_000) << 16
         commit = make_commit(
@@ -175,8 +201,10 @@ class Replica:
             clock=min(max(wall, floor + 1), floor + (CLOCK_ALLOWANCE_MS << 16)),
             operations=operations,
             proof=proof,
+            dots_ahead=dots_ahead,
         )
         self._next_seq, self._tip = commit.seq + 1, commit.id
+        self.last_own = commit
         self._hold(commit)
         return commit
 
@@ -290,6 +318,10 @@ class Replica:
         return newly
 
 
+def _was_verified(author: AgentId, message: bytes, signature: bytes) -> bool:
+    return True
+
+
 def _disk(commit: Commit) -> tuple[AgentId, bytes]:
     return commit.author, commit.incarnation[-DISK_BYTES:]
 
@@ -313,8 +345,8 @@ def _proven(agent: AgentId, proof: Proof) -> Event:
     return Event("proven", {"agent": agent.hex(), "proof": _plain(msgspec.structs.asdict(proof))})
 
 
-def committed(commit: Commit) -> Event:
-    """The event with which an author reports its commit."""
+def committed(commit: Commit, held: Mapping[bytes, Commit] = {}) -> Event:
+    """The event with which an author reports its commit.  `held` has the commits with its dots, if some went ahead."""
     return Event(
         "committed",
         {
@@ -325,7 +357,7 @@ def committed(commit: Commit) -> Event:
             "prev": commit.prev.hex() if commit.seq else None,
             "deps": [dep.hex() for dep in commit.deps],
             "clock": commit.clock,
-            "operations": [_plain(msgspec.structs.asdict(operation)) for operation in commit.operations],
+            "operations": [_plain(msgspec.structs.asdict(operation)) for operation in operations_of(commit, held)],
             "accuses": commit.accused.hex() if commit.accused else None,
         },
     )

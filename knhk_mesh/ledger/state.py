@@ -15,6 +15,7 @@ from hashlib import blake2b
 from knhk_mesh.crdt import TYPES, CrdtType, Stamp, type_called
 from knhk_mesh.formats.commits import Commit
 from knhk_mesh.ledger.log import CommitLog
+from knhk_mesh.ledger.named_dots import operations_of
 
 ObjectKey = tuple[str, str]
 """(type, object name).  Two objects of different types may have the same name."""
@@ -42,7 +43,7 @@ class VersionedState:
 
     def fold(self, commit: Commit) -> None:
         """Apply the operations of a newly accepted commit.  Its past must have been applied already."""
-        for index, operation in enumerate(commit.operations):
+        for index, operation in enumerate(operations_of(commit, self._log.held)):
             target = self.object(operation.type, operation.object)
             stamp = Stamp(commit.clock, commit.author, (commit.id, index))
             target.apply(operation.action, operation.value, stamp)

@@ -223,7 +223,8 @@ async def get_members(request: web.Request) -> web.Response:
 
 async def post_leave(request: web.Request) -> web.Response:
     """Tell the peers that the node goes for good.  The process runs until SIGTERM."""
-    request.app[MESH].leave()
+    request.app[SERVER].check_running()
+    request.app[SERVER].leave()
     return answer({})
 
 

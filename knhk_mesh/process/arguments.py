@@ -9,7 +9,6 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Iterable
-from hashlib import blake2b
 from pathlib import Path
 from typing import Literal
 
@@ -18,13 +17,14 @@ from knhk_mesh.config import DiscoveryConfig, NodeConfig, PeerConfig
 from knhk_mesh.errors import ConfigError
 from knhk_mesh.formats.certificates import Roster, sign_roster
 from knhk_mesh.formats.commits import network_id
-from knhk_mesh.identity import SEED_BYTES, UNKNOWN_AGENT, AgentId, Signer
+from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
 from knhk_mesh.process.keys import kept_seed
-from knhk_mesh.settings import Settings, check_address, check_advertised
+from knhk_mesh.process.partition_log import LOGGER, node_name
+from knhk_mesh.process.secret import CHARACTERS_MIN, RECIPE, authority_of, looks_random
+from knhk_mesh.settings import COLLECTOR_URL, Settings, TelemetryTable, check_address, check_advertised
 from knhk_mesh.transport.carrier import split_address
 
 NETWORK = "knhk"
-SECRET_CHARACTERS_MIN = 16
 
 
 def settings_of(
@@ -36,6 +36,11 @@ def settings_of(
     advertise: str | None,
     voters: Iterable[str],
     transport: Literal["quic", "tcp"],
+    strategy: str = "random",
+    fanout: int = 5,
+    region: str = "",
+    gate_local_writes: bool = False,
+    telemetry: str | None = None,
 ) -> Settings:
     """Check the arguments, and read or make the key.  Raises ConfigError with the argument's name, and StorageError."""
     if transport not in ("quic", "tcp"):
@@ -50,6 +55,14 @@ def settings_of(
         _check_address(f"seeds[{number}]", address)
     authority = _authority(secret, listen)
     voter_ids = _voter_ids(voters)
+    _check_type("fanout", fanout, int, "an integer")
+    _check_type("region", region, str, "a string")
+    _check_type("gate_local_writes", gate_local_writes, bool, "True or False")
+    if gate_local_writes and not voter_ids:
+        raise ConfigError("gate_local_writes: needs voters, because only a voter knows whether it reaches a quorum")
+    if strategy == "region" and not region:
+        raise ConfigError('region: is needed by the strategy "region"')
+    telemetry_table = _telemetry(telemetry)
 
     seed = kept_seed(data)
     own_id = Signer(seed).agent_id
@@ -58,6 +71,7 @@ def settings_of(
         admission=admit(authority, network_id(NETWORK), own_id),
         advertise=advertise,
         seeds=tuple(PeerConfig(UNKNOWN_AGENT, address) for address in addresses if address not in (listen, advertise)),
+        authority=authority,
     )
     config = NodeConfig(
         network=NETWORK,
@@ -65,8 +79,43 @@ def settings_of(
         faulty=roster.faulty if roster is not None else 0,
         roster=roster,
         discovery=discovery,
+        strategy=strategy,
+        fanout=fanout,
+        region=region,
+        gate_local_writes=gate_local_writes,
     )
-    return Settings(config=config, seed=seed, token="", data=data, transport=transport, listen=listen, control="")
+    if secret is not None and not looks_random(secret):
+        message = "%s: the secret looks weak, and guesses can be tried offline; make a random one with: %s"
+        LOGGER.warning(message, node_name(own_id), RECIPE)
+    return Settings(
+        config=config,
+        seed=seed,
+        token="",
+        data=data,
+        transport=transport,
+        listen=listen,
+        control="",
+        telemetry=telemetry_table,
+    )
+
+
+def _check_type(place: str, given: object, kind: type, expected: str) -> None:
+    if not isinstance(given, kind):
+        raise ConfigError(f"{place}: is {expected}, not {given!r}")
+
+
+def _telemetry(given: object) -> TelemetryTable | None:
+    if given is None:
+        return None
+    if given == "otlp":
+        return TelemetryTable(export="otlp")
+    if given == "console":
+        return TelemetryTable(export="console")
+    if isinstance(given, str) and re.match(COLLECTOR_URL, given):
+        return TelemetryTable(export="otlp", endpoint=given)
+    raise ConfigError(
+        f'telemetry: is the URL of a collector, as "http://host:4318", "otlp" or "console", not {given!r}'
+    )
 
 
 def _check_address(place: str, address: object) -> None:
@@ -87,10 +136,11 @@ def _authority(secret: str | None, listen: str) -> Signer:
         if not _is_loopback(split_address(listen)[0]):
             raise ConfigError(f"secret: is needed, because other machines can reach {listen}; give all nodes the same")
         secret = ""
-    elif not isinstance(secret, str) or len(secret) < SECRET_CHARACTERS_MIN:
-        raise ConfigError(f"secret: is a random string of at least {SECRET_CHARACTERS_MIN} characters")
-    encoded = secret.encode(errors="surrogatepass")
-    return Signer(blake2b(encoded, digest_size=SEED_BYTES, person=b"knhk.secret").digest())
+    elif not isinstance(secret, str) or len(secret) < CHARACTERS_MIN:
+        raise ConfigError(
+            f"secret: is a random string of at least {CHARACTERS_MIN} characters; make one with: {RECIPE}"
+        )
+    return authority_of(secret)
 
 
 def _is_loopback(host: str) -> bool:

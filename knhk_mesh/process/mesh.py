@@ -7,7 +7,9 @@ turns its results into values and exceptions.  It leaves signals and the configu
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import AsyncIterator, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, get_args
@@ -19,11 +21,26 @@ from knhk_mesh.identity import Signer
 from knhk_mesh.partition import PartitionState, PartitionStatus
 from knhk_mesh.peer_registry.selection import REPUTATION_MAX
 from knhk_mesh.process.arguments import settings_of
+from knhk_mesh.process.loading import Loaded, load_node
 from knhk_mesh.process.parts import make_exporter, make_transport
 from knhk_mesh.process.server import NodeServer, Wrap
-from knhk_mesh.requests import ClientOperation, Command, Indefinite, Read, Refusal, Value, Write, Written
+from knhk_mesh.requests import (
+    CatchUpWithPeers,
+    ClientOperation,
+    Command,
+    Converged,
+    HandOver,
+    Indefinite,
+    Read,
+    Refusal,
+    Value,
+    Write,
+    Written,
+)
 from knhk_mesh.settings import Settings, read_settings
+from knhk_mesh.telemetry.tally import Tally
 from knhk_mesh.topology.round_trips import RoundTripReport
+from knhk_mesh.transport import Transport
 
 if TYPE_CHECKING:
     from knhk_mesh.telemetry.export import Exporter
@@ -55,6 +72,10 @@ class Mesh:
     for its key and its journal.  `seeds` are addresses of some other nodes.  All nodes have the same `secret`, which
     only nodes on loopback may lack.  `voters` are the ids of the nodes that certify stable writes, this one included.
 
+    A gossip round goes to `fanout` peers, which `strategy` chooses, for example by their latency or by this node's
+    `region`.  With `gate_local_writes`, a voter without a quorum refuses all writes.  `telemetry` is the URL of an
+    OpenTelemetry collector, "otlp" for the one that the environment names, or "console".
+
     Raises ConfigError for a wrong argument, and StorageError if the key cannot be made.
     """
 
@@ -68,6 +89,11 @@ class Mesh:
         advertise: str | None = None,
         voters: Iterable[str] = (),
         transport: Literal["quic", "tcp"] = "quic",
+        strategy: Literal["random", "nearest", "hybrid", "region"] = "random",
+        fanout: int = 5,
+        region: str = "",
+        gate_local_writes: bool = False,
+        telemetry: str | None = None,
     ) -> None:
         settings = settings_of(
             listen=listen,
@@ -77,6 +103,11 @@ class Mesh:
             advertise=advertise,
             voters=voters,
             transport=transport,
+            strategy=strategy,
+            fanout=fanout,
+            region=region,
+            gate_local_writes=gate_local_writes,
+            telemetry=telemetry,
         )
         self._configure(settings)
 
@@ -131,15 +162,24 @@ class Mesh:
             raise
 
     async def _start(self) -> None:
-        self._exporter = make_exporter(self._settings)
-        tally = self._exporter.tally if self._exporter is not None else None
-        self._server = NodeServer(self._settings, make_transport(self._settings), wrap=self._wrap, tally=tally)
+        # The loop's own executor would keep its thread after the node has stopped.
+        with ThreadPoolExecutor(max_workers=1, thread_name_prefix="knhk_mesh start") as thread:
+            transport, tally, loaded = await asyncio.get_running_loop().run_in_executor(thread, self._load)
+        self._server = NodeServer(self._settings, transport, wrap=self._wrap, tally=tally, loaded=loaded)
         await self._server.start()
         if self._exporter is not None:
             self._exporter.start(self._server.readings)
 
+    def _load(self) -> tuple[Transport | None, Tally, Loaded]:
+        """All that would block the event loop: the imports of large libraries, and the replay of the journal."""
+        self._exporter = make_exporter(self._settings)
+        tally = self._exporter.tally if self._exporter is not None else Tally(time.perf_counter_ns)
+        return make_transport(self._settings), tally, load_node(self._settings, tally)
+
     async def stop(self) -> None:
-        """Finish the open requests, and close everything.  A cancellation takes effect only after that.
+        """Finish the open requests, hand the last writes over to the peers, and close everything.
+
+        The first two steps take at most 5 s.  A cancellation takes effect only after the stop.
 
         If the node has ended by itself, this raises the cause, such as a StorageError.
         """
@@ -163,8 +203,11 @@ class Mesh:
             server.finished.result()
 
     def leave(self) -> None:
-        """Tell the peers to forget this node, and refuse writes.  The next start joins the mesh again."""
-        self._running().leave()
+        """Refuse writes, and tell the peers to forget this node once they have its earlier writes, or after 5 s.
+
+        The next start joins the mesh again.
+        """
+        self._running().hand_over_and_leave()
 
     # Objects
 
@@ -230,6 +273,22 @@ class Mesh:
             raise NotRunning("this node is not running; use it inside `async with`")
         self._server.check_running()
         return self._server
+
+    # Convergence
+
+    async def wait_until_caught_up(self) -> None:
+        """Wait until this node has all that its live peers had when the call began.
+
+        A node that knows of other members waits for at least one.  There is no time limit; use `asyncio.timeout`.
+        """
+        await self._ask(CatchUpWithPeers(), Converged)
+
+    async def wait_until_replicated(self) -> None:
+        """Wait until each live peer has on its disk all that this node had written when the call began.
+
+        A node that knows of other members waits for at least one.  There is no time limit; use `asyncio.timeout`.
+        """
+        await self._ask(HandOver(), Converged)
 
     # Peers and partitions
 

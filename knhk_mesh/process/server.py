@@ -11,20 +11,21 @@ import time
 from collections.abc import Callable
 from contextlib import AsyncExitStack
 from functools import partial
-from random import Random, SystemRandom
+from random import Random
 from typing import Any, Protocol
 
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Reply, Send, SetTimer
-from knhk_mesh.errors import ConfigError, NotRunning, StorageError
-from knhk_mesh.formats.commits import open_commit
+from knhk_mesh.errors import NotRunning
 from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
-from knhk_mesh.node import Node
+from knhk_mesh.node import HAS_LEFT, Node
+from knhk_mesh.process.admission_log import AdmissionLog
 from knhk_mesh.process.clock import Clock
 from knhk_mesh.process.events import EventLog
+from knhk_mesh.process.hand_over import hand_over, has_writes_to_hand_over
 from knhk_mesh.process.journal import JournalWriter
+from knhk_mesh.process.loading import Loaded, load_node
 from knhk_mesh.process.partition_log import LOGGER, PartitionLog, node_name
-from knhk_mesh.process.storage import Storage
-from knhk_mesh.requests import Command, Indefinite, Refusal, Result, Status, StatusReport, Write
+from knhk_mesh.requests import Command, Indefinite, Refusal, Result, Status, StatusReport, Wait, Write
 from knhk_mesh.settings import Settings
 from knhk_mesh.telemetry.readings import Reader, Readings
 from knhk_mesh.telemetry.tally import Tally
@@ -49,6 +50,7 @@ Wrap = Callable[[Node, Signer, Random], Calls]
 """Wraps a node in another object with the same five methods, for example a Byzantine one (`faults.byzantine`)."""
 
 DRAIN_S = 5.0
+"""A stop gives open requests and the hand-over of the last writes this much time together."""
 CHANGES = ("committed", "accepted", "state")
 """The events after which an object or the partition detector may show something new."""
 
@@ -57,11 +59,17 @@ class NodeServer:
     """One node with this machine's clocks, disk and network.  Call `start`, then `submit`, then `stop`.
 
     `finished` is done when the node has ended.  If it has ended by itself, `finished` has the exception.  `tally`
-    counts for telemetry.
+    counts for telemetry.  Without `loaded`, the constructor reads the journal, and blocks meanwhile.
     """
 
     def __init__(
-        self, settings: Settings, transport: Transport | None, *, wrap: Wrap | None = None, tally: Tally | None = None
+        self,
+        settings: Settings,
+        transport: Transport | None,
+        *,
+        wrap: Wrap | None = None,
+        tally: Tally | None = None,
+        loaded: Loaded | None = None,
     ) -> None:
         self.settings = settings
         self.events = EventLog()
@@ -71,25 +79,7 @@ class NodeServer:
         self._loop = asyncio.get_running_loop()
         self._transport = transport
         self._tally = tally or Tally(time.perf_counter_ns)
-        signer = Signer(settings.seed)
-        storage = Storage(settings.data, agent=signer.agent_id, network=settings.config.network)
-        random = Random(SystemRandom().getrandbits(256))
-        try:
-            self.node = Node(
-                settings.config,
-                signer,
-                random=random,
-                ticks=time.perf_counter_ns,
-                phases=self._tally.phases,
-                opener=partial(open_commit, verify=self._tally.verify),
-                records=storage.records(),
-            )
-        except ConfigError as error:  # the journal has records that this node cannot have written
-            storage.close()
-            raise StorageError(f"{storage.path}: {error}") from None
-        except BaseException:
-            storage.close()
-            raise
+        self.node, storage, signer, random = loaded or load_node(settings, self._tally)
         self._reader = Reader(self.node, self._tally)
         self._calls: Calls = self.node if wrap is None else wrap(self.node, signer, random)
         self._partition_log = PartitionLog(signer.agent_id, settings.config)
@@ -103,6 +93,9 @@ class NodeServer:
         )
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._requests: dict[int, asyncio.Future[Result | None]] = {}  # None: the node ended without an answer
+        self._waits: set[int] = set()  # the requests without a time limit, for which a stop does not wait
+        self._leaving: asyncio.Task[None] | None = None
+        self._is_started = False
         self._next_request = 0
         self._routes_revision = 0
 
@@ -120,11 +113,16 @@ class NodeServer:
 
     async def start(self) -> None:
         """Listen to the peers and start the node.  Raises TransportError.  Call `stop` even then."""
+        admission_log = AdmissionLog(self.node)
+        admission_log.warn_of_former_authors()
         if self._transport is not None:
             self._transport.receive_messages(self._receive)
+            if self.node.discovery is not None:
+                self._transport.report_refusals(admission_log)
             self._find_seeds(self._transport)
             await self._transport.start()
         self._call(self._calls.start)
+        self._is_started = True
 
     def _find_seeds(self, transport: Transport) -> None:
         discovery = self.settings.config.discovery
@@ -161,11 +159,15 @@ class NodeServer:
         """Pass a request to the node, and wait for its answer.  While draining, writes are refused."""
         if self.draining and isinstance(what, Write):
             return Refusal("this node is shutting down", NotRunning)
+        if self._leaving is not None and isinstance(what, Write):
+            return Refusal(HAS_LEFT)
         if self.finished.done():
             return Refusal(self._why_ended(), NotRunning)
         number = self._next_request
         self._next_request += 1
         answer = self._requests[number] = self._loop.create_future()
+        if isinstance(what, Wait):
+            self._waits.add(number)
         try:
             self._call(self._calls.submit, number, what)
             if answer.done():  # a caller that asks in a loop would otherwise starve the node
@@ -173,6 +175,9 @@ class NodeServer:
             result: Result | None = await answer
         finally:
             self._requests.pop(number, None)
+            if number in self._waits:
+                self._waits.remove(number)
+                self._call(self.node.abandon, number)
         if result is not None:
             return result
         if isinstance(what, Write):
@@ -183,11 +188,31 @@ class NodeServer:
         """Tell the peers that this node goes for good."""
         self._call(self.node.leave)
 
+    def hand_over_and_leave(self) -> None:
+        """Refuse writes from now on, and leave when the peers have the earlier ones.
+
+        The other order would lose them, because the peers do not listen to a node that has left.
+        """
+        if self._leaving is not None:
+            return
+        if has_writes_to_hand_over(self):
+            self._leaving = asyncio.create_task(self._hand_over_and_leave())
+        else:
+            self.leave()
+
+    async def _hand_over_and_leave(self) -> None:
+        await hand_over(self, within_s=DRAIN_S)
+        self.leave()
+
+    def links(self) -> list[LinkReport]:
+        """The state of the transport's connection to each peer."""
+        return self._transport.links() if self._transport is not None else []
+
     async def status(self) -> tuple[StatusReport | Refusal, list[LinkReport]]:
         """The node's status report, and the state of the transport's links."""
         report = await self.submit(Status())
         assert isinstance(report, StatusReport | Refusal)
-        return report, self._transport.links() if self._transport is not None else []
+        return report, self.links()
 
     def readings(self) -> Readings:
         """The present value of every metric."""
@@ -198,9 +223,8 @@ class NodeServer:
         return dict(self._transport.counters) if self._transport is not None else {}
 
     async def stop(self) -> None:
-        """Wait at most DRAIN_S for the open requests, write all records, and close everything."""
+        """Finish the open requests, hand the last writes over to the peers, write all records, and close everything."""
         self.draining = True
-        waiting = [answer for answer in self._requests.values() if not answer.done()]
         # The steps run in reverse order, and each one also if another was cancelled.
         async with AsyncExitStack() as steps:
             steps.callback(self._end, None)
@@ -208,8 +232,19 @@ class NodeServer:
             if self._transport is not None:
                 steps.push_async_callback(self._transport.stop)
             steps.callback(self._cancel_timers)
-            if waiting:
-                await asyncio.wait(waiting, timeout=DRAIN_S)
+            await self._drain()
+
+    async def _drain(self) -> None:
+        give_up = self._loop.time() + DRAIN_S
+        waiting = [
+            answer for number, answer in self._requests.items() if number not in self._waits and not answer.done()
+        ]
+        if waiting:
+            await asyncio.wait(waiting, timeout=DRAIN_S)
+        if self._leaving is not None:
+            await self._leaving
+        elif self._is_started:
+            await hand_over(self, within_s=give_up - self._loop.time())
 
     def _cancel_timers(self) -> None:
         for timer in self._timers.values():
@@ -296,6 +331,8 @@ class NodeServer:
         self._tally.told(event, self.node.gossip.rounds)
         if event.name == "state":
             self._partition_log.changed(event.data, now.monotonic)
+        if event.name == "voters-differ":
+            LOGGER.warning("%s: %s", node_name(self.node.agent_id), event.data["reason"])
         if event.name in CHANGES:
             self._changed.set()
 

@@ -3,26 +3,34 @@
 The table `records` has the records in the order of the journal.  The table `meta` has the agent and the network.  The
 file is locked while it is open, so that two processes never write one journal.  A database that is damaged, newer than
 this program or of another agent is refused and not changed, so that a person can still rescue its data.
+
+Each record has a checksum, which SQLite lacks, so a start need not verify all signatures again to notice damage.
+Schema 1, until 0.5.0, has none.  Its first append adds them, after the node has verified the records.  Schema 2 may
+also have commits that earlier releases would misread (`ledger/named_dots.py`).
 """
 
 from __future__ import annotations
 
+import os
 import sqlite3
-from collections.abc import Iterable
-from contextlib import closing
+import stat
+import zlib
+from collections.abc import Iterable, Iterator
+from contextlib import closing, suppress
 from pathlib import Path
 
 from knhk_mesh.effects import Record
 from knhk_mesh.errors import StorageError, WriteFailed, one_line
 
 DATABASE = "journal.sqlite"
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2
+SCHEMA_WITHOUT_CHECKSUMS = 1
 APPLICATION_ID = 0x6B6E686B  # "knhk"
 HEADER_BYTES = 100  # of every SQLite database; SQLite treats a shorter file as a new one
 
 _SCHEMA = """
 CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;
-CREATE TABLE records (place INTEGER PRIMARY KEY, kind TEXT NOT NULL, data BLOB NOT NULL) STRICT;
+CREATE TABLE records (place INTEGER PRIMARY KEY, kind TEXT NOT NULL, data BLOB NOT NULL, checksum INTEGER) STRICT;
 """
 
 
@@ -38,6 +46,7 @@ class Storage:
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         except OSError as error:
             raise StorageError(f"{directory}: cannot be made: {error.strerror}") from None
+        self._make_private()
         try:
             self._database = self._open(agent, network.encode())
         except sqlite3.OperationalError as error:
@@ -48,6 +57,22 @@ class Storage:
         # SQLite's message may quote bytes that are no text
         except (sqlite3.DatabaseError, UnicodeDecodeError) as error:
             raise StorageError(f"{self.path}: is damaged ({one_line(str(error))}); it is kept as it is") from None
+
+    def _make_private(self) -> None:
+        """Let only the owner read the journal, whatever its directory allows.  SQLite gives new files the same mode.
+
+        A file that exists is not opened here: closing it would release the locks of another node of this process.
+        SQLite reports what fails here, if it matters.
+        """
+        with suppress(OSError):
+            if not self._size("-wal"):  # otherwise the database is lost, which `_look` must see
+                os.close(os.open(self.path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
+        for suffix in ("", "-wal", "-shm", "-journal"):
+            file = self.path.with_name(DATABASE + suffix)
+            with suppress(OSError):
+                mode = stat.S_IMODE(file.stat().st_mode)
+                if mode & 0o077:
+                    file.chmod(mode & 0o700)
 
     def _look(self, agent: bytes, network: bytes) -> None:
         """Check the files that a killed process left, in read-only mode.  So a refused database is not changed.
@@ -87,6 +112,7 @@ class Storage:
                 database.execute(f"PRAGMA application_id={APPLICATION_ID}")
                 database.executemany("INSERT INTO meta VALUES (?, ?)", [("agent", agent), ("network", network)])
             database.execute("COMMIT")
+            self.has_checksums: bool = database.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
         except BaseException:
             database.close()
             raise
@@ -104,7 +130,7 @@ class Storage:
             return False
         if application != APPLICATION_ID:
             raise StorageError(f"{self.path}: is not a journal of this program; it is kept as it is")
-        if version != SCHEMA_VERSION:
+        if version not in (SCHEMA_WITHOUT_CHECKSUMS, SCHEMA_VERSION):
             raise StorageError(f"{self.path}: has schema {version}, this program knows {SCHEMA_VERSION}")
         found = [row[0] for row in database.execute("PRAGMA quick_check(3)")]
         if found != ["ok"]:
@@ -120,22 +146,44 @@ class Storage:
 
     def records(self) -> list[Record]:
         """All records, in order.  Raises StorageError."""
+        return list(self.each_record())
+
+    def each_record(self) -> Iterator[Record]:
+        """Like `records`, but reads each one when it is needed."""
+        column = "checksum" if self.has_checksums else "NULL"
         try:
-            rows = self._database.execute("SELECT kind, data FROM records ORDER BY place")
-            return [Record(kind, data) for kind, data in rows]
+            rows = self._database.execute(f"SELECT kind, data, {column} FROM records ORDER BY place")
+            for place, (kind, data, checksum) in enumerate(rows):
+                if self.has_checksums and checksum != _checksum(kind, data):
+                    damage = f"journal record {place} has a wrong checksum"
+                    raise StorageError(f"{self.path}: is damaged ({damage}); it is kept as it is")
+                yield Record(kind, data)
         except sqlite3.DatabaseError as error:
             raise StorageError(f"{self.path}: cannot be read: {error}") from None
 
     def append(self, records: Iterable[Record]) -> None:
         """Append `records` in one transaction.  They are durable when this returns.  Raises StorageError."""
-        rows = [(record.kind, record.data) for record in records]
+        rows = [(record.kind, record.data, _checksum(record.kind, record.data)) for record in records]
         try:
             self._database.execute("BEGIN IMMEDIATE")
-            self._database.executemany("INSERT INTO records (kind, data) VALUES (?, ?)", rows)
+            if not self.has_checksums:
+                self._add_checksums()
+            self._database.executemany("INSERT INTO records (kind, data, checksum) VALUES (?, ?, ?)", rows)
             self._database.execute("COMMIT")
         except sqlite3.DatabaseError as error:
             raise WriteFailed(f"{self.path}: cannot be written: {error}") from None
+        self.has_checksums = True
+
+    def _add_checksums(self) -> None:
+        self._database.create_function("checksum_of", 2, _checksum, deterministic=True)
+        self._database.execute("ALTER TABLE records ADD COLUMN checksum INTEGER")
+        self._database.execute("UPDATE records SET checksum = checksum_of(kind, data)")
+        self._database.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
 
     def close(self) -> None:
         """Close the file and release its lock."""
         self._database.close()
+
+
+def _checksum(kind: str, data: bytes) -> int:
+    return zlib.crc32(data, zlib.crc32(kind.encode()))

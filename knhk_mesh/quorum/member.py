@@ -206,10 +206,11 @@ class Member:
 
     # Time
 
-    def on_timer(self, now: Instant, *, stalled: bool = False) -> Changes:
+    def on_timer(self, now: Instant, *, stalled: bool = False, may_recover: bool = True) -> Changes:
         """Send probes, update the partition state, repeat frames that may have been lost, and give up late requests.
 
-        While the disk is too slow (`stalled`), proposals and requests to other members are not repeated.
+        While the disk is too slow (`stalled`), proposals and requests to other members are not repeated.  Without
+        `may_recover`, a recovering node stays so.
         """
         monotonic = now.monotonic
         if not self._began and not self._identity_durable(()):
@@ -218,7 +219,7 @@ class Member:
         out: Changes = [*self.detector.detect_partition(monotonic), *self._probe(monotonic)]
         if self.detector.state == "partitioned":
             out += self._give_up("partitioned: this node can no longer reach a quorum")
-        elif self.detector.state == "recovering":
+        elif self.detector.state == "recovering" and may_recover:
             self._recover_with_quorum(monotonic)
         begins, late = self.catch_up.expire(monotonic)
         out += late

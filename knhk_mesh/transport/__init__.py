@@ -101,6 +101,16 @@ class LinkReport(msgspec.Struct, frozen=True):
     dropped: int
 
 
+class Refusals(Protocol):
+    """Is told of the connections that fail because the two ends have different authorities."""
+
+    def refused_by(self, peer: AgentId, address: str) -> None:
+        """`peer` has refused this node several times in a row.  This is told once, and not for each dial."""
+
+    def has_refused(self, claimed: AgentId) -> None:
+        """This node has refused a dialler's admission.  `claimed` is the id that the dialler sent, without a proof."""
+
+
 class Transport(Protocol):
     """Exchanges frames with all peers, over QUIC or TCP.  The package's docstring explains `counters`."""
 
@@ -113,6 +123,9 @@ class Transport(Protocol):
 
     def receive_messages(self, sink: Sink) -> None:
         """Pass every received frame to `sink`.  Call it before `start`."""
+
+    def report_refusals(self, refusals: Refusals) -> None:
+        """Tell `refusals` of the admissions that either end refuses.  Call it before `start`."""
 
     async def start(self) -> None:
         """Listen, and start to dial every peer.  Raises TransportError."""

@@ -15,7 +15,7 @@ from collections import Counter
 
 from knhk_mesh.admission import Admission
 from knhk_mesh.identity import AgentId
-from knhk_mesh.transport import Sink, TransportConfig
+from knhk_mesh.transport import Refusals, Sink, TransportConfig
 from knhk_mesh.transport.carrier import Connection
 from knhk_mesh.transport.channel import NONCE_BYTES, AcceptorChannel
 
@@ -77,6 +77,7 @@ class Acceptor:
         admission: Admission | None = None,
     ) -> None:
         self.sink: Sink = lambda peer, frame: None
+        self.refusals: Refusals | None = None
         self._me = me
         self._network = network
         self._admission = admission
@@ -126,6 +127,8 @@ class Acceptor:
     def refuse(self, accepted: Accepted, reason: str) -> None:
         """Count the reason and close the connection."""
         self.count(reason)
+        if reason == "stranger" and self.refusals is not None:
+            self.refusals.has_refused(accepted.channel.claimed)
         self.forget(accepted)
         accepted.connection.close()
 

@@ -14,7 +14,7 @@ from knhk_mesh.admission import Admission
 from knhk_mesh.effects import RandomSource
 from knhk_mesh.errors import ConfigError
 from knhk_mesh.identity import AgentId, Signer
-from knhk_mesh.transport import LinkReport, Sink, TransportConfig, TransportError
+from knhk_mesh.transport import LinkReport, Refusals, Sink, TransportConfig, TransportError
 from knhk_mesh.transport.acceptor import Acceptor
 from knhk_mesh.transport.carrier import DialledConnection, Handler, split_address
 from knhk_mesh.transport.dialler import Dialler
@@ -72,6 +72,7 @@ class BaseTransport(ABC):
             dial=self._dial,
             counters=self.counters,
             admission=admission,
+            refused=self._refused_by,
         )
         self._diallers = {agent: self._make_dialler(agent, address) for agent, address in peers}
         self._agent = signer.agent_id
@@ -101,6 +102,14 @@ class BaseTransport(ABC):
     def receive_messages(self, sink: Sink) -> None:
         """Pass every received frame to `sink`.  Call it before `start`."""
         self._acceptor.sink = sink
+
+    def report_refusals(self, refusals: Refusals) -> None:
+        """Tell `refusals` of the admissions that either end refuses.  Call it before `start`."""
+        self._acceptor.refusals = refusals
+
+    def _refused_by(self, peer: AgentId, address: str) -> None:
+        if self._acceptor.refusals is not None:
+            self._acceptor.refusals.refused_by(peer, address)
 
     async def start(self) -> None:
         """Listen, and start to dial every peer.  Raises TransportError."""

@@ -28,7 +28,7 @@ from __future__ import annotations
 from collections import deque
 
 from knhk_mesh.admission import Admission
-from knhk_mesh.identity import AGENT_ID_BYTES, SIGNATURE_BYTES, AgentId, Signer, verify
+from knhk_mesh.identity import AGENT_ID_BYTES, SIGNATURE_BYTES, UNKNOWN_AGENT, AgentId, Signer, verify
 from knhk_mesh.transport import LENGTH_BYTES, TransportConfig
 
 MAGIC = b"knhk\r\n\x001"
@@ -77,7 +77,7 @@ class DiallerChannel:
         self._magic, self._admission = (MAGIC, b"") if admission is None else (MAGIC_ADMISSION, admission.signature)
         self._config = config
         self._buffer = b""
-        self._greeted = False
+        self.greeted = False
         self._queue: deque[bytes] = deque()
         self._given = 0
         self._acknowledged = 0
@@ -89,7 +89,7 @@ class DiallerChannel:
             return b""
         self._buffer += data
         out = b""
-        if not self._greeted:
+        if not self.greeted:
             if not self._magic.startswith(self._buffer[: len(MAGIC)]):
                 self.failed = "bad-magic"
             if self.failed is not None or len(self._buffer) < HELLO_BYTES:
@@ -103,7 +103,7 @@ class DiallerChannel:
         return out
 
     def _prove(self, nonce: bytes) -> bytes:
-        self._greeted = True
+        self.greeted = True
         me = self._signer.agent_id
         return me + self._signer.sign(proof_message(self._network, self._peer, me, nonce)) + self._admission
 
@@ -168,8 +168,8 @@ class AcceptorChannel:
 
     Only `members` may dial, or with an `admission` all agents that its authority has admitted.
 
-    `peer` is the dialler after its authentication.  `total` counts the bytes received since then.  `failed` is
-    stranger, bad-proof or oversized.
+    `peer` is the dialler after its authentication, and `claimed` the id that it has sent.  `total` counts the bytes
+    received since then.  `failed` is stranger, bad-proof or oversized.
     """
 
     def __init__(
@@ -184,6 +184,7 @@ class AcceptorChannel:
     ) -> None:
         assert len(nonce) == NONCE_BYTES
         self.peer: AgentId | None = None
+        self.claimed = UNKNOWN_AGENT
         self.failed: str | None = None
         self.heard_at: int | None = None
         self.hello = (MAGIC if admission is None else MAGIC_ADMISSION) + nonce
@@ -221,6 +222,7 @@ class AcceptorChannel:
 
     def _check_proof(self, proof: bytes) -> None:
         dialler, signature = proof[:AGENT_ID_BYTES], proof[AGENT_ID_BYTES:PROOF_BYTES]
+        self.claimed = dialler
         admission = self._admission
         if not (dialler in self._members if admission is None else admission.admits(dialler, proof[PROOF_BYTES:])):
             self.failed = "stranger"

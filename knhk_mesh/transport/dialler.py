@@ -22,6 +22,8 @@ from knhk_mesh.transport.channel import DiallerChannel
 
 Dial = Callable[[AgentId, str, Handler], Connection]
 """Start a connection to the peer at "host:port", without waiting.  The handler is never called during this call."""
+REFUSALS_MIN = 3
+"""An acceptor refuses a proof by closing the connection.  A peer that stops at that moment looks the same, but once."""
 
 
 class Attempt:
@@ -58,6 +60,7 @@ class Dialler:
     """Keeps a connection to one peer, and sends frames on it.
 
     Call `tick` many times a second.  It dials again and closes dead connections.  `counters` counts such events.
+    `refused` gets the peer and its address when the peer keeps refusing this node's proof.
     """
 
     def __init__(
@@ -72,6 +75,7 @@ class Dialler:
         dial: Dial,
         counters: Counter[str],
         admission: Admission | None = None,
+        refused: Callable[[AgentId, str], None] = lambda peer, address: None,
     ) -> None:
         self.peer = peer
         self.address = address
@@ -82,6 +86,8 @@ class Dialler:
         self._random = random
         self._dial = dial
         self._counters = counters
+        self._refused = refused
+        self._refusals = 0
         self._current: Attempt | None = None
         self._connected_at = 0
         self._attempts: list[Attempt] = []
@@ -140,6 +146,7 @@ class Dialler:
             assert self._current is None  # the other attempts were closed when the first connected
             self._current = attempt
             self._connected_at = now
+            self._refusals = 0
             self._counters["connected"] += 1
             others = [one for one in self._attempts if one is not attempt]
             self._attempts = []
@@ -157,6 +164,10 @@ class Dialler:
         lasted = time.monotonic_ns() - self._config.backoff_max_ns
         if attempt is not self._current:
             self._attempts.remove(attempt)
+            if reason == "closed" and attempt.channel.greeted:
+                self._refusals += 1
+                if self._refusals == REFUSALS_MIN:
+                    self._refused(self.peer, self.address)
             if reason != "attempt-timeout" and attempt.begun <= lasted:
                 # The attempt hung until the other side ended it.  A relay does that when its link is repaired.
                 self._next_attempt = None

@@ -27,6 +27,7 @@ from knhk_mesh.requests import (
     CertificateOf,
     ClientOperation,
     Command,
+    Converged,
     Digest,
     Digests,
     Indefinite,
@@ -125,6 +126,8 @@ class ReferenceMesh(Mesh):
                 )
             case View():
                 return Answer("ok", value=[agent.hex() for agent in result.members])
+            case Converged():
+                return Answer("ok")
             case Indefinite():
                 return Answer("info", error=result.reason)
             case Refusal():

@@ -222,6 +222,7 @@ BENCHES: dict[str, Callable[[], Iterable[str]]] = {
     "compose": _later("harness.dev.bench.compose"),
     "quorum": _later("harness.dev.bench.quorum"),
     "discovery": _later("harness.dev.bench.discovery"),
+    "growth": _later("harness.dev.bench.growth"),
     "ticks": _later("harness.dev.bench.ticks"),
 }
 

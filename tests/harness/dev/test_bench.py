@@ -1,7 +1,7 @@
 """The bench for checkers measures what it says: its histories are valid, and a wrong value in them is found."""
 
 from harness.backends.simulator.forked import proxy
-from harness.dev.bench import checking, discovery, large, runs
+from harness.dev.bench import checking, discovery, growth, large, runs
 
 
 def test_a_history_of_the_bench_is_valid_until_one_value_is_wrong(tmp_path, monkeypatch):
@@ -17,6 +17,11 @@ def test_forming_a_mesh_costs_each_node_at_least_one_record_per_peer():
     formed = discovery.form(8, seed=0)
     assert 1 <= formed.rounds <= 6
     assert formed.seed_bytes > formed.bytes_per_node > 7 * 160 > formed.idle_bytes > 0
+
+
+def test_the_bench_of_growth_starts_a_node_with_its_writes():
+    (line,) = growth.bench(writes=[3000], starts=1)
+    assert line.startswith("3,000 writes: ") and " 1 MB of disk" in line
 
 
 def test_the_bench_of_large_clusters_measures_a_whole_valid_run():

@@ -22,7 +22,6 @@ from checkers import types as checked
 from checkers.types.data_type import FromMeaning
 from knhk_mesh.crdt import TYPES, CrdtType, InvalidOperation, Stamp
 from knhk_mesh.crdt.dot import Dot, sorted_dots
-from knhk_mesh.crdt.dotted import DOTS_MAX
 from knhk_mesh.crdt.gset import GSet
 from knhk_mesh.crdt.orset import ORSet
 from knhk_mesh.crdt.pncounter import PNCounter
@@ -230,7 +229,6 @@ def test_arguments_are_not_mutated_and_nothing_is_shared(name, data):
 
 LONG = "\u00e9" * 513
 ONE, TWO = list(dot(0)), list(dot(1))
-TOO_MANY = [list(at) for at in sorted(dot(number) for number in range(DOTS_MAX + 1))]
 DEEP = reduce(lambda inner, _: ["k", "ormap", "update", inner], range(8), ["k", "gset", "add", 1])
 ILL_FORMED = [
     ("ewflag", "enable", [True, []], "enable has no value, got bool"),
@@ -276,7 +274,6 @@ ILL_FORMED = [
     ("orset", "remove", ["a", [[ONE[0], True]]], "index"),
     ("orset", "remove", ["a", [TWO, ONE]], "strictly ascending"),
     ("orset", "remove", ["a", [ONE, ONE]], "strictly ascending"),
-    ("orset", "remove", ["a", TOO_MANY], f"at most {DOTS_MAX}"),
 ]
 
 

@@ -5,12 +5,13 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from knhk_mesh.admission import admit
+from knhk_mesh.admission import admit, retire
 from knhk_mesh.config import SILENT_ROUNDS, DiscoveryConfig, NodeConfig, PeerConfig
 from knhk_mesh.discovery import table
+from knhk_mesh.effects import Send
 from knhk_mesh.formats.certificates import sign_roster
 from knhk_mesh.formats.commits import network_id
-from knhk_mesh.formats.frames import FRAME_BYTES_MIN, RECORDS_MAX, Frontier, Hello, Known, Peers, encode_frame
+from knhk_mesh.formats.frames import FRAME_BYTES_MIN, RECORDS_MAX, Frontier, Hello, Known, Peers, encode_frame, is_hello
 from knhk_mesh.formats.peer_records import FINGERPRINT_BYTES, VERSION_MAX, sign_record
 from knhk_mesh.node import Node
 from knhk_mesh.requests import Members, Refusal
@@ -36,17 +37,19 @@ class Mesh(Shell):
     def __init__(self, count, voters=0):
         self.addresses = [f"n{number}:1" for number in range(count)]
         self.voters = voters
+        self.authorities = ["authority"] * count
         super().__init__(count)
         self.rounds(5)
 
     def boot(self, number, seed=0):
         name, voters = f"n{number}", self.ids[: self.voters] if number < self.voters else []
+        authority, seeds = self.authorities[number], (PeerConfig(self.ids[0], "n0:1"),)
         config = NodeConfig(
             network="shell",
             faulty=0,
             peers=tuple(PeerConfig(voter, "") for voter in voters if voter != self.ids[number]),
             roster=sign_roster(signer("a"), network=NETWORK, epoch=1, faulty=0, members=voters) if voters else None,
-            discovery=DiscoveryConfig(admission(name), self.addresses[number], (PeerConfig(self.ids[0], "n0:1"),)),
+            discovery=DiscoveryConfig(admission(name, by=authority), self.addresses[number], seeds, signer(authority)),
         )
         return Node(config, signer(name), random=Random(f"{seed}/{number}"), records=self.journals[number])
 
@@ -141,6 +144,40 @@ def test_an_invalid_record_is_refused_from_a_member_and_from_its_owner(bad, reas
     assert node.receive(mesh.instant(), bad.agent, encode_frame(Hello(1, 0, bad, b""))) == []
     assert node.validator.rejected[f"record-{reason}"] == 2
     assert node.registry.get_peer(mesh.ids[1]).reputation == 900 and len(node.discovery.table.records) == 2
+
+
+def test_a_retired_voter_gets_only_hellos_and_its_retirement_admits_it_to_nothing():
+    mesh = Mesh(3, voters=3).settle_down()
+    mesh.add(2, "old")
+    mesh.rounds(3)
+    mesh.kill(2)
+    for number in (0, 1):
+        mesh.authorities[number] = "new"
+        mesh.restart(number)
+    sent = []
+    for _ in range(10):
+        mesh.round(lose=lambda source, target: False)
+        mesh.now += 100_000_000
+        sent += mesh.nodes[0].timer(mesh.instant(), "probe") + mesh.nodes[0].timer(mesh.instant(), "gossip")
+    to_retired = [one.frame for one in sent if isinstance(one, Send) and one.peer == mesh.ids[2]]
+    assert to_retired and all(map(is_hello, to_retired))
+    retired = mesh.nodes[0].discovery.table.records[mesh.ids[2]]
+    assert not admission("n0", by="new").admits(mesh.ids[2], retired.admission)
+    assert mesh.nodes[0].receive(mesh.instant(), mesh.ids[2], encode_frame(Hello(1, 0, retired, b""))) == []
+    assert mesh.view(0) == [0, 1] and list(mesh.read(0)) == ["old"]
+
+
+def test_a_liar_cannot_keep_a_member_retired():
+    mesh = Mesh(3)
+    live = mesh.nodes[2].discovery.table.records[mesh.ids[2]]
+    mesh.restart(1, wipe=True)
+    mesh.frames.clear()
+    own = mesh.nodes[0].discovery.table.records[mesh.ids[0]]
+    mesh.send(0, 1, Hello, own, b"")
+    mesh.send(0, 1, Peers, [replace(live, admission=retire(signer("authority"), NETWORK, mesh.ids[2]))])
+    assert mesh.nodes[1].discovery.table.is_retired(mesh.ids[2])
+    mesh.rounds(5)
+    assert mesh.view(1) == [0, 1, 2]
 
 
 def test_members_and_versions_are_bounded(monkeypatch):

@@ -9,7 +9,7 @@ import stat
 import subprocess
 import sys
 import threading
-from contextlib import AsyncExitStack, asynccontextmanager, closing
+from contextlib import closing
 
 import psutil
 import pytest
@@ -17,59 +17,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import knhk_mesh
-from harness.backends.local.ports import free_ports
 from knhk_mesh import Mesh
 from knhk_mesh.crdt import TYPES
 from knhk_mesh.process.storage import Storage
+from tests.embedded import SECRET, addresses, each_transport, lines, nodes, real_nodes, run, running, shows, until
 from tests.node_process import ROOT, Node
 from tests.waiting import PATIENCE_S
-
-SECRET = "a secret of enough characters"
-each_transport = pytest.mark.parametrize("transport", ["quic", "tcp"])
-real_nodes = pytest.mark.real_nodes
-
-
-def addresses(count):
-    return [f"127.0.0.1:{port}" for port in free_ports(count)]
-
-
-def nodes(home, count, *, voters=0, **arguments):
-    """Nodes that have not started.  The first is the seed, and the first `voters` vote."""
-    listens = addresses(count)
-    ids = [knhk_mesh.node_id(home / str(number)) for number in range(voters)]
-    return [
-        Mesh(listen=listen, seeds=listens[:1], data=home / str(at), voters=ids if at < voters else (), **arguments)
-        for at, listen in enumerate(listens)
-    ]
-
-
-@asynccontextmanager
-async def running(meshes):
-    async with AsyncExitStack() as stack:
-        yield [await stack.enter_async_context(mesh) for mesh in meshes]
-
-
-def run(program):
-    return asyncio.run(asyncio.wait_for(program, PATIENCE_S))
-
-
-async def until(condition):
-    while not condition():
-        await asyncio.sleep(0.02)
-
-
-async def shows(mesh, expected, name="s", type="gset"):
-    async for value in mesh.watch(name, type):
-        if value == expected:
-            return True
-    return False
-
-
-def lines(caplog, mesh):
-    """The level and the first words of each line that `mesh` has logged."""
-    prefix = f"node {mesh.id[:8]}: "
-    own = [record for record in caplog.records if record.getMessage().startswith(prefix)]
-    return [(record.levelname, " ".join(record.getMessage().split()[2:4]).strip(":,")) for record in own]
 
 
 def in_use():
@@ -471,6 +424,13 @@ def test_an_invalid_request_says_why_and_writes_nothing(lone, call, message):
         ({"voters": ["node1"]}, r"voters\[0\]: "),
         ({"voters": ["ab" * 32] * 2}, "named twice"),
         ({"voters": ["ab" * 32]}, "do not name this node"),
+        ({"strategy": "far"}, "strategy is one of random, nearest"),
+        ({"strategy": "region"}, "region: is needed"),
+        ({"fanout": "5"}, "fanout: is an integer"),
+        ({"fanout": 0}, "fanout is at least 1"),
+        ({"region": 1}, "region: is a string"),
+        ({"gate_local_writes": True}, "gate_local_writes: needs voters"),
+        ({"telemetry": "localhost:4318"}, "telemetry: is the URL of a collector"),
     ],
 )
 def test_a_wrong_argument_is_named(tmp_path, arguments, message):

@@ -424,6 +424,11 @@ def test_a_record_that_is_no_commit_is_exit_65(own: Node) -> None:
         database.execute("UPDATE records SET data = zeroblob(300) WHERE kind = 'commit'")
         database.commit()
     code, said = own.run()
+    assert code == 65 and "record 1 has a wrong checksum" in said and len(said.splitlines()) == 1
+    with closing(sqlite3.connect(home_of(own) / "data" / "journal.sqlite")) as database:
+        database.execute("ALTER TABLE records DROP COLUMN checksum")
+        database.execute("PRAGMA user_version=1")
+    code, said = own.run()
     assert code == 65 and "no commit of this network" in said and len(said.splitlines()) == 1
 
 

@@ -17,9 +17,11 @@ from knhk_mesh.errors import ConfigError, StorageError
 from knhk_mesh.identity import Signer
 from knhk_mesh.node import Node
 from knhk_mesh.process.journal import JournalWriter
+from knhk_mesh.process.keys import node_id
 from knhk_mesh.process.storage import DATABASE, Storage
 from knhk_mesh.requests import ClientOperation, Write
 from tests.node_process import ROOT
+from tests.released.stored_files import V0_5, unpack
 from tests.waiting import PATIENCE_S
 
 AGENT, OTHER = b"a" * 32, b"b" * 32
@@ -127,7 +129,7 @@ def damage(path: Path, how: str) -> None:
         ("garbage", "is damaged .* kept as it is"),
         ("cut", "is damaged .* kept as it is"),
         ("page", "is damaged .* kept as it is"),
-        ("newer", "has schema 99, this program knows 1"),
+        ("newer", "has schema 99, this program knows 2"),
         ("foreign", "not a journal of this program"),
     ],
 )
@@ -213,7 +215,7 @@ WALL = 1_767_225_600_000_000_000
 
 
 def test_no_flipped_bit_and_no_cut_makes_a_node_forget(tmp_path: Path) -> None:
-    """SQLite has no checksums: what it does not notice, the commits' signatures must."""
+    """SQLite has no checksums: what it does not notice, ours must."""
     signer = Signer(bytes(range(32)))
     first = journalled(tmp_path, signer, 12)
     file, chance = tmp_path / DATABASE, random.Random(7)
@@ -227,15 +229,36 @@ def test_no_flipped_bit_and_no_cut_makes_a_node_forget(tmp_path: Path) -> None:
         file.write_bytes(data)
         try:
             with closing(Storage(tmp_path, agent=signer.agent_id, network="n")) as storage:
-                node = Node(first.config, signer, random=random.Random(2), records=storage.records())
+                node = Node(
+                    first.config, signer, random=random.Random(2), records=storage.records(), records_are_intact=True
+                )
         except (StorageError, ConfigError) as error:
             refused += 1
             if isinstance(error, StorageError):
                 assert len(str(error).splitlines()) == 1
             assert file.read_bytes() == data
         else:
-            assert node.replica.log.held.keys() == first.replica.log.held.keys()
+            assert wires(node) == wires(first)
     assert refused > 100
+
+
+def wires(node: Node) -> list:
+    return [commit.wire for commit in node.replica.log.held.values()]
+
+
+def test_a_journal_of_0_5_0_gets_its_checksums_with_the_first_append(tmp_path: Path) -> None:
+    unpack(V0_5, tmp_path)
+    data = tmp_path / "programs/mesh/data/node0"
+    agent = bytes.fromhex(node_id(data))
+    before = (data / DATABASE).read_bytes()
+    with closing(opened(data, agent, "knhk")) as storage:
+        records = storage.records()
+        assert len(records) > 5 and not storage.has_checksums
+    assert (data / DATABASE).read_bytes() == before
+    with closing(opened(data, agent, "knhk")) as storage:
+        storage.append(RECORDS[:1])
+    with closing(opened(data, agent, "knhk")) as storage:
+        assert storage.has_checksums and storage.records() == [*records, RECORDS[0]]
 
 
 def test_a_name_that_the_schema_cannot_hold_is_damage(tmp_path: Path) -> None:

@@ -212,7 +212,7 @@ def test_a_dialler_fails_or_goes_on_whatever_it_hears_and_holds_less_than_a_word
         one.receive(0, chunk)
         one.ping(0)
         assert one.failed in (None, "bad-magic", "bad-total")
-        assert one.failed == "bad-magic" or len(one._buffer) < (TOTAL_BYTES if one._greeted else HELLO_BYTES)
+        assert one.failed == "bad-magic" or len(one._buffer) < (TOTAL_BYTES if one.greeted else HELLO_BYTES)
         assert len(one._pings) <= PINGS_MAX
 
 

@@ -1,0 +1,182 @@
+"""Lets a client wait until this node has caught up with its peers, or until they have its writes.
+
+This is as much of the specification's `check_convergence` as one node can know (docs/specification 33).  Each wait is
+for what there was when it began, so it also ends while clients write on.
+
+    catch up     ask(nonce) ---------> the peer's frontier.  The peer counts when this node has accepted all of it
+    hand over    push(NO_ROOT) ------> a pull, with the peer's heads.  The peer counts when they include the last commit
+                                       of this node, whose past has all its earlier ones
+
+Gossip moves the commits; these frames only find out how far it has come.  A peer sends frontiers, heads and roots only
+when their commits are on its disk.  The nonce shows that a frontier is newer than the wait.  Heads need no nonce,
+because older ones only show less.
+
+A wait is for all peers that gossip may select: those that have not been silent for the peer timeout.  If the node knows
+of other members, at least one must have answered.  So a node that is cut off waits until it is back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from knhk_mesh.discovery.exchange import Discovery
+from knhk_mesh.effects import Changes, Reply, Send
+from knhk_mesh.formats.commits import ID_BYTES, Commit
+from knhk_mesh.formats.frames import HEAD_BYTES, PROBE_BYTES, Ask, Frontier, Push, chain_tag
+from knhk_mesh.gossip.outbox import Outbox
+from knhk_mesh.identity import AgentId
+from knhk_mesh.ledger.replica import Replica
+from knhk_mesh.peer_registry.registry import PeerRegistry
+from knhk_mesh.requests import Converged
+
+NO_ROOT = bytes(ID_BYTES)
+"""No set of commits has this root, so a peer answers its push even if both nodes have the same commits."""
+_NONCES = 1 << 8 * PROBE_BYTES
+
+
+class _CatchUp(NamedTuple):
+    """A wait to catch up.  It keeps each peer's first answer to the question `number` or a later one."""
+
+    number: int
+    frontiers: dict[AgentId, list[bytes]]
+
+
+class Convergence:
+    """The waits of one node, by the numbers of their requests.  Times are monotonic ns."""
+
+    def __init__(self, replica: Replica, registry: PeerRegistry, outbox: Outbox, discovery: Discovery | None) -> None:
+        self._replica = replica
+        self._registry = registry
+        self._outbox = outbox
+        self._discovery = discovery
+        self._catch_ups: dict[int, _CatchUp] = {}
+        self._questions = 0
+        self._hand_overs: dict[int, Commit] = {}
+        self._newest_shown: dict[AgentId, Commit] = {}  # peer -> the newest commit of this node that the peer has
+
+    def __len__(self) -> int:
+        return len(self._catch_ups) + len(self._hand_overs)
+
+    def catch_up(self, now: int, request: int) -> Changes:
+        """Begin a wait for all that the peers have now."""
+        self._catch_ups[request] = _CatchUp(self._questions, {})
+        self._questions += 1
+        # With other waits, the next round asks for all of them.  Otherwise many clients would multiply the frames.
+        asks = self._ask_for_frontiers() if len(self._catch_ups) == 1 else []
+        return [*asks, *self.settle(now)]
+
+    def hand_over(self, now: int, request: int) -> Changes:
+        """Begin a wait until the peers have all that this node has written."""
+        if self._replica.last_own is None:
+            return [Reply(request, Converged())]
+        self._hand_overs[request] = self._replica.last_own
+        asks = self._ask_for_heads() if len(self._hand_overs) == 1 else []
+        return [*asks, *self.settle(now)]
+
+    def abandon(self, request: int) -> None:
+        """Forget the wait of a client that has given up."""
+        self._catch_ups.pop(request, None)
+        self._hand_overs.pop(request, None)
+
+    def round(self, now: int) -> Changes:
+        """Ask again, because frames may be lost and peers may have received more.  Call it in each gossip round."""
+        return [*self.settle(now), *self._ask_for_frontiers(), *self._ask_for_heads()]
+
+    def settle(self, now: int) -> list[Reply]:
+        """The answers to the waits that are over."""
+        peers = self._peers()
+        over = [request for request, wait in self._catch_ups.items() if self._has_caught_up(now, wait, peers)]
+        over += [request for request, commit in self._hand_overs.items() if self._is_handed_over(commit, peers)]
+        for request in over:
+            self.abandon(request)
+        return [Reply(request, Converged()) for request in over]
+
+    @property
+    def expects_peers(self) -> bool:
+        """Whether this node knows of another member, live or not."""
+        if self._discovery is None:
+            return self._registry.peer_count() > 0
+        return self._discovery.has_seeds or bool(self._discovery.routes)
+
+    def _peers(self) -> list[AgentId]:
+        known = (peer.agent_id for peer in self._registry.get_all_peers())
+        return [peer for peer in known if self._registry.is_selectable(peer)]
+
+    # Catching up
+
+    def _ask_for_frontiers(self) -> list[Send]:
+        if not self._catch_ups:
+            return []
+        outbox = self._outbox
+        # The session is random, so an answer to an earlier process of this node has another nonce.
+        nonce = ((outbox.session + self._questions - 1) % _NONCES).to_bytes(PROBE_BYTES, "big")
+        waits = self._catch_ups.values()
+        silent = [peer for peer in self._peers() if any(peer not in wait.frontiers for wait in waits)]
+        return [outbox.send(peer, Ask(outbox.session, outbox.next(peer), nonce)) for peer in silent]
+
+    def takes(self, peer: AgentId, frame: Frontier) -> bool:
+        """Store the frontier if it answers a question of these waits.  False if it does not."""
+        number = (int.from_bytes(frame.nonce, "big") - self._outbox.session) % _NONCES
+        if number >= self._questions:
+            return False
+        for wait in self._catch_ups.values():
+            if wait.number <= number:
+                wait.frontiers.setdefault(peer, frame.ids)
+        return True
+
+    def _has_caught_up(self, now: int, wait: _CatchUp, peers: list[AgentId]) -> bool:
+        if not self.expects_peers:
+            return True
+        if self._discovery is not None and not self._discovery.knows_members_of(now, peers):
+            return False
+        accepted = self._replica.log.accepted
+        reached = {peer for peer, frontier in wait.frontiers.items() if all(one in accepted for one in frontier)}
+        return bool(reached) and reached.issuperset(peers)
+
+    # Handing over
+
+    def _ask_for_heads(self) -> list[Send]:
+        if not self._hand_overs:
+            return []
+        outbox = self._outbox
+        lacking = self.lacking(self._peers())
+        return [outbox.send(peer, Push(outbox.session, outbox.next(peer), NO_ROOT)) for peer in lacking]
+
+    def shown(self, peer: AgentId, root: bytes, heads: bytes = b"") -> None:
+        """Learn from a push or a pull which commits of this node the peer has."""
+        own, log = self._replica.last_own, self._replica.log
+        if own is None or self._newest_shown.get(peer) is own:
+            return
+        if root == log.root():
+            self._newest_shown[peer] = own
+            return
+        start = heads.find(chain_tag(own.author, own.incarnation)) if heads else -1
+        head = heads[start + HEAD_BYTES - ID_BYTES : start + HEAD_BYTES] if start >= 0 else b""
+        if head in log.accepted:
+            self._newest_shown[peer] = log.held[head]
+
+    def lacking(self, peers: Iterable[AgentId]) -> list[AgentId]:
+        """Those of `peers` that have not shown the last commit of this node."""
+        own = self._replica.last_own
+        return [peer for peer in peers if own is not None and not self._has(peer, own)]
+
+    @property
+    def has_only_copy(self) -> bool:
+        """Whether this process has written, and knows of other members, but none has shown its last commit.
+
+        What the peers had shown to an earlier process is not stored, so its commits do not count.
+        """
+        own = self._replica.last_own
+        return own is not None and own.incarnation == self._replica.chain and not self._is_handed_over(own, [])
+
+    def _is_handed_over(self, commit: Commit, peers: list[AgentId]) -> bool:
+        if not self.expects_peers:
+            return True
+        has_a_copy = any(self._has(peer, commit) for peer in self._newest_shown)
+        return has_a_copy and all(self._has(peer, commit) for peer in peers)
+
+    def _has(self, peer: AgentId, commit: Commit) -> bool:
+        # Each commit of this node has its earlier ones in its past, and so a greater clock.
+        newest = self._newest_shown.get(peer)
+        return newest is not None and newest.clock >= commit.clock

@@ -1,0 +1,72 @@
+"""Compares the lists of voters, where each node signs its own roster.
+
+An authority signs one roster for all members.  With a shared secret, each node is its own authority, and two nodes may
+have been given different lists.  Their quorums then need not overlap, so a quorum read could miss a stable write.
+So each voter's hello carries a tag of its list, and a peer with another tag *differs*.
+
+    * Proposals, votes and certificates of a differing peer are ignored.
+    * A node refuses stable writes and quorum reads while more than f live peers differ, or while it has no quorum
+      without them.  So f wrong or Byzantine nodes do not stop the others.
+
+Why two groups that hear each other never both serve: a group that serves has at least q members, which is more than its
+f, and at most f nodes differ from it.  So it is larger than each other group.
+
+Groups that never hear each other cannot know it.  A node without voters sends no tag, and differs from no node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from hashlib import blake2b
+
+from knhk_mesh.effects import Event
+from knhk_mesh.errors import VotersDiffer
+from knhk_mesh.formats.certificates import Roster
+from knhk_mesh.identity import AgentId
+from knhk_mesh.requests import Refusal
+
+COUNT_BYTES = 2
+HASH_BYTES = 14
+
+
+def tag_of(roster: Roster) -> bytes:
+    """The number of voters, for messages, and a hash of their ids."""
+    hashed = blake2b(b"".join(roster.members), digest_size=HASH_BYTES, person=b"knhk.voters").digest()
+    return len(roster.members).to_bytes(COUNT_BYTES, "big") + hashed
+
+
+class VoterLists:
+    """Which peers have other voters than those of `roster`."""
+
+    def __init__(self, roster: Roster) -> None:
+        self.tag = tag_of(roster)
+        self.has_heard_a_peer = False
+        self._roster = roster
+        self._differing: dict[AgentId, int] = {}  # peer -> the number of its voters
+
+    def differs(self, peer: AgentId) -> bool:
+        return peer in self._differing
+
+    def heard(self, peer: AgentId, tag: bytes) -> list[Event]:
+        """Take the tag in a hello of `peer`.  Returns an event if the peer differs from now on."""
+        self.has_heard_a_peer = True
+        if tag in (b"", self.tag):
+            self._differing.pop(peer, None)
+            return []
+        is_news = peer not in self._differing
+        self._differing[peer] = int.from_bytes(tag[:COUNT_BYTES], "big")
+        return [Event("voters-differ", {"agent": peer.hex(), "reason": self._reason(peer)})] if is_news else []
+
+    def refusal(self, live: Collection[AgentId], reachable: int) -> Refusal | None:
+        """Why this node serves no stable write or quorum read now, or None.  It reaches `reachable` of its voters."""
+        differing = [peer for peer in self._differing if peer in live]
+        if not differing:
+            return None
+        agreeing = reachable - sum(peer in self._roster.members for peer in differing)
+        if len(differing) <= self._roster.faulty and agreeing >= self._roster.quorum_size:
+            return None
+        return Refusal(self._reason(differing[0]), VotersDiffer)
+
+    def _reason(self, peer: AgentId) -> str:
+        lengths = f"its list has {self._differing[peer]}, and this node's has {len(self._roster.members)}"
+        return f"node {peer.hex()[:8]} has other voters ({lengths}); give each voter the same list"
