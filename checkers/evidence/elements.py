@@ -45,9 +45,9 @@ class Elements:
         """Whether no remove can have removed this add.
 
         A remove only affects adds that its node has seen.  So every remove that did not fail must have been
-        acknowledged before the add began.
+        acknowledged before the add began, or come before it in its batch.
         """
-        return all(remove.over_by < add.invoke.t for remove in self.removes.get(element, ()))
+        return all(remove.comes_before(add) for remove in self.removes.get(element, ()))
 
 
 def _begun(index: int, *operations: Iterable[Operation]) -> bool:

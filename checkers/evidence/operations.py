@@ -86,3 +86,9 @@ class Operation(NamedTuple):
     def over_by(self) -> int:
         """The time (ns) by which the operation had surely taken effect: that of its ok answer, else FOREVER."""
         return self.complete.t if self.ok else FOREVER
+
+    def comes_before(self, other: Operation) -> bool:
+        """Whether it had surely taken effect before `other` did: it was over by then, or is earlier in one batch."""
+        if self.invoke.request is not None and self.invoke.request == other.invoke.request:
+            return self.ok and self.invoked_at < other.invoked_at
+        return self.over_by < other.invoke.t

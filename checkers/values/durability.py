@@ -8,8 +8,8 @@
     `lost-remove`   after such a remove, the final read of another core node has the element, and no read shows that the
                     remove ever arrived there.
 
-Core nodes are the correct nodes that must become equal after the heal.  Wiped disks excuse a lost write if all this is
-true:
+Core nodes are the correct nodes that must become equal after the heal.  In a batch, each operation counts as
+acknowledged before the next begins.  Wiped disks excuse a lost write if all this is true:
 
     - Each core node that acknowledged the add was wiped later, or restored from an earlier copy.
     - No core node shows the element at the end.
@@ -164,7 +164,7 @@ def _resurrected(evidence: Evidence, found: _Object, element: Element, removes: 
     for remove in removes:
         if not remove.ok or evidence.wipes.kept_until(remove.node) <= remove.complete.t:
             continue
-        if not all(add.node == remove.node and add.over_by < remove.invoke.t for add in adds):
+        if not all(add.node == remove.node and add.comes_before(remove) for add in adds):
             continue
         shown = _shown_after(evidence, found, element, remove)
         if shown is not None:

@@ -7,7 +7,7 @@
 A node has seen a value if it has shown it to a client or has acknowledged its write.  When the node then acknowledges a
 write that began later, it must not show the old value any more.  The definition is that of a register in which the last
 write wins, and in which a write comes after everything that its node has seen.  Core nodes are the correct nodes that
-must become equal after the heal.
+must become equal after the heal.  A write in a batch has seen those before it.
 
 Not judged are a value that was written again in the meantime, and a node that lost its disk.  If one value was written
 several times, a node knows its own writes, but perhaps not all others.  Then only `unwritten` is judged.
@@ -40,7 +40,7 @@ class _Writes(NamedTuple):
         """Add a write.  Call this in the order of the answers."""
         before = self.latest[-1] if self.latest else one
         self.answered.append(one.complete.t)
-        self.latest.append(max(before, one, key=lambda write: write.invoke.t))
+        self.latest.append(max(before, one, key=lambda write: (write.invoke.t, write.invoked_at)))
 
     def before(self, t: int) -> Operation | None:
         """Of the writes that were answered before `t`, the one that began last."""
@@ -85,12 +85,12 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
 def _judge_reads(evidence: Evidence, name: str, operations: list[Operation], writes: list[Operation]) -> list[Anomaly]:
     first: dict[Any, int] = {}  # value -> when its first write began
     last: dict[Any, int] = {}  # value -> when its last write was over
-    asked: dict[Any, list[int]] = {}  # value -> the node of each of its writes
+    asked: dict[Any, list[Operation]] = {}  # value -> its writes
     for one in writes:
         key = _key(one.invoke.value)
         first[key] = min(first.get(key, one.invoke.t), one.invoke.t)
         last[key] = max(last.get(key, 0), one.over_by)
-        asked.setdefault(key, []).append(one.node)
+        asked.setdefault(key, []).append(one)
     acknowledged: dict[int, _Writes] = {}
     seen: dict[tuple[int, Any], int] = {}  # (node, value) -> when the node was first known to have it
     anomalies = []
@@ -108,11 +108,14 @@ def _judge_reads(evidence: Evidence, name: str, operations: list[Operation], wri
             anomalies.append(Anomaly("unwritten", said, [one.number], data))
             continue
         wrote = asked.get(key, [])
-        if len(wrote) > 1 and {*wrote} != {one.node}:
+        if len(wrote) > 1 and any(write.node != one.node for write in wrote):
             continue
         newer = acknowledged[one.node].before(one.invoke.t) if one.node in acknowledged else None
         known_by = 0 if value is None else max(seen.setdefault((one.node, key), one.complete.t), last[key])
-        if newer is None or known_by >= newer.invoke.t:
+        if newer is None:
+            continue
+        is_earlier_in_batch = len(wrote) == 1 and wrote[0].node == one.node and wrote[0].comes_before(newer)
+        if known_by >= newer.invoke.t and not is_earlier_in_batch:
             continue
         wipes = evidence.wipes
         lost = wipes.within(one.node, newer.invoke.t, one.complete.t, had_by=newer.over_by)

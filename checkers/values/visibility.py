@@ -9,6 +9,8 @@ they depend on.  The authors reported what is in their commits, so the checker c
     `own-write-unseen`  a node acknowledged a write, and a read of this node that began afterwards does not include it
     `seen-and-left`     an operation does not name an earlier one that its node had seen and that it had to replace or
                         remove.  An earlier one that another operation may have replaced first does not count
+    `batch-out-of-order`   the commit of a request with several operations has another effect than they have one after
+                        the other
 
 `went-backwards` and `own-write-unseen` break "monotonic reads" and "read your writes" (Terry et al., "Session
 guarantees", PDIS 1994).  A read that began before another read of its node was answered may be older.  A node that lost
@@ -16,7 +18,7 @@ its disk starts again.
 
 Unknown: no read names heads, or most reads name commits that no author reported.  Complexity: O(1) a commit and node,
 O(size) a read of a set.  Cannot see: a read that names too few heads and shows their value; an update inside a
-map that leaves an earlier one.
+map that leaves one of an earlier commit.
 """
 
 from __future__ import annotations
@@ -37,6 +39,7 @@ from checkers.evidence.views import Graph, View
 from checkers.evidence.wipes import Wipe
 from checkers.types import TYPES
 from checkers.types.fold import Dot
+from checkers.values import batches
 from checkers.verdict import Anomaly, CheckResult, result
 
 NAME = "visibility"
@@ -52,7 +55,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         elif one.ok and one.invoke.object in judge.types:
             judge.on_operation(one)
     judge.judge_values([*judge.views])
-    judge.anomalies += left
+    judge.anomalies += [*left, *batches.out_of_order(evidence)]
     anomalies = sorted(judge.anomalies, key=lambda one: one.events[-1])
     notes = [f"{count} reads {why} were skipped" for why, count in judge.passed_over.items() if count]
     unknown = [] if judge.checked else ["no read named commits by which it could be checked"]
@@ -260,7 +263,7 @@ class _Judge:
 CHECKER = Checker(
     name=NAME,
     check=check,
-    anomalies=("wrong-value", "went-backwards", "own-write-unseen", "seen-and-left"),
+    anomalies=("wrong-value", "went-backwards", "own-write-unseen", "seen-and-left", batches.ANOMALY),
     usual=lambda run: not run.types.isdisjoint(TYPES),
     offers="visibility",
 )
