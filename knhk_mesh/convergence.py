@@ -11,8 +11,11 @@ Gossip moves the commits; these frames only find out how far it has come.  A pee
 when their commits are on its disk.  The nonce shows that a frontier is newer than the wait.  Heads need no nonce,
 because older ones only show less.
 
-A wait is for all peers that gossip may select: those that have not been silent for the peer timeout.  If the node knows
-of other members, at least one must have answered.  So a node that is cut off waits until it is back.
+A wait is for all peers that have not been silent for the peer timeout.  If the node knows of other members, at least
+one must have answered.  So a node that is cut off waits until it is back.
+
+To a node that was paused or cut off, all peers look silent, and the first to answer may be as stale as the node itself.
+So after such an absence, the silence of each peer counts only from the node's return.
 """
 
 from __future__ import annotations
@@ -45,7 +48,18 @@ class _CatchUp(NamedTuple):
 class Convergence:
     """The waits of one node, by the numbers of their requests.  Times are monotonic ns."""
 
-    def __init__(self, replica: Replica, registry: PeerRegistry, outbox: Outbox, discovery: Discovery | None) -> None:
+    def __init__(
+        self,
+        replica: Replica,
+        registry: PeerRegistry,
+        outbox: Outbox,
+        discovery: Discovery | None,
+        *,
+        peer_timeout_ns: int,
+    ) -> None:
+        self._peer_timeout_ns = peer_timeout_ns
+        self._away_after = -1  # if no frame comes until then, this node counts as absent
+        self._returned = 0
         self._replica = replica
         self._registry = registry
         self._outbox = outbox
@@ -58,12 +72,18 @@ class Convergence:
     def __len__(self) -> int:
         return len(self._catch_ups) + len(self._hand_overs)
 
+    def heard(self, now: int) -> None:
+        """Call this for each valid frame."""
+        if now > self._away_after:
+            self._returned = now
+        self._away_after = now + self._peer_timeout_ns // 3
+
     def catch_up(self, now: int, request: int) -> Changes:
         """Begin a wait for all that the peers have now."""
         self._catch_ups[request] = _CatchUp(self._questions, {})
         self._questions += 1
         # With other waits, the next round asks for all of them.  Otherwise many clients would multiply the frames.
-        asks = self._ask_for_frontiers() if len(self._catch_ups) == 1 else []
+        asks = self._ask_for_frontiers(now) if len(self._catch_ups) == 1 else []
         return [*asks, *self.settle(now)]
 
     def hand_over(self, now: int, request: int) -> Changes:
@@ -71,7 +91,7 @@ class Convergence:
         if self._replica.last_own is None:
             return [Reply(request, Converged())]
         self._hand_overs[request] = self._replica.last_own
-        asks = self._ask_for_heads() if len(self._hand_overs) == 1 else []
+        asks = self._ask_for_heads(now) if len(self._hand_overs) == 1 else []
         return [*asks, *self.settle(now)]
 
     def abandon(self, request: int) -> None:
@@ -81,11 +101,11 @@ class Convergence:
 
     def round(self, now: int) -> Changes:
         """Ask again, because frames may be lost and peers may have received more.  Call it in each gossip round."""
-        return [*self.settle(now), *self._ask_for_frontiers(), *self._ask_for_heads()]
+        return [*self.settle(now), *self._ask_for_frontiers(now), *self._ask_for_heads(now)]
 
     def settle(self, now: int) -> list[Reply]:
         """The answers to the waits that are over."""
-        peers = self._peers()
+        peers = self._peers(now)
         over = [request for request, wait in self._catch_ups.items() if self._has_caught_up(now, wait, peers)]
         over += [request for request, commit in self._hand_overs.items() if self._is_handed_over(commit, peers)]
         for request in over:
@@ -99,20 +119,24 @@ class Convergence:
             return self._registry.peer_count() > 0
         return self._discovery.has_seeds or bool(self._discovery.routes)
 
-    def _peers(self) -> list[AgentId]:
-        known = (peer.agent_id for peer in self._registry.get_all_peers())
-        return [peer for peer in known if self._registry.is_selectable(peer)]
+    def _trusts_silence(self, now: int) -> bool:
+        """Whether this node has heard peers for so long that a silent one is away, and not the node itself."""
+        return now <= self._away_after and now - self._returned >= self._peer_timeout_ns
+
+    def _peers(self, now: int) -> list[AgentId]:
+        counts = self._registry.is_selectable if self._trusts_silence(now) else self._registry.admits
+        return [peer.agent_id for peer in self._registry.get_all_peers() if counts(peer.agent_id)]
 
     # Catching up
 
-    def _ask_for_frontiers(self) -> list[Send]:
+    def _ask_for_frontiers(self, now: int) -> list[Send]:
         if not self._catch_ups:
             return []
         outbox = self._outbox
         # The session is random, so an answer to an earlier process of this node has another nonce.
         nonce = ((outbox.session + self._questions - 1) % _NONCES).to_bytes(PROBE_BYTES, "big")
         waits = self._catch_ups.values()
-        silent = [peer for peer in self._peers() if any(peer not in wait.frontiers for wait in waits)]
+        silent = [peer for peer in self._peers(now) if any(peer not in wait.frontiers for wait in waits)]
         return [outbox.send(peer, Ask(outbox.session, outbox.next(peer), nonce)) for peer in silent]
 
     def takes(self, peer: AgentId, frame: Frontier) -> bool:
@@ -128,19 +152,21 @@ class Convergence:
     def _has_caught_up(self, now: int, wait: _CatchUp, peers: list[AgentId]) -> bool:
         if not self.expects_peers:
             return True
-        if self._discovery is not None and not self._discovery.knows_members_of(now, peers):
-            return False
+        if self._discovery is not None:
+            waits_for_seeds = not self._trusts_silence(now) and not self._discovery.has_met_all()
+            if waits_for_seeds or not self._discovery.knows_members_of(peers):
+                return False
         accepted = self._replica.log.accepted
         reached = {peer for peer, frontier in wait.frontiers.items() if all(one in accepted for one in frontier)}
         return bool(reached) and reached.issuperset(peers)
 
     # Handing over
 
-    def _ask_for_heads(self) -> list[Send]:
+    def _ask_for_heads(self, now: int) -> list[Send]:
         if not self._hand_overs:
             return []
         outbox = self._outbox
-        lacking = self.lacking(self._peers())
+        lacking = self.lacking(self._peers(now))
         return [outbox.send(peer, Push(outbox.session, outbox.next(peer), NO_ROOT)) for peer in lacking]
 
     def shown(self, peer: AgentId, root: bytes, heads: bytes = b"") -> None:

@@ -190,7 +190,9 @@ class Node:
                 voters_tag=self._voter_lists.tag if self._voter_lists is not None else b"",
             )
             self.discovery.recover(journal.without_commits)
-        self.convergence = Convergence(self.replica, self.registry, outbox, self.discovery)
+        self.convergence = Convergence(
+            self.replica, self.registry, outbox, self.discovery, peer_timeout_ns=config.peer_timeout_ns
+        )
         self.outbox = outbox
         needs_probes = config.probe_sample or config.roster or config.strategy != "random"
         self._probing = bool(config.probe_interval_ns and needs_probes)
@@ -262,6 +264,7 @@ class Node:
             self.phases.validate(self.phases.now() - start)
         self.registry.touch_peer(peer, now.monotonic)
         self.member.heard_last = peer
+        self.convergence.heard(now.monotonic)
         if isinstance(message, Push):
             self.convergence.shown(peer, message.root)
             return self._release_and_settle(now, self.gossip.on_push(now, peer, message))

@@ -71,7 +71,6 @@ class Discovery:
         self._voters_tag = voters_tag
         self._admitted: set[AgentId] = set()  # the peers that have not left and are not retired
         self._same_table: set[AgentId] = set()  # the peers that have once had the same table as this node
-        self._started = 0
         self._config = config
         self._own = config.discovery
         self._signer = signer
@@ -123,7 +122,6 @@ class Discovery:
 
     def start(self, now: Instant) -> Changes:
         """Greet the seeds and the stored peers.  A configured address is used until the peer's record arrives."""
-        self._started = now.monotonic
         for seed in (*self._config.peers, *self._own.seeds):
             if seed.addr and seed.agent_id not in (self._me, UNKNOWN_AGENT):
                 self._route(seed.agent_id, seed.addr)
@@ -147,15 +145,12 @@ class Discovery:
         """A seed or a retired peer has shown no admission, so it gets no data.  A voter may have no address yet."""
         return send.peer in self._admitted or (send.peer in self.routes and is_hello(send.frame))
 
-    def knows_members_of(self, now: int, peers: Iterable[AgentId]) -> bool:
-        """Whether this node has learnt the members that its seeds and `peers` know.  `now` is monotonic ns.
+    def knows_members_of(self, peers: Iterable[AgentId]) -> bool:
+        """Whether this node has once learnt all the members that each of `peers` knew."""
+        return self._same_table.issuperset(peers)
 
-        Like a silent peer, a silent seed counts only for the peer timeout.
-        """
-        if not self._same_table.issuperset(peers):
-            return False
-        if now - self._started >= self._config.peer_timeout_ns:
-            return True
+    def has_met_all(self) -> bool:
+        """Whether each seed, and each other node that this one greets, has shown an admission."""
         seeds = (self._found_seeds.get(seed.addr, seed.agent_id) for seed in self._own.seeds)
         return all(agent in self.table.records for agent in seeds) and self._admitted.issuperset(self.routes)
 

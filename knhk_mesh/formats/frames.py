@@ -239,6 +239,11 @@ def is_hello(data: bytes) -> bool:
     return data.startswith(b"\x95\xa5hello")
 
 
+def is_pull(data: bytes) -> bool:
+    """Whether an encoded frame is a pull.  Reads only its first bytes."""
+    return data[1:6] == b"\xa4pull"
+
+
 def _fits(frame: Frame) -> bool:
     """Whether the fields that the codec does not check have the length that a correct peer would send."""
     match frame:

@@ -8,8 +8,8 @@ from knhk_mesh.identity import AgentId
 from knhk_mesh.node import Node
 from knhk_mesh.process.partition_log import LOGGER, node_name
 
-REFUSED_EVERY_S = 60
-"""Any program can dial a node and claim any id.  So refused nodes get at most one line in this time."""
+REFUSED_MAX, REFUSED_WITHIN_S = 8, 60
+"""Any program can dial a node and claim any id.  So only a few refused nodes get a line in this time, one each."""
 
 
 class AdmissionLog:
@@ -21,7 +21,7 @@ class AdmissionLog:
         discovery = node.config.discovery
         shares_secret = discovery is not None and discovery.authority is not None
         self._cause = "another secret" if shares_secret else "another authority or network"
-        self._refused_at: float | None = None
+        self._logged_at: dict[AgentId, float] = {}
 
     def refused_by(self, peer: AgentId, address: str) -> None:
         """The peer at `address` is up, and has closed several connections after it had seen this node's admission."""
@@ -30,8 +30,9 @@ class AdmissionLog:
 
     def has_refused(self, claimed: AgentId) -> None:
         now = time.monotonic()
-        if self._refused_at is None or now - self._refused_at >= REFUSED_EVERY_S:
-            self._refused_at = now
+        self._logged_at = {agent: at for agent, at in self._logged_at.items() if now - at < REFUSED_WITHIN_S}
+        if claimed not in self._logged_at and len(self._logged_at) < REFUSED_MAX:
+            self._logged_at[claimed] = now
             LOGGER.warning("%s: has refused %s, which has %s", self._name, node_name(claimed), self._cause)
 
     def warn_of_former_authors(self) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Iterable
+from os import PathLike
 from pathlib import Path
 from typing import Literal
 
@@ -30,7 +31,7 @@ NETWORK = "knhk"
 def settings_of(
     *,
     listen: str,
-    data: Path,
+    data: str | PathLike[str],
     seeds: Iterable[str],
     secret: str | None,
     advertise: str | None,
@@ -63,8 +64,11 @@ def settings_of(
     if strategy == "region" and not region:
         raise ConfigError('region: is needed by the strategy "region"')
     telemetry_table = _telemetry(telemetry)
+    if not isinstance(data, (str, PathLike)):
+        raise ConfigError(f"data: is the path of a directory, not {data!r}")
 
-    seed = kept_seed(data)
+    folder = Path(data).absolute()
+    seed = kept_seed(folder)
     own_id = Signer(seed).agent_id
     roster = _roster(authority, voter_ids, own_id) if voter_ids else None
     discovery = DiscoveryConfig(
@@ -91,7 +95,7 @@ def settings_of(
         config=config,
         seed=seed,
         token="",
-        data=data,
+        data=folder,
         transport=transport,
         listen=listen,
         control="",
@@ -121,6 +125,8 @@ def _telemetry(given: object) -> TelemetryTable | None:
 def _check_address(place: str, address: object) -> None:
     if not isinstance(address, str):
         raise ConfigError(f'{place}: is a string such as "127.0.0.1:7001", not {address!r}')
+    if "," in address:
+        raise ConfigError(f"{place}: is one address, not {address!r}")
     check_address(place, address, port_min=1)
 
 

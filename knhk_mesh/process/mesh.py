@@ -97,7 +97,7 @@ class Mesh:
     ) -> None:
         settings = settings_of(
             listen=listen,
-            data=Path(data).absolute(),
+            data=data,
             seeds=seeds,
             secret=secret,
             advertise=advertise,

@@ -16,6 +16,7 @@ from typing import Any, Protocol
 
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Reply, Send, SetTimer
 from knhk_mesh.errors import NotRunning
+from knhk_mesh.formats.frames import is_pull
 from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
 from knhk_mesh.node import HAS_LEFT, Node
 from knhk_mesh.process.admission_log import AdmissionLog
@@ -51,6 +52,11 @@ Wrap = Callable[[Node, Signer, Random], Calls]
 
 DRAIN_S = 5.0
 """A stop gives open requests and the hand-over of the last writes this much time together."""
+BACKLOG_BYTES_MAX = 128 * 1024
+"""While a link has more than this on its way, the peer's pulls get no answer.  The peer pulls again in the next round.
+
+Otherwise probes would wait for seconds behind the commits for a peer that catches up, and look like a partition.
+"""
 CHANGES = ("committed", "accepted", "state")
 """The events after which an object or the partition detector may show something new."""
 
@@ -261,6 +267,10 @@ class NodeServer:
 
     def _receive(self, peer: AgentId, frame: bytes) -> None:
         self._tally.received(len(frame))
+        assert self._transport is not None
+        if is_pull(frame) and self._transport.backlog(peer) > BACKLOG_BYTES_MAX:
+            self._transport.counters["pulls-put-off"] += 1
+            return
         self._call(self._calls.receive, peer, frame)
 
     def _from_journal(self, token: int) -> None:

@@ -21,6 +21,7 @@ The counters of a transport:
     stranger, bad-proof             a dialler that is no member, or that does not have the key of its agent id
      proof-timeout, crowded         a dialler that authenticates too late, or exceeds the limit of new connections
     garbage, unknown-connection     datagrams that are no QUIC, or belong to no connection
+    pulls-put-off                   pulls that got no answer, because the link still carried earlier answers
     unsent, broken                  datagrams that the kernel refused, connections on which aioquic raised an exception
 """
 
@@ -138,6 +139,10 @@ class Transport(Protocol):
 
     def send_message(self, peer: AgentId, frame: bytes) -> bool:
         """Queue `frame` for `peer`.  Returns False if it was dropped; `counters` then has the reason."""
+        ...
+
+    def backlog(self, peer: AgentId) -> int:
+        """The bytes for `peer` that it has not acknowledged yet.  A new frame waits behind them."""
         ...
 
     def links(self) -> list[LinkReport]:

@@ -181,6 +181,11 @@ class BaseTransport(ABC):
         for dialler in diallers:
             dialler.flush()
 
+    def backlog(self, peer: AgentId) -> int:
+        """The bytes for `peer` that it has not acknowledged yet.  A new frame waits behind them."""
+        dialler = self._diallers.get(peer)
+        return 0 if dialler is None else dialler.backlog
+
     def links(self) -> list[LinkReport]:
         """The state of the connection to each peer."""
         now = time.monotonic_ns()

@@ -123,6 +123,11 @@ class DiallerChannel:
         return not self._queue and self._acknowledged == self._given
 
     @property
+    def backlog(self) -> int:
+        """The bytes that wait for the window, or for the peer's acknowledgement."""
+        return self.queued_bytes + self._given - self._acknowledged
+
+    @property
     def queued(self) -> int:
         """The number of frames that wait for the window."""
         return len(self._queue)

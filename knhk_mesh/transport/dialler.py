@@ -191,6 +191,10 @@ class Dialler:
         """Whether all queued frames are sent and acknowledged."""
         return self._current is None or self._current.channel.idle
 
+    @property
+    def backlog(self) -> int:
+        return 0 if self._current is None else self._current.channel.backlog
+
     def send(self, frame: bytes) -> bool:
         """Queue a frame.  Returns False if it was dropped.  Call `flush` soon after."""
         reason = "unconnected" if self._current is None else self._current.channel.queue(frame)

@@ -97,8 +97,20 @@ def test_a_wait_goes_on_without_a_silent_peer_but_not_without_all():
         mesh.submit(0, wait, WAIT)
         rounds(mesh, 2 * TIMEOUT_ROUNDS_MIN, lose=lambda source, target: True)
         assert not is_over(mesh)
-        rounds(mesh, TIMEOUT_ROUNDS_MIN)
+        rounds(mesh, 2 * TIMEOUT_ROUNDS_MIN)
         assert is_over(mesh)
+
+
+def test_after_an_absence_the_first_peer_that_answers_is_not_enough():
+    mesh = Shell(3)
+    rounds(mesh, 2 * TIMEOUT_ROUNDS_MIN)
+    mesh.add(2, "x")
+    rounds(mesh, 2 * TIMEOUT_ROUNDS_MIN, lose=lambda source, target: True)
+    mesh.submit(0, CatchUpWithPeers(), WAIT)
+    rounds(mesh, TIMEOUT_ROUNDS_MIN - 1, lose=lambda source, target: 2 in (source, target))
+    assert not is_over(mesh)
+    rounds(mesh, TIMEOUT_ROUNDS_MIN)
+    assert is_over(mesh) and mesh.read(0) == ["x"]
 
 
 def test_a_node_that_knows_no_peer_does_not_wait():

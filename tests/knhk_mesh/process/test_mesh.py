@@ -420,6 +420,8 @@ def test_an_invalid_request_says_why_and_writes_nothing(lone, call, message):
         ({"secret": ""}, "secret: is a random string"),
         ({"seeds": "127.0.0.1:7002"}, "seeds: is a list"),
         ({"seeds": [("127.0.0.1", 7002)]}, r"seeds\[0\]: is a string"),
+        ({"seeds": ["127.0.0.1:7002,127.0.0.1:7003"]}, r"seeds\[0\]: is one address"),
+        ({"data": None}, "data: is the path"),
         ({"transport": "udp"}, "transport: "),
         ({"voters": ["node1"]}, r"voters\[0\]: "),
         ({"voters": ["ab" * 32] * 2}, "named twice"),

@@ -10,6 +10,8 @@ import knhk_mesh
 from knhk_mesh import Mesh
 from knhk_mesh.ledger.replica import Replica
 from knhk_mesh.process import hand_over
+from knhk_mesh.process.server import BACKLOG_BYTES_MAX
+from knhk_mesh.transport.dialler import Dialler
 from tests.embedded import addresses, each_transport, lines, nodes, real_nodes, run, running, until
 from tests.waiting import PATIENCE_S
 
@@ -124,3 +126,18 @@ def test_a_node_restored_from_an_older_copy_catches_up_with_its_own_writes(tmp_p
                 return await restored.read("s", "gset")
 
     assert run(program()) == [1, 2]
+
+
+@real_nodes
+def test_a_pull_gets_no_answer_while_the_link_is_full(tmp_path, monkeypatch):
+    async def program():
+        async with running(nodes(tmp_path, 2, transport="tcp")) as (first, second):
+            with monkeypatch.context() as patch:
+                patch.setattr(Dialler, "backlog", BACKLOG_BYTES_MAX + 1)
+                await first.write("s", "gset", "add", 1)
+                await until(lambda: first._server.transport_counters().get("pulls-put-off", 0) >= 2)
+                assert await second.read("s", "gset") == []
+            await first.wait_until_replicated()
+            return await second.read("s", "gset")
+
+    assert run(program()) == [1]
