@@ -88,19 +88,31 @@ OTHER_NAMES = {
     "pl-2.99": "repeatable-read",
     "pl-ss": DEFAULT,
     "conflict-serializable": "serializable",
+    "view-serializable": "serializable",
+    "1sr": "serializable",
+    "session-serializable": "strong-session-serializable",
+    "sequential": "strong-session-serializable",
+    "linearizable": DEFAULT,
     "causal-cerone": "causal",
 }
-"""Elle's other names for our models, in lower case."""
+"""Elle's other names for our models, in lower case.
+
+The kinds of serializability differ only in what a database does inside.  Each anomaly that we report shows that no
+serial order explains what the clients saw, so it breaks them all.  `sequential` and `linearizable` take the whole store
+for one object, and a transaction for one operation.
+"""
 _BETWEEN = {
     ("read-committed", "repeatable-read"): ("cursor-stability", "pl-cs"),
     ("read-committed", "read-atomic"): ("monotonic-atomic-view",),
     ("read-committed", "snapshot-isolation"): (
         *("monotonic-view", "pl-2l", "monotonic-snapshot-read", "pl-msr", "consistent-view", "pl-2+"),
-        *("forward-consistent-view", "pl-fcv", "parallel-snapshot-isolation", "prefix", "rola"),
+        *("forward-consistent-view", "pl-fcv", "parallel-snapshot-isolation", "prefix", "rola", "update-atomic"),
     ),
-    ("read-committed", "serializable"): ("update-serializable", "pl-3u", "view-serializable"),
+    ("read-committed", "serializable"): ("update-serializable", "pl-3u"),
 }
 """Elle's models that we do not decide, by a weaker and a stronger one that we do."""
+_OF_SESSIONS = ("pram", "read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads")
+"""Elle's models that `causal` implies, and that imply none of ours."""
 
 
 def models_named(consistency_models: str | Iterable[str]) -> list[str]:
@@ -120,6 +132,9 @@ def _our_name(given: str) -> str:
         if name in names:
             advice = f"it is broken if {weaker} is, and holds if {stronger} does"
             raise ValueError(f'the consistency model "{given}" is not decided here; {advice}')
+    if name in _OF_SESSIONS:
+        advice = "it holds if causal does, and a violation of causal names the guarantee of a session that it breaks"
+        raise ValueError(f'the consistency model "{given}" is not decided alone here; {advice}')
     raise ValueError(f'no consistency model "{given}"; one of {", ".join(MODELS)}')
 
 

@@ -10,6 +10,7 @@ import pytest
 import knhk
 from checkers.jepsen import edn
 from checkers.jepsen.fields import time_of
+from checkers.transactions.models import models_named
 from harness.dev.bench.linearizable import with_timeouts
 from harness.dev.bench.transaction_histories import simulate
 from harness.report.intervals import history_page
@@ -160,6 +161,10 @@ def test_times_that_cannot_be_ordered_are_refused(model, time, problem):
     ("given", "ours"),
     [
         ("causal-cerone", "causal"),
+        ("sequential", "strong-session-serializable"),
+        ("session-serializable", "strong-session-serializable"),
+        ("linearizable", "strict-serializable"),
+        ("1SR", "serializable"),
         (":PL-2.99", "repeatable-read"),
         ("strong-session-PL-2", "strong-session-read-committed"),
     ],
@@ -173,6 +178,38 @@ def test_elles_names_of_models(given, ours):
 def test_a_model_of_elle_that_we_lack_is_refused_with_its_neighbours():
     with pytest.raises(knhk.BadInput, match="broken if read-committed is, and holds if repeatable-read does"):
         knhk.check(STALE, "rw-register", consistency_models="cursor-stability")
+
+
+OF_ELLE = """
+    1SR PL-1 PL-2 PL-2+ PL-2.99 PL-2L PL-3 PL-3U PL-CS PL-FCV PL-MSR PL-SI PL-SS PRAM causal causal-cerone
+    conflict-serializable consistent-view cursor-stability forward-consistent-view linearizable monotonic-atomic-view
+    monotonic-reads monotonic-snapshot-read monotonic-view monotonic-writes parallel-snapshot-isolation prefix
+    read-atomic read-committed read-uncommitted read-your-writes repeatable-read sequential serializable
+    session-serializable snapshot-isolation strict-serializable strong-PL-1 strong-PL-2 strong-read-committed
+    strong-read-uncommitted strong-serializable strong-session-PL-1 strong-session-PL-2 strong-session-read-committed
+    strong-session-read-uncommitted strong-session-serializable strong-session-snapshot-isolation
+    strong-snapshot-isolation update-atomic update-serializable view-serializable writes-follow-reads
+"""
+
+
+def test_each_model_of_elle_is_judged_or_is_refused_with_one_that_implies_it():
+    refusals = []
+    for name in OF_ELLE.split():
+        try:
+            models_named(name)
+        except ValueError as error:
+            refusals.append(str(error))
+    assert len(refusals) == 21
+    assert all("holds if" in refusal for refusal in refusals)
+
+
+def test_sequential_allows_a_stale_read_but_needs_one_order_for_all():
+    assert knhk.check(STALE, "rw-register", consistency_models="sequential").validity == "valid"
+    assert knhk.check(STALE, "rw-register", consistency_models="linearizable").validity == "invalid"
+    each_misses_the_other = call(0, "write", ["x", 1]) + call(0, "read", ["y", None])
+    each_misses_the_other += call(1, "write", ["y", 1]) + call(1, "read", ["x", None])
+    assert knhk.check(each_misses_the_other, "rw-register", consistency_models="causal").validity == "valid"
+    assert knhk.check(each_misses_the_other, "rw-register", consistency_models="sequential").validity == "invalid"
 
 
 def test_a_set_is_not_shown_as_a_list():
