@@ -28,7 +28,8 @@ class Call(msgspec.Struct, gc=False):
     """An operation that has happened, or may have.  It precedes the calls that start after its end.
 
     With an unknown outcome, `end` is infinite and `result` is ANY.  `line` is the call's last line in its history.
-    `final` marks a read after the system had time to converge.
+    `final` marks a read after the system had time to converge.  If the times come from a clock, `turn` numbers the
+    calls of each process from 1, and orders those that meet at one time (`checkers.ties`).
     """
 
     action: str
@@ -40,6 +41,7 @@ class Call(msgspec.Struct, gc=False):
     process: Any = None
     line: int = 0
     final: bool = False
+    turn: int = 0
 
     @property
     def ok(self) -> bool:

@@ -17,6 +17,7 @@ from typing import Any
 from checkers.jepsen.keys import is_pair
 from checkers.linear.model import Call
 from checkers.linear.models import MODELS
+from checkers.ties import is_tie
 
 FINAL_ACTIONS = {"broadcast": "read", "g-set": "read", "total-queue": "dequeue"}
 """The models that judge unmarked final calls, and the action of these calls."""
@@ -32,9 +33,12 @@ def mark_finals(calls: list[Call], model: str, *, healed: float, is_log: bool) -
 
 
 def _last_update(calls: list[Call], reading: str) -> float:
+    return max((_last_sign_of(call) for call in calls if call.action != reading), default=-1)
+
+
+def _last_sign_of(call: Call) -> float:
     """An update of unknown outcome has no end, so its start counts."""
-    ends = (call.end if 0 <= call.end < inf else call.start for call in calls if call.action != reading)
-    return max(ends, default=-1)
+    return call.end if 0 <= call.end < inf else call.start
 
 
 def _mark_last_reads(calls: list[Call]) -> None:
@@ -49,6 +53,13 @@ def _mark_at_rest(calls: list[Call], action: str, healed: float) -> None:
     retired = {call.process for call in calls if call.end == inf and call.start <= at_rest}
     retired -= {call.process for call in calls if call.start > at_rest}
     in_pairs = any(call.action == action and is_pair(call.value) for call in calls)
+    last_updates = [call for call in calls if call.action != action and _last_sign_of(call) == at_rest]
+
+    def follows_the_rest(call: Call) -> bool:
+        if call.start == at_rest > healed:  # by a coarse clock, it may follow its own process's update
+            return all(is_tie(update, call) for update in last_updates)
+        return call.start > at_rest
+
     last_calls: dict[Any, dict[Any, Call]] = defaultdict(dict)
     for call in calls:
         # A process that only enqueues holds no message.  A process that only adds stands for a node, which must read.
@@ -56,6 +67,6 @@ def _mark_at_rest(calls: list[Call], action: str, healed: float) -> None:
             key = call.value[0] if in_pairs and is_pair(call.value) else call.key
             last_calls[key][call.process] = call
     for by_process in last_calls.values():
-        if all(call.start > at_rest and 0 <= call.end < inf for call in by_process.values()):
+        if all(follows_the_rest(call) and 0 <= call.end < inf for call in by_process.values()):
             for call in by_process.values():
                 call.final = True

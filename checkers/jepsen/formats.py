@@ -63,12 +63,12 @@ class Reading:
 
     notes: list[str] = field(default_factory=list)
     is_log: bool = False
-    times: list[Any] = field(default_factory=list)
-    """The `time` of each event, if they contradict the order of the events."""
     time_goes_back: bool = False
-    """The same fact about transactions, whose times are not kept."""
-    without_value: set[float] = field(default_factory=set)
-    """The places of the events that have no such field."""
+    """Whether `time` contradicts the order of the lines."""
+    without_value: set[int] = field(default_factory=set)
+    """The lines of the events that have no such field."""
+    invoked_without_value: set[int] = field(default_factory=set)
+    """The same for the invocations, by any line of their calls."""
     has_no_keys: bool = False
     """Whether no call has got a key so far."""
     may_have_keys: bool = False

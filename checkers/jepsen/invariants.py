@@ -10,9 +10,9 @@ from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
-from functools import cache
+from functools import cache, partial
 from itertools import accumulate
-from math import gcd, inf, lcm
+from math import floor, gcd, inf, lcm, nextafter
 from numbers import Number
 from operator import attrgetter
 from typing import Any
@@ -27,6 +27,7 @@ from checkers.linear.model import Call, UnknownAction
 from checkers.linear.values import amount, show_amount
 from checkers.places import all_named, named
 from checkers.queue.messages import total_queue
+from checkers.ties import has_ties, views
 from checkers.verdict import (
     STOPPED_EARLY,
     Anomaly,
@@ -56,7 +57,7 @@ def each_key(name: str, calls: list[Call], options: Mapping[str, Any]) -> CheckR
     for key, on_key in parts.items():
         head = "" if key is None else f"key {show(key)}: "
         try:
-            for found in INVARIANTS[name](on_key, **options):
+            for found in _findings(partial(INVARIANTS[name], **options), on_key):
                 if isinstance(found, str):
                     notes.append(about_key(key, found))
                 else:
@@ -69,6 +70,29 @@ def each_key(name: str, calls: list[Call], options: Mapping[str, Any]) -> CheckR
             notes.append(STOPPED_EARLY)
             break
     return result(name, anomalies, unknown=unknown, notes=notes, figures={"operations": len(calls), "keys": len(keys)})
+
+
+def _findings(invariant: Callable[[list[Call]], Findings], calls: list[Call]) -> Findings:
+    """With ties, each view is judged.  An anomaly counts in any view, and so does the evidence for a valid verdict."""
+    if not has_ties(calls):
+        yield from invariant(calls)
+        return
+    outcomes: list[tuple[list[Anomaly | str], Unknown | None]] = []
+    for view in views(calls):
+        found: list[Anomaly | str] = []
+        try:
+            for finding in invariant(view):
+                found.append(finding)
+            outcomes.append((found, None))
+        except Unknown as error:
+            outcomes.append((found, error))
+        if any(isinstance(finding, Anomaly) for finding in found):
+            outcomes = outcomes[-1:]
+            break
+    found, unknown = min(outcomes, key=lambda outcome: outcome[1] is not None)
+    yield from found
+    if unknown is not None:
+        raise unknown
 
 
 def _split(calls: Sequence[Call], writes: tuple[str, ...], shape: Any, words: str) -> tuple[list[Call], list[Call]]:
@@ -92,15 +116,15 @@ def final_set(calls: Sequence[Call]) -> Findings:
     """The read that ends last has each element that was acknowledged before it, and none that was not added."""
     adds, reads = _split(calls, ("add", "broadcast"), tuple | frozenset, "a set")
     _require(reads)
-    last = max(reads, key=attrgetter("end"))
+    last_to_end = _last(reads, attrgetter("end"))
+    last, final = last_to_end[-1], _elements(last_to_end)
     if last.result is None:
         raise Unknown(f"the last read ({named(last.line)}) gave nil, and not a set")
     # A read that begins later and ends sooner can still show that a late add is lost.
-    shown = {*last.result, *(reads[-1].result or ())}
+    shown = final | _in_last_read(reads)
     late = [add for add in adds if last.start < add.end < reads[-1].start and add.value not in shown]
     yield from (_lost(add.value, add, reads[-1]) for add in late)
-    yield from _set(adds, [last])
-    final = set(last.result)
+    yield from _set(adds, last_to_end, final)
     if any(add.ok and add.end >= last.start and add.value not in final for add in adds):
         raise Unknown("some acknowledged adds have no read after them")
 
@@ -111,7 +135,7 @@ def full_set(calls: Sequence[Call]) -> Findings:
     _require(reads)
     yield from _repeats(adds, reads)
     yield from _stale_final_read(reads, "as in Jepsen, it counts as stale")
-    yield from _set(adds, reads)
+    yield from _set(adds, reads, _in_last_read(reads))
 
 
 def replicated_set(calls: Sequence[Call]) -> Findings:
@@ -120,13 +144,28 @@ def replicated_set(calls: Sequence[Call]) -> Findings:
     _require(reads)
     yield from _repeats(adds, reads)
     finals = list({read.process: read for read in reads if read.final}.values())
-    incomplete = list(_incomplete(adds, finals, set(reads[-1].result or ())))
+    incomplete = list(_incomplete(adds, finals, _in_last_read(reads)))
     yield from incomplete
     if not finals:
         yield "not each process has a final read, so only the last read must be complete"
     elif not incomplete:
         yield from _stale_final_read([*finals, reads[-1]], "they were not acknowledged before it")
-    yield from _set(adds, reads)
+    yield from _set(adds, reads, _in_last_read(reads))
+
+
+def _last(reads: list[Call], time_of: Callable[[Call], float]) -> list[Call]:
+    """Return the reads that may be the last.  There are several if their processes have them at one time."""
+    latest = floor(max(map(time_of, reads)))
+    by_process = {read.process: read for read in reads if time_of(read) >= latest}
+    return sorted(by_process.values(), key=attrgetter("start"))
+
+
+def _elements(reads: list[Call]) -> set[Any]:
+    return {element for read in reads for element in read.result or ()}
+
+
+def _in_last_read(reads: list[Call]) -> set[Any]:
+    return _elements(_last(reads, attrgetter("start")))
 
 
 def _incomplete(adds: list[Call], finals: list[Call], in_last_read: set[Any]) -> Iterator[Anomaly]:
@@ -160,7 +199,7 @@ def _stale_final_read(reads: list[Call], excuse: str) -> Findings:
         yield f"the final read in {named(stale.line)} lacks elements of the last read; {excuse}"
 
 
-def _set(adds: list[Call], reads: list[Call]) -> Findings:
+def _set(adds: list[Call], reads: list[Call], final: set[Any]) -> Findings:
     last, added = reads[-1], {add.value: add.start for add in reversed(adds)}
     known = {add.value: add for add in adds if add.end < last.start}
     seen: set[Any] = set()
@@ -173,7 +212,6 @@ def _set(adds: list[Call], reads: list[Call]) -> Findings:
             elif read.end < last.start:
                 known.setdefault(element, read)
         seen |= elements
-    final = set(last.result or ())
     yield from (_lost(element, call, last) for element, call in known.items() if element not in final)
     if not known and not final:
         raise Unknown("no element was acknowledged before the last read")
@@ -205,7 +243,7 @@ def _in_bounds(adds: list[Call], reads: list[Call]) -> Findings:
     surely_up, surely_down = (_sum_before((add.end, add.value) for add in part) for part in (ups, downs))
     maybe_up, maybe_down = (_sum_before((add.start, add.value) for add in part) for part in (ups, downs))
     for read in reads:
-        after = read.end + 0.5  # times are whole numbers, and an add that begins as the read ends overlaps it
+        after = nextafter(read.end, inf)  # an add that begins as the read ends overlaps it
         least, most = surely_up(read.start) + maybe_down(after), maybe_up(after) + surely_down(read.start)
         if (found := amount(read.result or 0)) is None or not least <= found <= most:
             possible = f"{show_amount(least)} to {show_amount(most)}" if least < most else f"only {show_amount(least)}"

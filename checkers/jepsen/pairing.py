@@ -1,22 +1,25 @@
-"""Pairs the events of a Jepsen history.  Their order is their time, because `time` may be missing or go back."""
+"""Pairs the events of a Jepsen history.  Their order is their time, because `time` may be missing or go back.
+
+With `by_time`, a call has the ranks of its times instead, and its turn in its process (`checkers.ties`).
+"""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from itertools import islice
 from math import inf
 from operator import attrgetter, gt
 from typing import Any, NamedTuple
 
-from msgspec.structs import replace
-
 from checkers.history import HistoryError
 from checkers.jepsen.attempts import MODELS_OF_ATTEMPTS, Attempt
-from checkers.jepsen.fields import NO_MARKS, Marks, require_time
+from checkers.jepsen.fields import NO_MARKS, Marks
 from checkers.jepsen.finals import mark_finals
 from checkers.jepsen.formats import MISSING, Reading, Row
 from checkers.jepsen.keys import has_keys, may_have_keys, split_failed, split_keys
 from checkers.jepsen.set_up import without_set_up
+from checkers.jepsen.time_order import by_process, needs_time, time_of_row
 from checkers.linear.explain import show
 from checkers.linear.model import ANY, Call
 from checkers.places import named
@@ -43,17 +46,18 @@ def pair(
 ) -> Paired:
     """With `independent`, each value is [key value], as from jepsen.independent.  Raises HistoryError."""
     reading = reading or Reading()
-    calls, nemesis = _calls(events, reading, as_attempts=model in MODELS_OF_ATTEMPTS)
+    as_attempts = model in MODELS_OF_ATTEMPTS
+    if by_time:
+        calls, nemesis = _calls_by_time(list(events), reading, as_attempts=as_attempts)
+    else:
+        calls, nemesis = _calls(events, reading, as_attempts=as_attempts)
     if model:  # a user's own model may have any action
         calls = without_set_up(calls, reading.notes)
     faults = _faults(nemesis)
     mark_finals(calls, model, healed=_healed(nemesis, faults), is_log=reading.is_log)
-    is_text = by_time and str in map(type, reading.times)  # such times are kept, to be refused with their line
-    if not is_text and not _goes_back(reading.times):
-        reading.times = []
     keyed = independent or has_keys(calls)
     failed = [call for call in calls if call.end < 0]
-    if model not in MODELS_OF_ATTEMPTS:
+    if not as_attempts:
         calls = [call for call in calls if call.end >= 0]
     for call in failed:
         call.end = inf
@@ -75,20 +79,26 @@ def _calls(events: Iterable[Row], reading: Reading, *, as_attempts: bool) -> tup
     flying: dict[Any, Call] = {}
     nemesis: list[tuple[int, str]] = []
     remarks: list[int] = []
-    keep_time, make = reading.times.append, Attempt if as_attempts else Call
+    bare_invocations = reading.invoked_without_value
+    times: list[Any] = []
+    keep_time, make = times.append, Attempt if as_attempts else Call
     for place, (line, process, kind, action, value, key, time, marks) in enumerate(events):
         keep_time(time)
         if type(process) is not int:
             if process in ("nemesis", ":nemesis"):
                 nemesis.append((place, str(action)))
-                reading.times[-1] = None
+                times[-1] = None
                 continue
             if not isinstance(process, str | None):
                 raise HistoryError(f"{named(line)}: process is {show(process)}, and not an integer or a name")
+        call = flying.pop(process, None)
         if value is MISSING:
             value = None
-            reading.without_value.add(place)
-        call = flying.pop(process, None)
+            reading.without_value.add(line)
+            if kind == "invoke":
+                bare_invocations.add(line)
+        if bare_invocations and call is not None and call.line in bare_invocations:
+            bare_invocations.add(line)
         if kind == "invoke":
             if type(action) is not str:
                 raise _wrong(line, "f", action, f"f is {show(action)}, and not the name of an action")
@@ -119,6 +129,7 @@ def _calls(events: Iterable[Row], reading: Reading, *, as_attempts: bool) -> tup
             call.final = True
         if as_attempts and isinstance(call, Attempt):
             _add_details(call, line, kind, value, None if reading.is_log else marks or NO_MARKS)
+    reading.time_goes_back = _goes_back(times)
     if remarks:
         reading.notes.append(f"{named(remarks[0])}: an info without an invocation is ignored ({len(remarks)} in all)")
     return calls, nemesis
@@ -152,20 +163,27 @@ def _goes_back(times: list[Any]) -> bool:
         return False
 
 
-def in_order_of_time(calls: list[Call], times: list[Any]) -> list[Call]:
-    """Return the calls with the ranks of their times.  Calls that meet at one time overlap.  Raises HistoryError."""
-    first_time = times[int(calls[0].start)] if calls else None
-    exact: dict[float, Any] = {}
+def _calls_by_time(rows: list[Row], reading: Reading, *, as_attempts: bool) -> tuple[list[Call], list[tuple[int, str]]]:
+    """As `_calls`, but the order of the lines of different processes has no effect."""
+    timed = list(filter(needs_time, rows))
+    untimed = next((row for row in timed if time_of_row(row) is None), None)
+    times = list(map(time_of_row, timed))
+    if untimed is not None and str not in map(type, times) and not _goes_back(times):
+        reading.notes.append(f"{named(untimed[0])}: the event has no `time`, so the order of the lines counts")
+        return _calls(rows, reading, as_attempts=as_attempts)
+    rows = by_process(rows)
+    calls, nemesis = _calls(rows, reading, as_attempts=as_attempts)
+    ranks = {time: rank for rank, time in enumerate(sorted(set(map(time_of_row, rows))))}
+    rank_at = [ranks[time_of_row(row)] for row in rows]
+    turns: Counter[Any] = Counter()
     for call in calls:
-        for place in (call.start, call.end) if call.ok else (call.start,):
-            exact[place] = require_time(times[int(place)], call.line, first_time)
-        if call.ok and exact[call.end] < exact[call.start]:
-            raise HistoryError(f"{named(call.line)}: by `time`, the operation ends before it begins")
-    ranks = {time: rank for rank, time in enumerate(sorted(set(exact.values())))}
-    rank: dict[float, float] = {place: ranks[time] for place, time in exact.items()} | {inf: inf}
-    return sorted(
-        (replace(call, start=rank[call.start], end=rank[call.end]) for call in calls), key=attrgetter("start")
-    )
+        turns[call.process] += 1
+        call.turn = turns[call.process]
+        call.start = rank_at[int(call.start)]
+        if 0 <= call.end < inf:
+            call.end = rank_at[int(call.end)]
+    calls.sort(key=attrgetter("start"))
+    return calls, [(rank_at[place], action) for place, action in nemesis]
 
 
 def _faults(events: list[tuple[int, str]]) -> list[FaultSpan]:

@@ -20,7 +20,6 @@ from checkers.jepsen import edn
 from checkers.jepsen.failed_writes import with_failed_writes
 from checkers.jepsen.formats import Reading
 from checkers.jepsen.keys import fits_only_keys, is_pair, split_failed, split_keys
-from checkers.jepsen.pairing import in_order_of_time
 from checkers.linear.explain import show
 from checkers.linear.model import Call, FrozenDict, until
 from checkers.linear.values import plain
@@ -50,6 +49,8 @@ class Question:
     options: Mapping[str, Any]
     reading: Reading
     by_time: bool = False
+    read_by_time: Callable[[], Question] | None = None
+    """Reads the history again, in the order of `time`, if it can be read again."""
     split: bool = False
     """Whether the calls are still to be split into keys."""
     completions: bool = True
@@ -71,8 +72,6 @@ class Question:
 
     def prepared(self, notes: list[str]) -> list[Call]:
         calls = split_keys(self.calls) if self.split else self.calls
-        if self.by_time and self.reading.times:
-            calls = in_order_of_time(calls, self.reading.times)
         if not self.model:
             return [replace(call, value=plain(call.value), result=plain(call.result)) for call in calls]
         return _completed(calls, notes) if self.completions and self.model not in AS_WRITTEN else calls
@@ -115,7 +114,8 @@ def require_values(calls: list[Call], model: str, reading: Reading) -> None:
     for call in calls:
         if call.action in ANSWERS and model and not call.ok:
             continue
-        if (not call.ok or call.end in bare) and (call.start in bare or (call.action in ANSWERS and model)):
+        is_invoked_bare = call.line in reading.invoked_without_value
+        if (not call.ok or call.line in bare) and (is_invoked_bare or (call.action in ANSWERS and model)):
             lacking.setdefault(call.action, []).append(call)
         else:
             given.add(call.action)
@@ -145,7 +145,7 @@ def naming_failed_writes(found: CheckResult, question: Question, failed: list[Ca
     """Let each anomaly name the failed write whose value it has read.  A counter's reads show sums, and no values."""
     if not found.anomalies or not failed or question.model in ("", *AS_WRITTEN) or question.model.endswith("counter"):
         return found
-    calls = question.but(by_time=False).prepared([])  # the failed calls have the places of their lines
+    calls = question.prepared([])
     failed = split_failed(failed) if question.split else failed
     return replace(found, anomalies=with_failed_writes(found.anomalies, calls, failed))
 
@@ -159,6 +159,16 @@ def _tried(question: Question, judge: Judge) -> CheckResult | None:
         return None
 
 
+def _tried_by_time(question: Question, judge: Judge) -> CheckResult | None:
+    if question.read_by_time is None:
+        return None
+    try:
+        timed = question.read_by_time()
+    except HistoryError:
+        return None
+    return _tried(timed.but(split=question.split), judge)
+
+
 def with_other_readings(found: CheckResult, question: Question, judge: Judge, *, hints: bool) -> CheckResult:
     """Add the notes of the reading.  A mutex ignores values, so it is unknown if they make it invalid as keys."""
     notes, validity, reading = [], found.validity, question.reading
@@ -167,11 +177,12 @@ def with_other_readings(found: CheckResult, question: Question, judge: Judge, *,
         if keyed is not None and keyed.validity not in (validity, "unknown"):
             notes.append(f"the values may be [key value]: with --independent, the history is {keyed.validity}")
             validity = "unknown" if validity == "valid" and question.model else validity
-    if hints and reading.times and not question.by_time and found.validity != "unknown":
-        timed = _tried(question.but(by_time=True), judge)
-        if timed is not None and timed.validity not in (found.validity, "unknown"):
+    if hints and reading.time_goes_back and not question.by_time and found.validity != "unknown":
+        timed = _tried_by_time(question, judge)
+        is_decided = timed is not None and timed.validity != "unknown"
+        if timed is not None and is_decided and timed.validity != found.validity:
             notes.append(f"`time` contradicts the order of the lines: with --by-time, the history is {timed.validity}")
-        elif found.validity == "invalid" and (timed is None or timed.validity == "unknown"):
+        elif question.read_by_time is None or (found.validity == "invalid" and not is_decided):
             notes.append("`time` contradicts the order of the lines, which counts; try --by-time")
     if hints and validity == "invalid":
         notes += _excuses(found, question, judge)
@@ -211,7 +222,7 @@ def _excuses(found: CheckResult, question: Question, judge: Judge) -> list[str]:
 def _up_to(last: Call, question: Question) -> Question:
     """The history of one key, as it was when `last` ended."""
     on_key = [call for call in question.prepared([]) if call.key == last.key]
-    return question.but(calls=until(on_key, last.end, ("read",)), split=False, by_time=False, completions=False)
+    return question.but(calls=until(on_key, last.end, ("read",)), split=False, completions=False)
 
 
 def _validity(question: Question, judge: Judge) -> str:

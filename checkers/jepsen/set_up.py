@@ -40,9 +40,9 @@ def without_set_up(calls: list[Call], notes: list[str]) -> list[Call]:
     for call in load:
         process_begins.setdefault(call.process, call.start)
     for call in others:
-        precedes_the_load = call.start < load[0].start
+        precedes_the_load = call.start <= load[0].start  # by a coarse clock, both may have one time
         has_data = call.value is not None or (call.ok and not isinstance(call.result, str | None))
-        prepares_a_client = not has_data and call.start < process_begins.get(call.process, call.start)
+        prepares_a_client = not has_data and call.start <= process_begins.get(call.process, -1)
         if not precedes_the_load and not prepares_a_client:
             return calls
     notes.append(note_on_set_up(others[0].line, dict.fromkeys(call.action for call in others)))

@@ -8,23 +8,24 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import dataclass
+from functools import partial
 from itertools import groupby
-from operator import itemgetter
 from typing import Any
 
 from msgspec.structs import replace
 
 from checkers.history import HistoryError
-from checkers.jepsen.fields import require_time
 from checkers.jepsen.formats import Reading, Row
 from checkers.jepsen.plain_steps import as_transactions
 from checkers.jepsen.readings import quoted
 from checkers.jepsen.set_up import note_on_set_up
+from checkers.jepsen.time_order import by_process, time_of_row
 from checkers.places import named
+from checkers.transactions.deletes import with_deletes
 from checkers.transactions.initial import guess_initial
 from checkers.transactions.isolation import SCANS, isolated
 from checkers.transactions.models import DEFAULT, MODELS, models_named
-from checkers.transactions.scan import NEMESIS, SIMULTANEOUS, Event, show
+from checkers.transactions.scan import NEMESIS, SIMULTANEOUS, Event, NullWrite, Rewrite, show
 from checkers.verdict import STOPPED_EARLY, CheckResult, LimitReached
 from checkers.words import clip
 
@@ -46,12 +47,23 @@ class Transactions:
     consistency_models: str | Iterable[str] = DEFAULT
     initial: Any = None
     by_time: bool = False
+    can_be_read_again: bool = True
 
     def judge(self, reading: Reading) -> CheckResult:
         final: set[int] = set()
-        events = self._events(reading, final)
-        found = isolated(events, self.workload, self.consistency_models, final=final, initial=self.initial)
+        try:
+            found = self._isolated(self._events(reading, final), final)
+        except NullWrite as error:
+            if not self.can_be_read_again:
+                raise ValueError(f"{error}, or give the history as a file or a list, which can be read twice") from None
+            reading.notes.clear()
+            events = list(self._events(reading, final))
+            found = with_deletes(events, partial(self._isolated, events, final), self.initial)
         return replace(found, notes=[*found.notes, *reading.notes])
+
+    def _isolated(self, events: Iterable[Event], final: set[int], rewrite: Rewrite | None = None) -> CheckResult:
+        models = self.consistency_models
+        return isolated(events, self.workload, models, final=final, initial=self.initial, rewrite=rewrite)
 
     def doubts(self, found: CheckResult, reading: Reading) -> list[str]:
         """The options that may change the verdict, as notes.  These cost nothing, and `hints` replaces them."""
@@ -176,14 +188,8 @@ def _looks_like_steps(value: Any) -> bool:
 
 def _in_order_of_time(rows: Iterable[Row]) -> Iterator[Row]:
     """Events at one time keep the order of their lines, but only within a process."""
-    timed = [row for row in rows if row[1] not in NEMESIS]
-    first_time = timed[0][6] if timed else None
-    for place, row in enumerate(timed):
-        if (exact := require_time(row[6], row[0], first_time)) is not row[6]:
-            timed[place] = (*row[:6], exact, row[7])
-    _require_ends_after_beginnings(timed)
-    timed.sort(key=itemgetter(6))
-    for _, group in groupby(timed, key=itemgetter(6)):
+    timed = sorted(by_process([row for row in rows if row[1] not in NEMESIS]), key=time_of_row)
+    for _, group in groupby(timed, key=time_of_row):
         at_once = list(group)
         if len(at_once) == 1:
             yield at_once[0]
@@ -191,16 +197,6 @@ def _in_order_of_time(rows: Iterable[Row]) -> Iterator[Row]:
         yield 0, None, SIMULTANEOUS, None, True, None, None, None
         yield from at_once
         yield 0, None, SIMULTANEOUS, None, False, None, None, None
-
-
-def _require_ends_after_beginnings(rows: list[Row]) -> None:
-    """Sorting would give such an answer to another invocation."""
-    invoked_at: dict[Any, Any] = {}
-    for line, process, kind, _, _, _, time, _ in rows:
-        if kind == "invoke":
-            invoked_at[process] = time
-        elif time < invoked_at.pop(process, time):
-            raise HistoryError(f"{named(line)}: by `time`, the operation ends before it begins")
 
 
 def _steps(events: Iterable[Event]) -> Iterator[Any]:

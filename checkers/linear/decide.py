@@ -18,6 +18,7 @@ from checkers.linear.model import Call, Model, UnknownAction
 from checkers.linear.search import TURN, Search
 from checkers.linear.zones import suspects
 from checkers.places import named
+from checkers.ties import has_ties, views, with_whole_times
 from checkers.verdict import (
     STOPPED_EARLY,
     Anomaly,
@@ -105,7 +106,7 @@ def linearizable(
 
 def decide(calls: Sequence[Call], model: Model, steps_max: int, watch: Watch = lambda furthest: None) -> Decision:
     """Decide the calls of one key.  None of them is a read with an unknown outcome."""
-    found = suspects(calls, model) if model.is_register else model.suspects(calls) if model.suspects else None
+    found = suspects(calls, model) if model.is_register else _by_own_method(calls, model)
     if found is not None:
         return Decision(not found, found, len(found))
     search, steps = Search(calls, model), 0
@@ -118,6 +119,24 @@ def decide(calls: Sequence[Call], model: Model, steps_max: int, watch: Watch = l
         steps += TURN
         if limit := (f"{steps_max:,} steps" if steps > steps_max else watch(search.furthest)):
             return Decision(None, calls, search.furthest, steps, limit)
+
+
+def _by_own_method(calls: Sequence[Call], model: Model) -> list[Call] | None:
+    """A model's own method knows only intervals.  Several views of ties can refute the calls, but not prove them."""
+    if model.suspects is None:
+        return None
+    found = model.suspects(calls)
+    if found is None or found or not has_ties(calls):
+        return found
+    passed = 0
+    for view in views(calls):
+        found = model.suspects(view)
+        if found is None:
+            return None
+        if found:
+            return [with_whole_times(call) for call in found]
+        passed += 1
+    return [] if passed == 1 else None
 
 
 def _by_key(calls: Iterable[Call], model: Model) -> dict[Any, list[Call]]:

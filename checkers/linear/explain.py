@@ -14,6 +14,7 @@ from typing import Any
 from checkers.linear.model import Call, Model, until
 from checkers.linear.values import plain
 from checkers.places import named, place_data
+from checkers.ties import precedes
 from checkers.verdict import (
     Anomaly,
     Note,
@@ -34,7 +35,7 @@ def contradiction(calls: Sequence[Call], furthest: int, model: Model, invalid: I
         if (answer := invalid(suffix)) is not False:
             calls = suffix if answer else calls
             break
-    return sorted(_fewest(_reduced(calls, model, invalid), model, invalid), key=attrgetter("start"))
+    return sorted(_fewest(_reduced(calls, model, invalid), model, invalid), key=attrgetter("start", "turn"))
 
 
 def _reduced(calls: Sequence[Call], model: Model, invalid: Invalid) -> Sequence[Call]:
@@ -121,12 +122,12 @@ def _in_order(calls: list[Call], model: Model) -> str:
     words = ""
     running: list[Call] = []
     for call in calls:
-        ended = [earlier for earlier in running if earlier.end < call.start]
-        overlaps = bool(running) and running[-1].end >= call.start
+        ended = [earlier for earlier in running if precedes(earlier, call)]
+        overlaps = bool(running) and not precedes(running[-1], call)
         after = "".join(f", after {named(earlier.line)}" for earlier in ended) if overlaps else ""
         words += "; meanwhile " if overlaps else "; then " if running else ""
         words += f"{describe(call, model)} ({named(call.line)}{after})"
-        running = [*(earlier for earlier in running if earlier.end >= call.start), call]
+        running = [*(earlier for earlier in running if not precedes(earlier, call)), call]
     return words
 
 

@@ -15,6 +15,7 @@ from typing import Any
 from checkers.linear import queues
 from checkers.linear.locks import mutex_suspects, reductions
 from checkers.linear.model import ILLEGAL, Call, FrozenDict, Model, Needs, Step, frozen
+from checkers.linear.tied_queues import in_order_of_dequeues
 
 _UNREAD: Any = object()
 """Stands for all values that no call returns, so that the search takes them for one."""
@@ -198,7 +199,8 @@ def queue() -> Model:
         return call.ok and other.action == "enqueue" and call.result == other.value
 
     actions = {"enqueue": None, "dequeue": None}
-    return Model((), step, actions=actions, needs=_related(same_element), suspects=queues.suspects)
+    tuned = partial(in_order_of_dequeues, step)
+    return Model((), step, actions=actions, tuned=tuned, needs=_related(same_element), suspects=queues.suspects)
 
 
 MODELS: dict[str, Callable[..., Model]] = {

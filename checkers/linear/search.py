@@ -13,17 +13,23 @@ Unknown calls make valid and invalid histories hard in different ways, so severa
     relaxed   lets an unknown call take effect many times.  If even that fails, the history is invalid
     frugal    tries the fewest unknown calls first, so that the third rule skips the most
     repair    finds a linearization if the state hides a wrong choice for long, which a register's does not
+
+A call that is tied to earlier ones (`checkers.ties`) is pending together with them.  It is held back until they are
+linearized.
 """
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Generator, Iterator, Sequence
+from itertools import groupby
 from math import inf
 from operator import attrgetter
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 from checkers.linear.model import ILLEGAL, Call, Model
 from checkers.linear.repair import Configuration, Kind, Repair
+from checkers.ties import has_ties
 
 TURN = 200
 """The configurations that one order visits before the next one has its turn."""
@@ -40,6 +46,46 @@ _Place = tuple[int, tuple[_Pending, ...], tuple[_Pending, ...], tuple[_Pending, 
 """At a completion: its bit; the pending reads, the new ones, the pending writes; groups of equal unknown calls."""
 
 
+class _Waits(NamedTuple):
+    """At a completion: for the bit of each tied call, the bits of the calls that precede it."""
+
+    completed: dict[int, int]
+    unknown: dict[int, int]
+
+
+def _waits_at(now: float, completed: Sequence[_Pending], unknown: Sequence[_Pending]) -> _Waits:
+    """Two pending calls can be tied only at this very time."""
+    waits = _Waits({}, {})
+    ending_now: dict[Any, int] = defaultdict(int)  # for a process, the bits of its turns so far
+    in_order = sorted([*completed, *unknown], key=lambda pending: pending[1].turn)
+    for _, of_one_turn in groupby(in_order, key=lambda pending: pending[1].turn):
+        pendings = list(of_one_turn)
+        for bit, call in pendings:
+            if call.start == now and ending_now[call.process]:
+                of_its_kind = waits.completed if call.ok else waits.unknown
+                of_its_kind[bit] = ending_now[call.process]
+        for bit, call in pendings:
+            if call.end == now:
+                ending_now[call.process] |= bit
+    return waits
+
+
+def _evenly(ends: Sequence[Call]) -> list[Call]:
+    """Spread each process's completions of one time evenly over that time.  This guess affects only the speed."""
+    totals = Counter((call.process, call.end) for call in ends)
+    so_far: Counter[tuple[Any, float]] = Counter()
+    moments = {}
+    for call in sorted(ends, key=attrgetter("turn")):
+        group = call.process, call.end
+        so_far[group] += 1
+        moments[id(call)] = call.end, so_far[group] / (totals[group] + 1)
+    return sorted(ends, key=lambda call: moments[id(call)])
+
+
+def _held_back(waits: dict[int, int], done: int) -> int:
+    return sum(bit for bit, earlier in waits.items() if earlier & ~done)
+
+
 class Search:
     """`furthest` is the number of completions up to which a linearization may exist, out of `completions`."""
 
@@ -47,7 +93,14 @@ class Search:
         self._model = model
         self._step = model.step if model.tuned is None else model.tuned(calls)
         self._ends = sorted([call for call in calls if call.end != inf], key=attrgetter("end"))
-        self._unstarted = sorted(calls, key=attrgetter("start"), reverse=True)
+        self._has_ties = has_ties(calls)
+        by_start = attrgetter("start", "turn") if self._has_ties else attrgetter("start")
+        self._unstarted = sorted(calls, key=by_start, reverse=True)
+        self._waits: list[_Waits] = []
+        self._urgency: dict[int, int] = {}
+        if self._has_ties:
+            self._ends = _evenly(self._ends)
+            self._urgency = {id(call): -place for place, call in enumerate(self._ends)}
         self._has_unknown = len(self._ends) < len(calls)
         self._places: list[_Place] = []
         self._by_middle: dict[int, list[_Pending]] = {}
@@ -84,6 +137,8 @@ class Search:
     def _moves(self, at: Configuration, kind: Kind, first: tuple[Call, ...]) -> Iterator[tuple[Call, Configuration]]:
         place, done, state, used = at
         step, (*_, writes, groups) = self._step, self._places[place]
+        if self._has_ties:
+            writes, groups = self._in_turn(place, done)
         for wanted in first:
             for bits, call in writes if wanted.ok else groups:
                 if call is wanted and (free := bits & ~(done if call.ok else used)):
@@ -99,7 +154,7 @@ class Search:
                     states.append(after)
                     yield call, self._settled(place, done, after, used | (free & -free))
         if kind != "late":
-            if place not in self._by_middle:
+            if place not in self._by_middle or self._has_ties:  # with ties, the writes depend on `done`
                 self._by_middle[place] = sorted(writes, key=lambda write: write[1].start + write[1].end)
             for bit, call in self._by_middle[place]:
                 if not done & bit and (after := step(state, call)) is not ILLEGAL:
@@ -112,13 +167,27 @@ class Search:
             if place == len(places):
                 places.append(next(self._maker))
             ending = places[place][0]
-            for bit, call in places[place][1]:
-                if not done & bit and self._step(state, call) is not ILLEGAL:
-                    done |= bit
+            done = self._with_reads(place, done, state)
             if not done & ending:
                 break
             place, done = place + 1, done ^ ending
         return place, done, state, used
+
+    def _with_reads(self, place: int, done: int, state: Any) -> int:
+        """Take the matching reads.  They are in the order of their turns, so one pass is enough."""
+        waits = self._waits[place].completed if self._has_ties else {}
+        for bit, call in self._places[place][1]:
+            if not done & bit and not waits.get(bit, 0) & ~done and self._step(state, call) is not ILLEGAL:
+                done |= bit
+        return done
+
+    def _in_turn(self, place: int, done: int) -> tuple[tuple[_Pending, ...], tuple[_Pending, ...]]:
+        """Return the pending writes and the groups of unknown calls, without the calls that are held back."""
+        *_, writes, groups = self._places[place]
+        waits = self._waits[place]
+        held_unknown = _held_back(waits.unknown, done)
+        free_writes = tuple(write for write in writes if not waits.completed.get(write[0], 0) & ~done)
+        return free_writes, tuple((bits & ~held_unknown, call) for bits, call in groups)
 
     def _is_endless(self, state: Any, call: Call) -> bool:
         states = {state}
@@ -135,6 +204,7 @@ class Search:
         equal: dict[Any, _Pending] = {}
         groups: tuple[_Pending, ...] = ()
         taken, unknown_bit = 0, 1
+        unknown: list[_Pending] = []
         for ending in self._ends:
             new: tuple[_Pending, ...] = ()
             now = ending.end
@@ -144,6 +214,7 @@ class Search:
                 if end == inf:  # a user's model may also look at the process
                     name = call.action, call.value, None if self._model.actions else call.process
                     equal[name] = equal.get(name, (0,))[0] | unknown_bit, call
+                    unknown.append((unknown_bit, call))
                     groups, unknown_bit = tuple(equal.values()), unknown_bit << 1
                     continue
                 bit = ~taken & (taken + 1)
@@ -157,6 +228,10 @@ class Search:
                     at -= 1
                 writes.insert(at, (bit, call))
             pending_reads, urgent_last = tuple(reads.values()), tuple(writes)
+            if self._has_ties:
+                urgent_last = tuple(sorted(writes, key=lambda write: self._urgency[id(write[1])]))
+                unknown = [pending for pending in unknown if pending[1].start == now]
+                self._waits.append(_waits_at(now, (*pending_reads, *urgent_last), unknown))
             if ending.action in is_read:
                 bit = reads.pop(id(ending))[0]
             else:
@@ -174,7 +249,7 @@ class Search:
         This is the checker's inner loop, so its four steps stay in one function.
         """
         step, places, last = self._step, self._places, self.completions
-        counts_unknown = order != "relaxed"
+        counts_unknown, is_tied = order != "relaxed", self._has_ties
         stack: list[Configuration] = [(0, 0, self._model.initial, 0)]
         # The frugal order puts off each configuration that uses one more unknown call, until the stack is empty.
         later = [] if order == "frugal" else stack
@@ -198,9 +273,12 @@ class Search:
                         return True
                     places.append(next(self._maker))
                 ending, reads, new_reads, writes, unknown_groups = places[place]
-                for bit, call in reads if is_new_state else new_reads:
-                    if not done & bit and step(state, call) is not ILLEGAL:
-                        done |= bit
+                if is_tied:
+                    done = self._with_reads(place, done, state)
+                else:
+                    for bit, call in reads if is_new_state else new_reads:
+                        if not done & bit and step(state, call) is not ILLEGAL:
+                            done |= bit
                 if not done & ending:
                     break
                 place += 1
@@ -218,6 +296,9 @@ class Search:
             if is_covered:
                 continue
             seen[key] = (used, *earlier[:_COMPARED_MAX])
+
+            if is_tied:
+                writes, unknown_groups = self._in_turn(place, done)
 
             # 3. Try one call of each group of equal unknown calls.
             for bits, call in unknown_groups:

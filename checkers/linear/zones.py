@@ -5,7 +5,7 @@ other call stands within a chain.  So a chain occupies at least the time from it
 If that start comes before that end, the chain fits into any one moment between them.
 
 The calls are linearizable exactly if each chain is in order, no two zones overlap, and no zone covers all moments of
-another chain.
+another chain.  If the calls have ties, `chains` must also find an order.
 """
 
 from __future__ import annotations
@@ -19,7 +19,9 @@ from typing import Any
 
 import msgspec
 
+from checkers.linear.chains import Steps, against_ties
 from checkers.linear.model import ILLEGAL, Call, Model
+from checkers.ties import has_ties
 
 
 class _Value(msgspec.Struct, gc=False):
@@ -45,6 +47,8 @@ def suspects(calls: Sequence[Call], model: Model) -> list[Call] | None:
             if values.setdefault(call.value if call.action == "write" else call.value[1], value) is not value:
                 return _unwritten(calls, model.initial, nil_is_any)
     found = _read(calls, values, nil_is_any) or _link(values) or _compare(values)
+    if not found and has_ties(calls):
+        found = against_ties(_steps_of_chains(calls, values, nil_is_any))
     return [call for call in _with_sources(found, values) if call is not beginning]
 
 
@@ -149,6 +153,23 @@ def _chain(head: _Value, values: _Values) -> list[Call]:
         calls += filter(None, (value.write, value.first, value.last))
         if value.next is None or (value := values[value.next.value[1]]) is head:
             return calls
+
+
+def _steps_of_chains(calls: Sequence[Call], values: _Values, nil_is_any: bool) -> list[Steps]:
+    reads: dict[Any, list[Call]] = {value: [] for value in values}
+    for call in calls:
+        if call.action == "read" and not (nil_is_any and call.result is None):
+            reads[call.result].append(call)
+    chains: list[Steps] = []
+    for written, head in values.items():
+        if head.write.action == "cas":
+            continue
+        steps, cas = [[head.write], reads[written]], head.next
+        while cas is not None:
+            steps += [[cas], reads[cas.value[1]]]
+            cas = values[cas.value[1]].next
+        chains.append(steps)
+    return chains
 
 
 def _with_sources(calls: list[Call], values: _Values) -> list[Call]:

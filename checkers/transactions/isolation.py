@@ -23,7 +23,7 @@ from checkers.transactions.models import (
 )
 from checkers.transactions.observations import ObservedLists, ObservedRegisters
 from checkers.transactions.rw_register import RwRegister
-from checkers.transactions.scan import Event, Scan
+from checkers.transactions.scan import Event, Rewrite, Scan
 from checkers.transactions.strong_models import INCOMPLETE, assumptions_of, refute
 from checkers.transactions.weak import apply_rules
 from checkers.verdict import (
@@ -48,6 +48,7 @@ def isolated(
     *,
     final: Collection[int] = (),
     initial: Any = None,
+    rewrite: Rewrite | None = None,
 ) -> CheckResult:
     """Judge the events, which are in the order of time.  Raises ValueError, one line, for bad input.
 
@@ -69,7 +70,7 @@ def isolated(
     broken_rules: set[str] = set()
     stopped_early, searched_all = False, True
     try:
-        scan.read(events, initial)
+        scan.read(events, initial, rewrite)
         is_tested = False
         if not only_weak:
             scan.infer(order)

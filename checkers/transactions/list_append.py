@@ -303,9 +303,8 @@ class ListAppend(Scan):
                 length, reader = max(finals)
                 unread = key.unread(length)
         read = key.order[:length]
-        ended_before = self.past(reader)
         for element, writer in unread:
-            if writer <= ended_before and self.ok(writer):
+            if self.ok(writer) and self.ended_before(writer, reader):
                 self.report_lost(key.name, element, writer, reader, read)
 
     def explain(self, edge: Edge) -> Reason:

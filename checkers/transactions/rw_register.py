@@ -20,7 +20,7 @@ from collections.abc import Collection, Iterator
 from typing import Any, NamedTuple
 
 from checkers.transactions.graph import NOBODY, WR, Edge
-from checkers.transactions.scan import Reason, Scan, Steps, show
+from checkers.transactions.scan import NullWrite, Reason, Scan, Steps, show
 from checkers.transactions.windows import Version
 
 NO_ORDER, PROCESS_ORDER, REAL_TIME = range(3)
@@ -96,7 +96,10 @@ class RwRegister(Scan):
                 self._note_in_session(txn, key, versions)
 
     def _take_write(self, txn: int, key: Key, value: Any, read: dict[Key, list[Any]], written: dict[Key, Any]) -> None:
-        if value is None or value in key.writers:
+        if value is None:
+            problem = "a read of null then does not tell its writer; let each delete write a value of its own"
+            raise NullWrite(f"{self.name(abs(txn))}: writes null to key {show(key.name)}, and {problem}")
+        if value in key.writers:
             raise self.repeated(txn, key.name, value)
         if key in written:
             key.intermediate.add(written[key])
@@ -218,8 +221,8 @@ class RwRegister(Scan):
                 continue
             if value in key.readers and not is_final:
                 continue
-            began_after_version = self.past(writer) >= first_user
-            ended_before_read = writer <= self.past(reader)
+            began_after_version = self.ended_before(first_user, writer)
+            ended_before_read = self.ended_before(writer, reader)
             if began_after_version and ended_before_read:
                 self.report_lost(key.name, value, writer, reader, version)
                 return

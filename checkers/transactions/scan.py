@@ -19,7 +19,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from array import array
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
@@ -36,6 +36,8 @@ from checkers.words import clip, short
 Event = tuple[int, Any, Any, Any]
 """Line, process, type and value.  A value is a list of steps such as ["append", key, 1] and ["r", key, [1]]."""
 Steps = Sequence[Any]
+Rewrite = Callable[[int, Steps], Steps]
+"""From a transaction and its steps, as `take` gets them, to the steps that are judged."""
 Invocation = tuple[int, Any, int, int]
 """Line, steps, the instant before it, and the last acknowledged transaction of its process.
 
@@ -47,6 +49,10 @@ NEMESIS = ("nemesis", ":nemesis")
 _FIRST_INSTANT = -1
 _FIELDS = 4
 _LINE, _BEFORE, _AFTER, _EARLIER = range(_FIELDS)
+
+
+class NullWrite(ValueError):
+    """A register was deleted.  `checkers.transactions.deletes` judges such a history."""
 
 
 class Reason(NamedTuple):
@@ -92,23 +98,23 @@ class Scan(ABC):
     @abstractmethod
     def explain(self, edge: Edge) -> Reason: ...
 
-    def read(self, events: Iterable[Event], initial: Any = None) -> None:
+    def read(self, events: Iterable[Event], initial: Any = None, rewrite: Rewrite | None = None) -> None:
         """`initial` is the first value of all keys, or a map of them.  Raises ValueError, one line."""
         if initial is not None:
             self._initial = INITIAL_STATES[self.WRITE](initial)
+        take = self.take if self._initial is None else self._take_without_initial
         try:
-            self._pair(events)
+            self._pair(events, take if rewrite is None else lambda txn, steps: take(txn, rewrite(txn, steps)))
         finally:  # a limit may end the reading, and the verdict is then about the transactions so far
             self.count = len(self._ends) - 1
             self.outcomes["ok"] = self.count - self.outcomes.total()
             self.graph.instants = len(self._marks) + 1
 
-    def _pair(self, events: Iterable[Event]) -> None:
+    def _pair(self, events: Iterable[Event], take: Callable[[int, Steps], None]) -> None:
         """This loop takes much of a check's time, so the usual events are handled in place, with local names."""
         pending: dict[Any, Invocation] = {}
         overtaken: dict[Any, list[Invocation]] = {}  # still open when their process invoked again
         last_acknowledged: dict[Any, int] = {}
-        take = self.take if self._initial is None else self._take_without_initial
         add_process, add_row, add_end = self._processes.append, self._table.fromlist, self._ends.append
         marks, texts, encode = self._marks, self._steps, _ENCODER.encode_into
         txn = last_marked = NOBODY
@@ -271,6 +277,11 @@ class Scan(ABC):
     def past(self, txn: int) -> int:
         """The transactions up to this number had ended when `txn` began."""
         return self._marks[-1 - self._table[txn * _FIELDS + _BEFORE]]
+
+    def ended_before(self, first: int, second: int) -> bool:
+        """Whether `first` had ended when `second` began.  If both happened at one time, only their process knows."""
+        is_earlier_in_process = first <= self.earlier(second) and self.process(first) == self.process(second)
+        return first <= self.past(second) or is_earlier_in_process
 
     def earlier(self, txn: int) -> int:
         """The last transaction of the same process that was acknowledged when `txn` began."""

@@ -141,9 +141,13 @@ def _final_misses(causes: Causes) -> Iterator[Miss]:
             finals = [reader for reader in version.readers if scan.line(reader) in scan.final]
             if not finals:
                 continue
-            reader, shown = max(finals, key=scan.past), set(version.shown)
+            last_to_begin, shown = max(finals, key=scan.past), set(version.shown)
+            last_of_process = {scan.process(reader): reader for reader in sorted(finals)}
             for writer in key.written:
-                if writer not in shown and writer <= scan.past(reader) and scan.ok(writer):
+                if writer in shown or not scan.ok(writer):
+                    continue
+                readers = last_to_begin, last_of_process.get(scan.process(writer), last_to_begin)
+                if reader := next((reader for reader in readers if scan.ended_before(writer, reader)), None):
                     yield Miss(writer, reader, key, version, is_final=True)
 
 

@@ -81,26 +81,30 @@ def check(
     chosen = model_named(model, options)
     name = model if isinstance(model, str) and not is_reference(model) else ""
     read = partial(_events, history, progress=progress)
+    again = _can_be_read_again(history)
     limits = Limits(seconds, memory_mb, progress)
     try:
         if name in WORKLOADS:
             from checkers.jepsen.transactions import Transactions
 
             require(not independent, "model", "", f"{name} has no option independent")
-            transactions = Transactions(read, name, by_time=by_time, **_frozen(options))
-            found = _check_transactions(transactions, limits, explain=explain, again=_can_be_read_again(history))
+            transactions = Transactions(read, name, by_time=by_time, can_be_read_again=again, **_frozen(options))
+            found = _check_transactions(transactions, limits, explain=explain)
             return _with_public_numbers(found)
 
-        def paired() -> tuple[Question, Paired]:
+        def paired(*, by_time: bool = by_time) -> tuple[Question, Paired]:
             reading = Reading()
             pairs = pair(read(reading), independent=independent, by_time=by_time, reading=reading, model=name)
             require_values(pairs.calls, name, reading)
-            return Question(pairs.calls, name, options, reading, by_time=by_time), pairs
+            timed = read_by_time if again else None
+            return Question(pairs.calls, name, options, reading, by_time=by_time, read_by_time=timed), pairs
+
+        def read_by_time() -> Question:
+            return paired(by_time=True)[0]
 
         judge = partial(_judge, own=None if name else chosen, source=source, limits=limits)
-        question, faults, found = _check_calls(paired, judge, limits, explain=explain)
-        drawn = {"faults": [] if by_time and question.reading.times else faults}
-        anomalies = [replace(item, data={**item.data, **drawn}) for item in found.anomalies]
+        _, faults, found = _check_calls(paired, judge, limits, explain=explain)
+        anomalies = [replace(item, data={**item.data, "faults": faults}) for item in found.anomalies]
         return _with_public_numbers(replace(found, anomalies=anomalies) if isinstance(chosen, Model) else found)
     except (HistoryError, ValueError) as error:
         raise BadInput(source, "", str(error) + _hint_at_model(history, name, limits)) from None
@@ -168,13 +172,13 @@ def _check_calls(
     return checked._replace(found=found)
 
 
-def _check_transactions(transactions: Transactions, limits: Limits, *, explain: bool, again: bool) -> CheckResult:
+def _check_transactions(transactions: Transactions, limits: Limits, *, explain: bool) -> CheckResult:
     reading = Reading()
     found = limits.enforce(partial(transactions.judge, reading))
     if not explain:
         return found
     notes = transactions.doubts(found, reading)
-    if notes and again:
+    if notes and transactions.can_be_read_again:
         limits.allow_at_most(OTHER_READINGS_S + 5 * limits.spent())  # up to four more passes over the file
         with suppress(LimitReached, MemoryError):
             notes = limits.enforce(partial(transactions.hints, found, reading))
@@ -216,7 +220,10 @@ def model_named(model: str | Model, options: Mapping[str, Any]) -> Model | str:
     }
     require(model in known, "model", "", f'no model "{model}"; one of {", ".join(known)}, or "module:name"')
     for name in options:
-        require(name in signature(known[model]).parameters, "model", "", f"{model} has no option {name}")
+        problem = f"{model} has no option {name}"
+        if name == "consistency_models" and model.endswith("register"):
+            problem += "; it is judged by linearizability, and rw-register judges its operations by other models"
+        require(name in signature(known[model]).parameters, "model", "", problem)
     require(options.get("nil_read", "nil") in ("nil", "any"), "model", "nil_read", 'is "nil" or "any"')
     try:
         models_named(options.get("consistency_models", DEFAULT))
