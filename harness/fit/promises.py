@@ -55,6 +55,6 @@ def with_quiet_end(plan: Plan, subject: Subject) -> Plan:
 
 
 def with_log_groups(plan: Plan) -> Plan:
-    """Let a request to a Maelstrom program name several logs."""
+    """Let a request to a Maelstrom program name several logs, and a poll several offsets."""
     logs = [entry.name for entry in plan.objects if entry.workload == WITH_COMMITS]
-    return replace(plan, log_groups=groups_of(logs))
+    return replace(plan, log_groups=groups_of(logs), varied_polls=bool(logs))

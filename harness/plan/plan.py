@@ -249,6 +249,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """The subject's roles with their nodes.  It is empty if the campaign chooses the number of nodes."""
     log_groups: tuple[tuple[str, ...], ...] = ()
     """The logs that one request to a Maelstrom program names together."""
+    varied_polls: bool = False
+    """Whether a poll draws its offsets for the other logs of its group."""
     commands: Commands | None = None
     """The first and the final test command, if the load consists of test commands."""
 

@@ -145,7 +145,8 @@ class MaelstromControl(NodeControl):
             self._machines.shortage.blame(error)
             raise HostError(f"{command[0]} cannot be started: {error.strerror}") from None
         workload = self._subject.maelstrom_workload
-        shell = Shell(workload, node, self._nodes, life=self._starts[node], log_groups=self._plan.log_groups)
+        plan, earlier_lives = self._plan, self._starts[node]
+        shell = Shell(workload, node, self._nodes, earlier_lives, plan.log_groups, varied_polls=plan.varied_polls)
         self._starts[node] += 1
         life = self._lives[node] = _Life(program, shell)
         asyncio.get_running_loop().call_later(HOLD_SECONDS, life.stop_holding)

@@ -45,6 +45,8 @@ FEW_VALUES, FEW_OPERATIONS = 5, 32
 """Repeated values need a search for an order, which is sure to end only for a short history."""
 COMMITS, LISTINGS = 0.5, 0.1
 """The shares of the polls that a commit follows, and a listing of the committed offset."""
+POLLS_BACK = 0.5
+"""The share of the polls that go back in their log.  `harness.subjects.maelstrom.logs` says why."""
 
 
 def stand_in_for(type: str, consistency: str) -> str:
@@ -135,17 +137,28 @@ def _cas(known: Any, action: str, value: Any, _seen: float) -> tuple[str, Any]:
 
 def _log_operations(shares: Shares, random: Random, values: Iterator[Element]) -> Iterator[Draft | tuple[str, Any]]:
     for draft in log.WORKLOAD.operations(shares, random, values):
-        yield draft
+        is_from_cursor = draft[0] == POLL and draft[1] is None
+        yield (POLL, None, random.random()) if is_from_cursor else draft
         if draft[0] == POLL and random.random() < COMMITS:
             yield COMMIT, None, 0.0
         if draft[0] == POLL and random.random() < LISTINGS:
             yield COMMITTED, None, None
 
 
-def _poll_or_commit(known: log.Position | None, action: str, _value: Any, _seen: float) -> tuple[str, Any] | None:
+def _poll_or_commit(known: log.Position | None, action: str, _value: Any, seen: float) -> tuple[str, Any] | None:
     if action == POLL:
-        return action, known.cursor if known else 0
+        return action, _offset_of_poll(known, seen) if known else 0
     return (action, known.offsets[-1]) if known and known.offsets else None
+
+
+def _offset_of_poll(known: log.Position, seen: float) -> int:
+    """A poll goes back to an offset that the client has got, or goes on after the highest one."""
+    if not seen or not known.offsets:  # in older plans, `seen` is always 0
+        return known.cursor
+    if seen >= POLLS_BACK:
+        return known.offsets[-1] + 1
+    place = (seen / POLLS_BACK) ** 2  # early offsets are likelier, because the shorter logs have them too
+    return known.offsets[int(place * len(known.offsets))]
 
 
 def _write_of_new_key(write: str, number: int) -> tuple[str, Any]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass, field
+from random import Random
 from typing import Any, NamedTuple, Protocol
 from zlib import crc32
 
@@ -43,13 +44,17 @@ class Request(NamedTuple):
 class Memory:
     """What one client keeps from one operation to the next.  Only the clients of logs need it.
 
-    `log_groups` is the plan's.  The other fields have, by key, what the client has read, last asked for, and committed.
+    `log_groups` is the plan's.  `random` draws the offsets of polls, if the plan has `varied_polls`.  The next three
+    fields have, by key, what the client has read, last asked for, and committed.
     """
 
     log_groups: Sequence[Sequence[str]] = ()
+    random: Random | None = None
     entries: dict[str, list[Any]] = field(default_factory=dict)
     cursors: dict[str, int] = field(default_factory=dict)
     commits: dict[str, int] = field(default_factory=dict)
+    delivered: dict[str, list[int]] = field(default_factory=dict)
+    """By key, the offsets that any poll has delivered, ascending."""
 
 
 Conversation = Generator[Request, Body, Any]

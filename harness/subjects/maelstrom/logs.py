@@ -3,11 +3,17 @@
 Our operations are about one log each, but Maelstrom polls, commits and lists several keys in one request.  So a request
 also names the other logs of its group, with the offsets that the client last used for them.  The operation's result is
 the part of the reply for its own log.  A program that mixes up the keys, or answers only one, shows it there.
+
+A program that uses one offset for all keys may still pass such polls.  An offset beyond a log's end gives no entries,
+and a poll may be stale.  So half of the polls go back in their own log.  A poll that is known to have entries ahead
+asks for the other logs at other offsets within its own log.  A wrong offset then repeats an entry, or skips one.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Sequence
+from random import Random
 from typing import Any
 
 from harness.plan.workloads.workload import Integer
@@ -51,8 +57,37 @@ def poll(op: Operation, memory: Memory) -> Conversation:
     memory.cursors[own] = op.value or 0
     if is_first and memory.log_groups:
         yield from _pages_from({})
-    pages = yield from _pages_from({key: memory.cursors.get(key, 0) for key in _keys_of_group(op, memory)})
+    offsets = {key: memory.cursors.get(key, 0) for key in _keys_of_group(op, memory)}
+    has_entries_ahead = own in memory.delivered and offsets[own] <= memory.delivered[own][-1]
+    if has_entries_ahead and memory.random is not None:
+        offsets |= _other_offsets(offsets, own, memory.delivered, memory.random)
+    pages = yield from _pages_from(offsets)
+    _note_offsets(pages, memory.delivered)
     return pages[own]
+
+
+def _other_offsets(
+    offsets: dict[str, int], own: str, delivered: dict[str, list[int]], random: Random
+) -> dict[str, int]:
+    """Draw for each other log an offset that it has delivered, or 0.  Maelstrom never asks beyond a log's end."""
+    last_of_own_log = delivered[own][-1]
+    drawn: dict[str, int] = {}
+    for key in offsets:
+        if key == own:
+            continue
+        known = delivered.get(key, [])
+        within_own_log = known[: bisect_right(known, last_of_own_log)]
+        taken = {offsets[own], *drawn.values()}
+        candidates = random.sample(within_own_log, min(GROUP_MAX, len(within_own_log)))
+        drawn[key] = next((offset for offset in candidates if offset not in taken), 0)
+    return drawn
+
+
+def _note_offsets(pages: dict[str, list[Any]], delivered: dict[str, list[int]]) -> None:
+    for key, page in pages.items():
+        for offset, _ in page:
+            if key not in delivered or offset > delivered[key][-1]:
+                delivered.setdefault(key, []).append(offset)
 
 
 def read(op: Operation, memory: Memory) -> Conversation:

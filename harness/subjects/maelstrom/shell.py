@@ -19,6 +19,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import count
 from math import ceil, sqrt
+from random import Random
 from typing import Any, NamedTuple
 
 from checkers.cost.traffic import COUNTS as COUNTS
@@ -113,16 +114,24 @@ def grid(nodes: int) -> dict[str, list[str]]:
 
 
 class Shell:
-    """`workload` is Maelstrom's name.  `life` counts the node's earlier starts.  `log_groups` is the plan's."""
+    """`workload` is Maelstrom's name.  `life` counts the node's earlier starts.  The rest is the plan's."""
 
     def __init__(
-        self, workload: str, node: int, nodes: int, life: int = 0, log_groups: Sequence[Sequence[str]] = ()
+        self,
+        workload: str,
+        node: int,
+        nodes: int,
+        life: int = 0,
+        log_groups: Sequence[Sequence[str]] = (),
+        *,
+        varied_polls: bool = False,
     ) -> None:
         self.ready = False
         self.awaits = "init"
         """The request of the start that has no reply yet; "" when the program is ready."""
         self._name = workload
         self._log_groups = log_groups
+        self._varied_polls = varied_polls
         self._workload = NAMES[workload]
         self._node = node
         self._address = address_of(node)
@@ -195,7 +204,8 @@ class Shell:
         return {name: counts[name] for name in (OF_SERVERS, OF_CLIENTS, TO_PEERS)}
 
     def _new_client(self, *, is_of_load: bool) -> _Client:
-        client = _Client(f"c{self._next_client}", is_of_load, Memory(self._log_groups))
+        random = Random(self._next_client) if self._varied_polls else None
+        client = _Client(f"c{self._next_client}", is_of_load, Memory(self._log_groups, random))
         self._next_client += len(self._peers)
         return client
 

@@ -3,8 +3,10 @@
 import json
 import sys
 from collections import defaultdict
+from operator import itemgetter
 
 BUG = sys.argv[1]
+ONE_OFFSET = {"first-offset": itemgetter(0), "last-offset": itemgetter(-1), "least-offset": min, "greatest-offset": max}
 data, logs, commits, seen = {}, defaultdict(list), {}, set()
 
 
@@ -65,8 +67,8 @@ def send(key, msg):
 
 
 def poll(offsets):
-    if BUG == "one-cursor":
-        offsets = dict.fromkeys(offsets, max(offsets.values(), default=0))
+    if BUG in ONE_OFFSET and offsets:
+        offsets = dict.fromkeys(offsets, ONE_OFFSET[BUG](list(offsets.values())))
     if BUG == "needs-a-key" and not offsets:
         sys.exit("a poll has no key")
     pages = {key: list(enumerate(logs[key]))[cursor:] for key, cursor in offsets.items()}

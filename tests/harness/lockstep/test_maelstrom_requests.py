@@ -2,7 +2,10 @@
 
 import json
 import sys
+from contextlib import suppress
 from pathlib import Path
+from random import Random
+from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
@@ -10,6 +13,8 @@ from msgspec.structs import replace
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
+from harness.subjects.maelstrom.conversations import Memory
+from harness.subjects.maelstrom.logs import poll
 from harness.subjects.subject import read_subject
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 
@@ -17,7 +22,7 @@ pytestmark = needs_virtual_time
 NODE = Path(__file__).with_name("single_node.py")
 
 
-def validity(directory, workload, bug, **changes):
+def validity(directory, workload, bug, seed=0, **changes):
     file = directory / "subject.toml"
     command = json.dumps([sys.executable, "-S", str(NODE), bug])
     file.write_text(f'name = "p"\nmaelstrom = {command}\ntypes = ["{workload}"]\n')
@@ -25,7 +30,7 @@ def validity(directory, workload, bug, **changes):
     reads = 0.0 if workload == "g-counter" else 0.5  # this node's empty counter looks like an empty set
     load = {"type": subject.types[0], "rate": 200, "reads": reads, "objects": 4, "clients": 2}
     tables = {"name": "x", "shows": "x", "cluster": {"nodes": 1}, "load": {"duration_s": 0.6}, "workloads": [load]}
-    plan = plan_for(campaign_from(tables, source="x"), 0, Where("sim", subject), source="x")
+    plan = plan_for(campaign_from(tables, source="x"), seed, Where("sim", subject), source="x")
     return execute(replace(plan, **changes), subject=subject, repeat=False).verdict.validity
 
 
@@ -36,12 +41,33 @@ def validity(directory, workload, bug, **changes):
         ("g-counter", ["zero-is-nothing"]),
         ("lin-kv", ["zero-is-nothing", "ignores-repeats"]),
         ("txn-list-append", ["zero-is-nothing", "ignores-repeats"]),
-        ("kafka", ["ignores-repeats", "one-cursor", "needs-a-key", "last-key-only", "one-commit"]),
+        ("kafka", ["ignores-repeats", "greatest-offset", "needs-a-key", "last-key-only", "one-commit"]),
     ],
 )
 def test_each_bug_is_found_and_the_correct_node_passes(tmp_path, workload, bugs):
-    found = {bug: validity(tmp_path, workload, bug) for bug in ("none", *bugs)}
-    assert found == {"none": "valid"} | dict.fromkeys(bugs, "invalid")
+    assert validity(tmp_path, workload, "none") == "valid"
+    for bug in bugs:  # so short a run shows "one-commit" with half of the seeds
+        assert any(validity(tmp_path, workload, bug, seed) == "invalid" for seed in range(4)), bug
+
+
+def test_a_poll_asks_for_several_keys_at_different_offsets_unless_its_plan_is_older():
+    def asked_for(random):
+        memory, asked = Memory([["log0", "log0-2"]], random), []
+        for offset in (0, 3, 3, 3):
+            conversation = poll(SimpleNamespace(object="log0", value=offset), memory)
+            with suppress(StopIteration):
+                request = next(conversation)
+                while True:
+                    offsets = request.fields["offsets"]
+                    asked.append(offsets)
+                    request = conversation.send(
+                        {"msgs": {key: list(enumerate(range(9)))[at:] for key, at in offsets.items()}}
+                    )
+        return asked[2:]
+
+    assert asked_for(None) == [{"0": 3, "2": 0}] * 3
+    others = {offsets["2"] for offsets in asked_for(Random(0))}
+    assert len(others) > 1 and others <= set(range(9)) - {3}
 
 
 @pytest.mark.parametrize("bug", ["last-key-only", "needs-a-key"])

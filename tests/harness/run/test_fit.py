@@ -114,6 +114,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
     assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {
         "quiet",
         "log_groups",
+        "varied_polls",
         "spares_disks",
         "quick_set_up",
         "scheduling",

@@ -46,7 +46,14 @@ class Life:
 
     def __init__(self, host: MaelstromHost, mesh: MaelstromMesh, random: Random, earlier_lives: int) -> None:
         workload = mesh.subject.maelstrom_workload
-        self.shell = Shell(workload, host.number, len(mesh.agents), earlier_lives, mesh.plan.log_groups)
+        self.shell = Shell(
+            workload,
+            host.number,
+            len(mesh.agents),
+            earlier_lives,
+            mesh.plan.log_groups,
+            varied_polls=mesh.plan.varied_polls,
+        )
         self.pipes = PipedProgram(mesh.backend.loop, self)
         self._host = host
         self._mesh = mesh
