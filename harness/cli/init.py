@@ -176,8 +176,8 @@ def init_maelstrom(directory: Path, line: str) -> int:
         say("not carried over:", *(f"  {option}: {reason}" for option, reason in reasons.items()))
     else:
         say(f"all options were carried over to {campaign}; the bundled campaigns have their own nodes and faults")
-    if test.nodes > 1 and not test.partitions:
-        say("note: the line has no faults, but a sweep adds partitions, lost messages and pauses")
+    for note in maelstrom.notes(test):
+        say(f"note: {note}")
     steps = [
         f"knhk run {maelstrom.CAMPAIGN}  runs the test of your line",
         f"add {table.store}/ to .gitignore",

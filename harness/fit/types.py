@@ -41,7 +41,7 @@ def as_type(spec: WorkloadSpec, name: str, workload: Workload, *, load_s: float)
     removes = 0.0
     if workload.removes:
         removes = spec.removes or min(REMOVES, (1 - spec.reads) / 2)
-    return replace(spec, type=name, removes=removes)
+    return replace(spec, type=name, removes=removes, keys=spec.keys if workload.draws_keys else None)
 
 
 def _objects(workload: Workload) -> int:

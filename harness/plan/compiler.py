@@ -266,6 +266,8 @@ def objects_of(
         workload = workload_named(spec.type, source, f"{place}.type")
         said = f"must be 0: a {spec.type} has no such operation"
         require(workload.removes or not spec.removes, source, f"{place}.removes", said)
+        said = f"is for transactions; a {spec.type} has `objects`"
+        require(workload.draws_keys or spec.keys is None, source, f"{place}.keys", said)
         if spec.value_bytes and not is_reference(spec.type):
             growing = ", ".join(name for name in BUNDLED if BUNDLED[name].grows)
             require(workload.grows, source, f"{place}.value_bytes", f"is only for {growing}")

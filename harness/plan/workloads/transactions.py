@@ -20,8 +20,8 @@ from harness.plan.workloads.workload import Draft, Shares, Workload
 
 TXN, READ = "txn", "r"
 SLOTS, STEPS_MAX, WRITES_PER_KEY = 6, 4, 16
-"""Each slot gets half as many steps as the one before it."""
-SKEWING, PAIRS = 0.3, ((3, 4), (5, 6))
+"""Each slot gets half as many steps as the one before it.  A campaign's `keys` sets the number of slots."""
+SKEWING = 0.3
 """This share of transactions reads a pair of slots, and writes one of them.  Random steps seldom show write skew."""
 KEYS_PER_FINAL_READ = 32
 UNWRITTEN = 0
@@ -43,6 +43,7 @@ def transactions(write: str, *, reads_first: float = 0.0) -> Workload:
         numbered_write=lambda number: (TXN, [[write, -number, number]]),
         linearizable=True,
         nameless=True,
+        draws_keys=True,
     )
 
 
@@ -53,20 +54,29 @@ def _is_read(step: Any) -> bool:
 def _operations(
     write: str, reads_first: float, shares: Shares, random: Random, values: Iterator[Element]
 ) -> Iterator[Draft]:
+    slots = shares.keys or SLOTS
+    pairs = _pairs(slots)
     while True:
         steps: list[list[Any]] = []
-        if 0 < shares.reads < 1 and random.random() < SKEWING:
-            pair = random.choice(PAIRS)
+        if pairs and 0 < shares.reads < 1 and random.random() < SKEWING:
+            pair = random.choice(pairs)
             yield TXN, [*([READ, slot, None] for slot in pair), [write, random.choice(pair), next(values)]], None
             continue
         for _ in range(random.randint(1, STEPS_MAX)):
-            slot = SLOTS + 1 - random.randrange(1, 2**SLOTS).bit_length()
+            slot = slots + 1 - random.randrange(1, 2**slots).bit_length()
             reads = random.random() < shares.reads
             if reads or random.random() < reads_first:
                 steps.append([READ, slot, None])
             if not reads:
                 steps.append([write, slot, next(values)])
         yield TXN, steps, None
+
+
+def _pairs(slots: int) -> list[tuple[int, int]]:
+    """The first two slots have most of the other steps, so they are a pair only if there is no other."""
+    if slots == 1:
+        return []
+    return [(slot, slot + 1) for slot in range(3, slots, 2)] or [(1, 2)]
 
 
 def with_keys(operations: Sequence[tuple[str, Any]], numbers: Iterator[int]) -> Iterator[Any]:

@@ -34,11 +34,13 @@ Share = Annotated[float, Meta(ge=0, le=1)]
 class Shares(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """The shares of reads and of removes in a client's operations.  All others are other writes, such as adds.
 
-    For a counter, `removes` is the share of decrements, and for a flag that of disables.
+    For a counter, `removes` is the share of decrements, and for a flag that of disables.  `keys` is the number of keys
+    in use at a time, for operations that name their own keys.
     """
 
     reads: Share = 0.2
     removes: Share = 0.0
+    keys: Annotated[int, Meta(ge=1, le=1000)] | None = None
 
 
 class Argument(msgspec.Struct, frozen=True):
@@ -77,6 +79,8 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     removes: bool = False
     removes_offer: str = ""
     """What a subject must offer to get removes from a bundled campaign, if not every subject has them."""
+    draws_keys: bool = False
+    """Whether `operations` obeys `shares.keys`."""
     writes: Mapping[str, Argument] = {}
     """The argument of every action except "read".  The node contract has this for its types, the CRDT types."""
     read: Read = Read(Any, "a value is JSON")

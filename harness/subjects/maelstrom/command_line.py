@@ -1,26 +1,28 @@
 """Reads a `maelstrom test` line, as it stands in a README, a script or a Makefile.
 
-The line is only split into words, and never run.  An option that is missing gets Maelstrom's default.
+The line is only split into words, and never run.  An option that is missing gets Maelstrom's default.  Each word is
+read, or is named: in a refusal if the test cannot do without it, and otherwise in `unread` or `notes`.
 """
 
 from __future__ import annotations
 
-import os
 import re
 import shlex
+from collections.abc import Iterator
+from dataclasses import dataclass, field
 from difflib import get_close_matches
-from itertools import takewhile
 from math import isfinite
 from pathlib import Path
 from typing import NamedTuple
 
 from checkers.transactions.models import models_named
 from harness.plan import limits
+from harness.subjects.maelstrom.shell_script import EXAMPLE, NO_VALUE, LeftOut, Place, find_test
+from harness.subjects.maelstrom.shell_syntax import DASHES, SOURCE
+from harness.subjects.maelstrom.shell_words import Word
 from harness.subjects.maelstrom.workloads import NAMES
 from harness.support.errors import BadInput, require
 
-SOURCE = "--maelstrom"
-EXAMPLE = '"maelstrom test -w broadcast --bin ./node"'
 SHORT_OPTIONS = {"-w": "--workload", "-n": "--node"}
 WITH_VALUE = (
     "--availability", "--bin", "--concurrency", "--consistency-models", "--key-count", "--latency", "--latency-dist",
@@ -36,7 +38,6 @@ DISTRIBUTIONS = ("constant", "uniform", "exponential")
 TOPOLOGIES = ("grid", "line", "total", "tree", "tree2", "tree3", "tree4")
 DEFAULT_NODES = 5
 CLIENTS_MAX = KEYS_MAX = 1000
-_OPERATORS = ";&|<>"
 
 Options = dict[str, str]
 """The value of each option, by its long name.  A switch has the value ""."""
@@ -48,6 +49,8 @@ class MaelstromTest(NamedTuple):
     directory: Path
     program: str
     arguments: tuple[str, ...]
+    environment: tuple[str, ...]
+    """The program's variables, as NAME=value."""
     workload: str
     nodes: int
     clients: int
@@ -64,13 +67,29 @@ class MaelstromTest(NamedTuple):
     test_count: int
     given: tuple[str, ...]
     """The long names of the options in the line."""
+    unread: tuple[LeftOut, ...]
+    notes: tuple[str, ...]
+    """How the words were read that might have meant something else."""
+
+
+@dataclass
+class _Reading:
+    """What the words after "test" give.  Maelstrom passes those that are no option to the program."""
+
+    options: Options = field(default_factory=dict)
+    arguments: list[str] = field(default_factory=list)
+    unread: list[LeftOut] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
 
 
 def read_line(line: str) -> MaelstromTest:
     """Raises BadInput."""
-    directory, words = _test_in(_commands(line))
-    options, arguments = _options(words)
+    invocation, left_out = find_test(line)
+    reading = _read_words(invocation.words)
+    options = reading.options
     require(bool(options.get("--bin")), SOURCE, "", f"the line has no --bin; write it like {EXAMPLE}")
+    program = _program(reading)
+    directory = _directory(invocation.place, program, reading)
     nodes = _nodes(options)
     time_limit_s = _number(options, "--time-limit", default=60, least=1, most=86_400)
     rate = _number(options, "--rate", default=5, least=0.01, most=100_000)
@@ -78,8 +97,9 @@ def read_line(line: str) -> MaelstromTest:
     require(rate * time_limit_s <= limits.OPERATIONS_MAX, SOURCE, "--rate", too_many)
     return MaelstromTest(
         directory=directory,
-        program=_expanded(options["--bin"], "--bin"),
-        arguments=tuple(_expanded(argument, "the program's arguments") for argument in arguments),
+        program=program,
+        arguments=tuple(reading.arguments),
+        environment=invocation.environment,
         workload=_choice(options, "--workload", tuple(NAMES), default="lin-kv"),
         nodes=nodes,
         clients=_clients(options.get("--concurrency", "1n"), nodes),
@@ -95,82 +115,86 @@ def read_line(line: str) -> MaelstromTest:
         topology=_choice(options, "--topology", TOPOLOGIES, default="grid"),
         test_count=_count(options, "--test-count", most=1_000_000) or 1,
         given=tuple(options),
+        unread=(*reading.unread, *left_out),
+        notes=tuple(reading.notes),
     )
 
 
-def _commands(line: str) -> list[list[str]]:
-    """Return the words of each shell command in `line`, without comments and redirections."""
-    text = re.sub(r"\\[ \t]*\r?\n|(?<=\s)\\(?=\s|$)", " ", line)  # a pasted continuation may have lost its line break
-    text = re.sub(r"(?m)(^|\s)#.*", "", text)
-    text = re.sub(r"(?<=\s)\d(?=>)", "", text)  # the 2 of "2>&1" is no argument
-    lexer = shlex.shlex(text.replace("\n", " ; "), posix=True, punctuation_chars=_OPERATORS)
-    lexer.whitespace_split = True
-    lexer.commenters = ""
-    try:
-        words = list(lexer)
-    except ValueError as error:
-        raise BadInput(SOURCE, "", f"the line cannot be split into words: {str(error).lower()}") from None
-    commands: list[list[str]] = [[]]
-    for word in words:
-        if word and set(word) <= set(_OPERATORS):
-            commands.append([])
-        else:
-            commands[-1].append(word)
-    return commands
-
-
-def _test_in(commands: list[list[str]]) -> tuple[Path, list[str]]:
-    """Return the directory in which the one test runs, and its words after "test"."""
-    directory = Path()
-    tests = []
-    for words in commands:
-        if len(words) == 2 and words[0] == "cd":
-            directory /= os.path.expanduser(_expanded(words[1], "cd"))  # noqa: PTH111 - Path raises for an unknown user
-        elif "test" in words:
-            launcher = list(takewhile(lambda word: word != "test", words))
-            if any("maelstrom" in word.lower() or Path(word).name == "lein" for word in launcher):
-                tests.append((directory, words[len(launcher) + 1 :]))
-    require(bool(tests), SOURCE, "", f"this is no `maelstrom test` line; give all of it in quotes, like {EXAMPLE}")
-    require(len(tests) == 1, SOURCE, "", f"the text has {len(tests)} tests; give one of them")
-    return tests[0]
-
-
-def _options(words: list[str]) -> tuple[Options, list[str]]:
-    """Return the options, and the other words, which Maelstrom passes to the program.  The last of an option counts."""
-    options: Options = {}
-    arguments: list[str] = []
+def _read_words(words: list[Word]) -> _Reading:
+    reading = _Reading()
+    has_options = True
     rest = iter(words)
     for word in rest:
-        if word == "--":
-            arguments += rest
-            break
-        if not word.startswith("-"):
-            arguments.append(word)
-            continue
-        written, equals, value = word.partition("=")
-        name = SHORT_OPTIONS.get(written, written)
-        if name not in (*WITH_VALUE, *SWITCHES):
-            raise _unknown_option(written)
-        if name in WITH_VALUE and not equals:
-            value = next(rest, "--")
-            require(not value.startswith("--"), SOURCE, written, "needs a value")
-        if name == "--node" and name in options:  # it is given once for each node
-            value = f"{options[name]},{value}"
-        options[name] = value
-    return options, arguments
+        if has_options and word.text == "--":
+            has_options = False
+        elif has_options and word.text.startswith(("-", *DASHES)):
+            _read_option(word, rest, reading)
+        elif word.has_value:
+            reading.arguments.append(word.text)
+        else:
+            reading.unread.append(LeftOut(word.text, f"it {NO_VALUE}; if it stands for options, they are missing"))
+    if reading.arguments:
+        reading.notes.append(f"the program gets the arguments {shlex.join(reading.arguments)}")
+    return reading
+
+
+def _read_option(word: Word, rest: Iterator[Word], reading: _Reading) -> None:
+    """Take the option's value from `rest`, unless it follows an equals sign.  The last of an option counts."""
+    written, equals, value = word.text.partition("=")
+    name = _with_hyphens(written)
+    name = SHORT_OPTIONS.get(name, name)
+    if name not in (*WITH_VALUE, *SWITCHES):
+        raise _unknown_option(written)
+    if not written.isascii():
+        reading.notes.append(f"{written} has a long dash, and is read as {name}; Maelstrom would not see that option")
+    if name in WITH_VALUE and not equals:
+        word = next(rest, Word("--"))
+        value = word.text
+        is_option = value in SHORT_OPTIONS or value.startswith(("--", *DASHES))
+        require(not is_option, SOURCE, written, "needs a value")
+    require(word.has_value, SOURCE, written, f"{value!r:.60} {NO_VALUE}; write its value")
+    earlier = reading.options.get(name)
+    if name == "--node" and earlier:  # it is given once for each node
+        value = f"{earlier},{value}"
+    elif earlier not in (None, value):
+        reading.unread.append(LeftOut(f"{name} {earlier}", "the line has the option again, and the last one counts"))
+    reading.options[name] = value
+
+
+def _with_hyphens(option: str) -> str:
+    if option.isascii():
+        return option
+    name = re.sub(f"[{DASHES}]", "-", option).lstrip("-")
+    return f"-{name}" if len(name) == 1 else f"--{name}"
+
+
+def _program(reading: _Reading) -> str:
+    written = reading.options["--bin"]
+    program = written.replace("\\", "/")
+    if program != written:
+        reading.notes.append(f"{written} is a path of Windows, and is read as {program}")
+    return program
+
+
+def _directory(place: Place, program: str, reading: _Reading) -> Path:
+    """Return the directory of the test.  An unknown one matters only if the program's path is relative."""
+    if place.directory is None:
+        is_relative = not program.startswith(("/", "~"))
+        problem = (
+            f"{place.unknown_cd!r:.60} leads to a directory that is not known here; write the path of --bin from here"
+        )
+        require(not is_relative, SOURCE, "cd", f"{problem}, without the cd")
+        reading.unread.append(LeftOut(place.unknown_cd, "its directory is not known here"))
+        return Path()
+    if place.directory != Path():
+        reading.notes.append(f"the line's paths are read from the directory {place.directory}")
+    return place.directory
 
 
 def _unknown_option(written: str) -> BadInput:
     similar = get_close_matches(written, (*WITH_VALUE, *SWITCHES), n=1, cutoff=0.75)
     hint = f"did you mean {similar[0]}?" if similar else "options for the program go after --"
     return BadInput(SOURCE, "", f"{written!r:.60} is no option of `maelstrom test`; {hint}")
-
-
-def _expanded(word: str, place: str) -> str:
-    """Put in the variables of the environment.  $HOME becomes ~, which also works on another machine."""
-    expanded = os.path.expandvars(re.sub(r"^\$(HOME|\{HOME\}|\(HOME\))/", "~/", word))
-    require("$" not in expanded, SOURCE, place, f"{word!r:.60} has a variable without a value here; write its value")
-    return expanded
 
 
 def _choice(options: Options, name: str, choices: tuple[str, ...], *, default: str) -> str:

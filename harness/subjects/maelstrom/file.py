@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 from collections.abc import Callable, Collection
+from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -30,6 +31,9 @@ DEADLINE_S = 20.0
 """Maelstrom rests for 10 s before its final reads.  Our faults also lose and delay messages until the heal."""
 SCRIPT = re.compile(r"[\w./][\w./-]*\.(py|js|mjs|ts|rb|jar|dll|exs|clj|lua|php|pl|sh)")
 """An argument that must be a file.  Its interpreter would report that it is missing from the node's own directory."""
+ENV = "env"
+"""Gives the program variables, as in ["env", "BATCH=8", "./node"]."""
+_SETTING = re.compile(r"\w+=.*", re.DOTALL)
 
 
 def as_program(subject: Subject, written: Collection[str], source: str) -> Subject:
@@ -70,9 +74,13 @@ def _command(subject: Subject, source: str) -> tuple[str, ...]:
     words = (subject.maelstrom,) if isinstance(subject.maelstrom, str) else subject.maelstrom
     require(bool(words and words[0]), source, KEY, 'names no program; write "./node", or ["python3", "node.py"]')
     require(not any("\0" in word for word in words), source, KEY, "has a null character")
-    program, *arguments = map(os.path.expanduser, words)
+    settings = list(takewhile(_SETTING.fullmatch, words[1:-1])) if words[0] == ENV else []
+    launcher = []
+    if settings and not words[len(settings) + 1].startswith("-"):  # the program after them must exist, too
+        launcher = [_program(ENV, subject.directory, source), *settings]
+    program, *arguments = map(os.path.expanduser, words[len(launcher) :])
     found = _program(program, subject.directory, source)
-    return found, *(_argument(argument, subject.directory, source) for argument in arguments)
+    return *launcher, found, *(_argument(argument, subject.directory, source) for argument in arguments)
 
 
 def _program(word: str, directory: Path, source: str) -> str:

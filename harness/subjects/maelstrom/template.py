@@ -6,15 +6,19 @@ import json
 import os
 import re
 import shutil
+from math import floor
 from pathlib import Path
 
 from checkers.transactions.models import WORKLOADS as TRANSACTIONS
+from checkers.words import clip
 from harness.subjects.maelstrom.command_line import MaelstromTest
-from harness.subjects.maelstrom.file import DEADLINE_S, SCRIPT, timeout_s_of
+from harness.subjects.maelstrom.file import DEADLINE_S, ENV, SCRIPT, timeout_s_of
+from harness.subjects.maelstrom.services import LATENCY_MS_MAX
 from harness.subjects.maelstrom.workloads import NAMES
 
 CAMPAIGN = "maelstrom-test"
 COMMENT_COLUMN = 32
+WORDS_SHOWN = 200
 PARTITIONS_MAX = 10_000
 TIMEOUT_MS_MAX = 60_000
 LATENCIES_PER_TIMEOUT = 10
@@ -22,8 +26,9 @@ LATENCIES_PER_TIMEOUT = 10
 TOLERATES = """\
 # More campaigns run if the program should also survive restarts, duplicated messages or wrong clocks:
 # tolerates = ["kills", "duplicates", "skew"]"""
+_UNTIL_THE_END = "without duration_s, it lasts until the load ends"
 _NO_SSH = "the nodes run on this machine"
-_NO_SIZES = "the harness chooses the sizes of transactions and keys"
+_NO_SIZES = "the harness chooses the length of transactions, and the writes for each key"
 _LOST_MESSAGES = "`knhk report` draws the messages of a failed run"
 NEVER_CARRIED_OVER = {
     "--leave-db-running": "the nodes end with their run",
@@ -44,10 +49,12 @@ NEVER_CARRIED_OVER = {
 def subject_text(test: MaelstromTest, folder: Path) -> str:
     """Return the subject's file, which will lie in `folder`."""
     command = [_program(test, folder), *(_argument(word, test, folder) for word in test.arguments)]
+    if test.environment:
+        command = [ENV, *test.environment, *command]
     lines = [
         "# The program under test. `knhk list` shows the campaigns that it can run.",
         _key("name", _name(test)),
-        _key("maelstrom", command if test.arguments else command[0], "--bin"),
+        _key("maelstrom", command if len(command) > 1 else command[0], "--bin"),
         _key("types", [test.workload], "--workload"),
     ]
     if test.consistency and _has_transactions(test):
@@ -78,14 +85,14 @@ def campaign_text(test: MaelstromTest) -> str:
             _key("operation_timeout_ms", _timeout_ms(test)),
         ],
         _workload(test),
-        _partitions(test),
+        *_partitions(test),
         _availability(test),
     ]
     return "\n\n".join("\n".join(table) for table in tables if table) + "\n"
 
 
 def left_out(test: MaelstromTest) -> dict[str, str]:
-    """Return the options of the line that neither file has, each with the reason."""
+    """Return the options and the other words of the line that neither file has, each with the reason."""
     reasons = dict(NEVER_CARRIED_OVER)
     if test.topology != "grid":
         reasons["--topology"] = "the nodes are always offered the grid"
@@ -93,8 +100,8 @@ def left_out(test: MaelstromTest) -> dict[str, str]:
         reasons["--latency-dist"] = "latencies are uniform, with the same mean"
     if not _has_transactions(test):
         reasons["--consistency-models"] = f"it is for transactions, and {test.workload} has none"
-    if not _has_keys(test):
-        reasons["--key-count"] = f"the number of keys cannot be set for {test.workload}"
+    if not _has_keys(test) and not _has_transactions(test):
+        reasons["--key-count"] = f"{test.workload} has no keys"
     if not _has_partitions(test):
         reasons["--nemesis"] = "a single node cannot be partitioned"
         reasons["--nemesis-interval"] = "the campaign has no partitions"
@@ -102,7 +109,18 @@ def left_out(test: MaelstromTest) -> dict[str, str]:
         reasons[option] = "only the number of nodes is kept; their names are n0, n1 and so on"
     if test.test_count > 1:
         reasons["--test-count"] = f"`knhk sweep {CAMPAIGN} --seeds 0-{test.test_count - 1}` repeats the test"
-    return {option: reasons[option] for option in test.given if option in reasons}
+    options = {option: reasons[option] for option in test.given if option in reasons}
+    return options | {clip(" ".join(words.split()), WORDS_SHOWN): reason for words, reason in test.unread}
+
+
+def notes(test: MaelstromTest) -> list[str]:
+    """Return what a user should know about the words that were carried over."""
+    found = list(test.notes)
+    if test.latency_ms > LATENCY_MS_MAX:
+        found.append(f"--latency holds between nodes; the way to a service takes at most {LATENCY_MS_MAX:g} ms")
+    if test.nodes > 1 and not test.partitions:
+        found.append("the line has no faults, but a sweep adds partitions, lost messages and pauses")
+    return found
 
 
 def _has_transactions(test: MaelstromTest) -> bool:
@@ -178,6 +196,10 @@ def _workload(test: MaelstromTest) -> list[str]:
     ]
     if test.keys and _has_keys(test):
         lines.append(_key("objects", test.keys, "--key-count"))
+    if test.keys and _has_transactions(test):
+        lines.append(_key("keys", test.keys, "--key-count"))
+    if test.availability is not None:
+        lines.append(_key("closed", True, "as in Maelstrom, --availability counts only the requests that were sent"))
     if "read" in workload.actions or _has_transactions(test):
         lines.append(_key("reads", 0.5))
     if "decrement" in workload.actions:
@@ -185,25 +207,37 @@ def _workload(test: MaelstromTest) -> list[str]:
     return lines
 
 
-def _partitions(test: MaelstromTest) -> list[str]:
-    """Maelstrom begins or ends a partition once in each interval, on average.  Here even a short test gets one."""
+def _partitions(test: MaelstromTest) -> list[list[str]]:
+    """Maelstrom begins or ends a partition once in each interval, on average, so one may last until the load ends.
+
+    Here the last one always does, because later requests would repair a node that has missed a message.
+    """
     if not _has_partitions(test):
         return []
-    interval_s = test.nemesis_interval_s
-    start_s = min(interval_s, test.time_limit_s) / 2
-    duration_s = min(interval_s, test.time_limit_s - start_s)
-    times = min(PARTITIONS_MAX, 1 + int((test.time_limit_s - start_s - duration_s) / (2 * interval_s)))
+    interval_s, end_s = test.nemesis_interval_s, test.time_limit_s
+    first_start_s = min(interval_s, end_s) / 2
+    period_s = 2 * interval_s
+    latest_heal_s = end_s - interval_s / 4  # the last partition needs some requests, too
+    times = min(PARTITIONS_MAX - 1, 1 + floor((latest_heal_s - first_start_s - interval_s) / period_s))
+    if times < 1:
+        return [_partition(test, first_start_s, _UNTIL_THE_END)]
+    healing = [*_partition(test, first_start_s), _key("duration_s", interval_s, "--nemesis-interval")]
+    if times > 1:
+        healing += [_key("every_s", period_s), _key("times", times)]
+    last_heal_s = first_start_s + (times - 1) * period_s + interval_s
+    calm_s = min(interval_s, (end_s - last_heal_s) / 2)
+    last = _partition(test, last_heal_s + calm_s, _UNTIL_THE_END)
+    return [healing, [*last, _key("required", False, "it may be too short to hit a message")]]
+
+
+def _partition(test: MaelstromTest, start_s: float, comment: str = "") -> list[str]:
     shapes = ["isolate-one", "majority-minority", "majorities-ring"] if test.nodes > 2 else ["isolate-one"]
-    lines = [
+    return [
         "[[faults]]",
         _key("fault", "partition", "--nemesis"),
         f"shape = {{ one_of = {json.dumps(shapes)} }}",
-        _key("start_s", start_s),
-        _key("duration_s", duration_s, "--nemesis-interval"),
+        _key("start_s", round(start_s, 6), comment),
     ]
-    if times > 1:
-        lines += [_key("every_s", 2 * interval_s), _key("times", times)]
-    return lines
 
 
 def _availability(test: MaelstromTest) -> list[str]:
@@ -216,5 +250,5 @@ def _availability(test: MaelstromTest) -> list[str]:
 def _key(name: str, value: str | float | list[str], comment: str = "") -> str:
     if isinstance(value, float) and value.is_integer():
         value = int(value)
-    line = f"{name} = {json.dumps(value, ensure_ascii=False)}"
+    line = f"{name} = {json.dumps(value, ensure_ascii=False)}".replace("\x7f", "\\u007f")  # TOML needs this escaped
     return f"{line:{COMMENT_COLUMN - 2}}  # {comment}" if comment else line

@@ -2,6 +2,7 @@
 
 import shlex
 import tomllib
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -13,7 +14,7 @@ from harness.subjects.maelstrom.command_line import SWITCHES, WITH_VALUE, read_l
 from harness.subjects.maelstrom.template import campaign_text, left_out, subject_text
 from harness.subjects.maelstrom.workloads import NAMES
 from harness.subjects.subject import read_subject
-from harness.support.errors import EXIT_BAD_INPUT
+from harness.support.errors import EXIT_BAD_INPUT, BadInput
 from tests.docs.test_examples import blocks
 
 CAMPAIGN = Path("campaigns/maelstrom-test.toml")
@@ -38,7 +39,7 @@ def test_the_line_of_the_guide_gives_its_test(project):
     assert read_subject(Path("subject.toml")).maelstrom_command == [str(project / "node")]
     assert (plan.cluster.nodes, plan.load_ns) == (5, 20 * 10**9)
     assert 150 < len(plan.operations) < 250
-    assert [fault.fault.needs() for fault in plan.faults] == [["cut"]]
+    assert [fault.fault.needs() for fault in plan.faults] == [["cut"], ["cut"]]
 
 
 @pytest.mark.parametrize("workload", NAMES)
@@ -57,7 +58,7 @@ def test_the_options_reach_the_plan():
     assert read_subject(Path("subject.toml")).consistency == "read-committed"
     assert len({op.client for op in plan.operations}) == 6
     assert (plan.cluster.network.latency_ms, plan.cluster.network.jitter_ms) == (10, 10)
-    assert [fault.duration_ns for fault in plan.faults] == [5 * 10**8] * 4
+    assert [fault.duration_ns for fault in plan.faults] == [*[5 * 10**8] * 4, None]
     assert next(check.options for check in plan.checks if check.name == "availability")["ok_min"] == 1
 
 
@@ -76,7 +77,7 @@ def test_the_options_reach_the_plan():
     ],
 )
 def test_a_line_is_read_as_people_keep_it(line):
-    assert read_line(line)._replace(given=()) == read_line(START)._replace(given=())
+    assert read_line(line)._replace(given=(), unread=()) == read_line(START)._replace(given=())
 
 
 @pytest.mark.parametrize(
@@ -106,13 +107,69 @@ def test_a_single_node_stays_single_and_gets_no_partition(capsys):
     assert "  --nemesis: " in capsys.readouterr().out
 
 
+def keys_of(plan):
+    """The keys that the first operations use, before any is replaced."""
+    if plan.operations[0].action == "txn":
+        return {key for op in plan.operations[:3] for _, key, _ in op.value}
+    return {op.object for op in plan.operations}
+
+
+@pytest.mark.parametrize("workload", NAMES)
+def test_each_option_has_its_effect_on_the_plan_of_each_workload(workload):
+    plan = planned(
+        f"maelstrom test -w {workload} --bin node --node-count 3 --concurrency 4 --time-limit 3 --rate 40 --latency 9 "
+        "--latency-dist uniform --availability 0.9 --nemesis partition --nemesis-interval 1 --key-count 1"
+    )
+    load = [op for op in plan.operations if op.client.startswith("w")]
+    assert (plan.cluster.nodes, plan.load_ns) == (3, 3 * 10**9)
+    assert len({op.client for op in load}) == len({(op.client, op.node) for op in load}) == 4
+    assert 100 < len(load) < 140
+    assert (plan.cluster.network.latency_ms, plan.cluster.network.jitter_ms) == (9, 9)
+    assert next(check.options for check in plan.checks if check.name == "availability")["ok_min"] == 0.9
+    assert all(op.closed for op in load)
+    assert [fault.duration_ns for fault in plan.faults] == [10**9, None]
+    assert (len(keys_of(plan)) == 1) or workload in ("echo", "unique-ids")
+
+
+@pytest.mark.parametrize("workload", ["txn-list-append", "txn-rw-register"])
+@pytest.mark.parametrize("keys", [1, 2, 3, 10])
+def test_transactions_use_so_many_keys_at_a_time(workload, keys):
+    plan = planned(f"maelstrom test -w {workload} --bin node --time-limit 4 --rate 100 --key-count {keys}")
+    spans = {}
+    for number, op in enumerate(plan.operations):
+        for _, key, _ in op.value:
+            spans[key] = range(spans[key].start if key in spans else number, number + 1)
+    assert max(sum(number in span for span in spans.values()) for number in range(len(plan.operations))) == keys
+
+
+def test_only_transactions_have_keys():
+    planned(START)
+    CAMPAIGN.write_text(CAMPAIGN.read_text() + "keys = 2\n")
+    with pytest.raises(BadInput, match=r"workloads\[0\].keys: is for transactions"):
+        plan_for(read_campaign(CAMPAIGN), 0, Where("sim", read_subject(Path("subject.toml"))), source="test")
+
+
+@pytest.mark.parametrize(("limit_s", "interval_s"), [(1, 10), (15, 10), (20, 10), (30, 10), (60, 10), (7, 0.3), (5, 1)])
+def test_the_last_partition_lasts_until_the_load_ends(limit_s, interval_s):
+    faults = planned(f"{START} --time-limit {limit_s} --nemesis partition --nemesis-interval {interval_s}").faults
+    assert faults[-1].duration_ns is None
+    assert all(one.start.at_ns + one.duration_ns < following.start.at_ns for one, following in pairwise(faults))
+
+
+def test_init_prints_its_notes_and_that_a_program_after_variables_is_missing(capsys):
+    assert main(["init", "--maelstrom", "BATCH=8 maelstrom test --bin target/kv {{more}} fast --latency 100"]) == 0
+    output = capsys.readouterr().out
+    assert "build it first" in output and "  {{more}}: " in output and "gets the arguments fast" in output
+    assert "note: --latency holds between nodes" in output
+
+
 VALUES = {
     "--availability": "0.5", "--consistency-models": "serializable", "--latency-dist": "exponential",
-    "--nemesis": "partition", "--topology": "tree4", "--workload": "kafka",
+    "--nemesis": "partition", "--topology": "tree4",
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("workload", ["broadcast", "lin-kv", "txn-list-append"])
+@pytest.mark.parametrize("workload", NAMES)
 def test_each_option_changes_a_file_or_is_named_as_left_out(project, workload):
     start = f"maelstrom test -w {workload} --bin node --node-count 3"
 
@@ -120,8 +177,9 @@ def test_each_option_changes_a_file_or_is_named_as_left_out(project, workload):
         test = read_line(line)
         return subject_text(test, project), campaign_text(test)
 
+    values = VALUES | {"--workload": "echo" if workload == "kafka" else "kafka"}
     for option in (*WITH_VALUE, *SWITCHES):
-        line = f"{start} {option} {VALUES.get(option, '7') if option in WITH_VALUE else ''}"
+        line = f"{start} {option} {values.get(option, '7') if option in WITH_VALUE else ''}"
         assert (files(line) == files(start)) == (option in left_out(read_line(line))), option
 
 
