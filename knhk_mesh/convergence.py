@@ -106,11 +106,27 @@ class Convergence:
     def settle(self, now: int) -> list[Reply]:
         """The answers to the waits that are over."""
         peers = self._peers(now)
-        over = [request for request, wait in self._catch_ups.items() if self._has_caught_up(now, wait, peers)]
-        over += [request for request, commit in self._hand_overs.items() if self._is_handed_over(commit, peers)]
-        for request in over:
-            self.abandon(request)
-        return [Reply(request, Converged()) for request in over]
+        replies: list[Reply] = []
+        for request, wait in self._catch_ups.items():
+            reached = self._reached(wait)
+            if self._has_caught_up(now, reached, peers):
+                replies.append(Reply(request, Converged(self._members_except(reached))))
+        for request, commit in self._hand_overs.items():
+            holders = self._holders(commit)
+            if self._are_enough(holders, peers):
+                replies.append(Reply(request, Converged(self._members_except(holders))))
+        for reply in replies:
+            self.abandon(reply.request)
+        return replies
+
+    def _are_enough(self, done: set[AgentId], peers: list[AgentId]) -> bool:
+        return not self.expects_peers or (bool(done) and done.issuperset(peers))
+
+    def _members_except(self, done: set[AgentId]) -> tuple[AgentId, ...]:
+        members = {peer.agent_id for peer in self._registry.get_all_peers()}
+        if self._discovery is not None:
+            members = {member for member in members if not self._discovery.has_left(member)}
+        return tuple(sorted(members - done))
 
     @property
     def expects_peers(self) -> bool:
@@ -149,16 +165,17 @@ class Convergence:
                 wait.frontiers.setdefault(peer, frame.ids)
         return True
 
-    def _has_caught_up(self, now: int, wait: _CatchUp, peers: list[AgentId]) -> bool:
-        if not self.expects_peers:
-            return True
-        if self._discovery is not None:
+    def _reached(self, wait: _CatchUp) -> set[AgentId]:
+        """The peers whose frontier this node has accepted."""
+        accepted = self._replica.log.accepted
+        return {peer for peer, frontier in wait.frontiers.items() if all(one in accepted for one in frontier)}
+
+    def _has_caught_up(self, now: int, reached: set[AgentId], peers: list[AgentId]) -> bool:
+        if self._discovery is not None and self.expects_peers:
             waits_for_seeds = not self._trusts_silence(now) and not self._discovery.has_met_all()
             if waits_for_seeds or not self._discovery.knows_members_of(peers):
                 return False
-        accepted = self._replica.log.accepted
-        reached = {peer for peer, frontier in wait.frontiers.items() if all(one in accepted for one in frontier)}
-        return bool(reached) and reached.issuperset(peers)
+        return self._are_enough(reached, peers)
 
     # Handing over
 
@@ -194,13 +211,13 @@ class Convergence:
         What the peers had shown to an earlier process is not stored, so its commits do not count.
         """
         own = self._replica.last_own
-        return own is not None and own.incarnation == self._replica.chain and not self._is_handed_over(own, [])
+        if own is None or own.incarnation != self._replica.chain:
+            return False
+        return self.expects_peers and not self._holders(own)
 
-    def _is_handed_over(self, commit: Commit, peers: list[AgentId]) -> bool:
-        if not self.expects_peers:
-            return True
-        has_a_copy = any(self._has(peer, commit) for peer in self._newest_shown)
-        return has_a_copy and all(self._has(peer, commit) for peer in peers)
+    def _holders(self, commit: Commit) -> set[AgentId]:
+        """The peers that have shown this commit of this node."""
+        return {peer for peer in self._newest_shown if self._has(peer, commit)}
 
     def _has(self, peer: AgentId, commit: Commit) -> bool:
         # Each commit of this node has its earlier ones in its past, and so a greater clock.

@@ -126,7 +126,9 @@ class View(msgspec.Struct, frozen=True):
 
 
 class Converged(msgspec.Struct, frozen=True):
-    """The answer to `CatchUpWithPeers` and to `HandOver`."""
+    """The answer to `CatchUpWithPeers` and to `HandOver`.  The wait has ended without the peers in `skipped`."""
+
+    skipped: tuple[bytes, ...] = ()
 
 
 class StatusReport(msgspec.Struct, frozen=True):

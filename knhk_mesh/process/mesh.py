@@ -276,19 +276,23 @@ class Mesh:
 
     # Convergence
 
-    async def wait_until_caught_up(self) -> None:
+    async def wait_until_caught_up(self) -> list[str]:
         """Wait until this node has all that its live peers had when the call began.
 
-        A node that knows of other members waits for at least one.  There is no time limit; use `asyncio.timeout`.
+        Returns the ids of the peers that it has skipped, because they were silent.  A node that knows of other members
+        waits for at least one.  There is no time limit; use `asyncio.timeout`.
         """
-        await self._ask(CatchUpWithPeers(), Converged)
+        converged = await self._ask(CatchUpWithPeers(), Converged)
+        return [peer.hex() for peer in converged.skipped]
 
-    async def wait_until_replicated(self) -> None:
+    async def wait_until_replicated(self) -> list[str]:
         """Wait until each live peer has on its disk all that this node had written when the call began.
 
-        A node that knows of other members waits for at least one.  There is no time limit; use `asyncio.timeout`.
+        Returns the ids of the peers that it has skipped, because they were silent.  A node that knows of other members
+        waits for at least one.  There is no time limit; use `asyncio.timeout`.
         """
-        await self._ask(HandOver(), Converged)
+        converged = await self._ask(HandOver(), Converged)
+        return [peer.hex() for peer in converged.skipped]
 
     # Peers and partitions
 

@@ -9,8 +9,10 @@ from tests.mesh_shell import Shell
 WAIT = 7
 
 
-def is_over(mesh, node=0, request=WAIT):
-    return any(reply.request == request and reply.result == Converged() for reply in mesh.replies[node])
+def is_over(mesh, node=0, request=WAIT, skipped=()):
+    results = [reply.result for reply in mesh.replies[node] if reply.request == request]
+    assert results in ([], [Converged(tuple(mesh.ids[peer] for peer in skipped))])
+    return bool(results)
 
 
 def kind_of(frame):
@@ -98,7 +100,7 @@ def test_a_wait_goes_on_without_a_silent_peer_but_not_without_all():
         rounds(mesh, 2 * TIMEOUT_ROUNDS_MIN, lose=lambda source, target: True)
         assert not is_over(mesh)
         rounds(mesh, 2 * TIMEOUT_ROUNDS_MIN)
-        assert is_over(mesh)
+        assert is_over(mesh, skipped=[2])
 
 
 def test_after_an_absence_the_first_peer_that_answers_is_not_enough():

@@ -74,6 +74,8 @@ def test_a_new_and_a_returning_node_catch_up_with_all_members(tmp_path):
                     await reader.write("s", "gset", "add", count)
                     await reader.wait_until_replicated()
                     assert count in await seed.read("s", "gset") and count in await writer.read("s", "gset")
+            await writer.write("s", "gset", "add", 0)
+            assert reader.id in await writer.wait_until_replicated()
 
     run(program())
 
