@@ -18,6 +18,7 @@ from checkers.byzantine import acceptance, accountability, resources, selection
 from checkers.checker import Checker, ObjectOptions, Options
 from checkers.cost import footprint, leaks, ticks, traffic, work
 from checkers.deadline import deadline_notes
+from checkers.evidence.emptied_files import emptied_files_notes
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.load import OWN_LOAD, lasted
 from checkers.evidence.spans import Span
@@ -161,6 +162,8 @@ def check(history: History, *, names: Sequence[str] | None = None, custom: Mappi
     notes = [*deadline_notes(evidence, results), *error_notes(evidence, results), *notes]
     notes += [*_never_sent(evidence), *_without_checker(evidence), *_told_breaches(evidence)]
     validity = worst(found.validity for found in results)
+    if validity == "invalid":
+        notes = [*emptied_files_notes(evidence), *notes]
     load = None
     if validity == "unknown":
         load = joint_load(found.load for found in results if found.validity == "unknown")

@@ -120,6 +120,8 @@ accepted.
                     processor. Each is false if it is missing
         files-lost  {paths, files, disk_idle}: a restart has lost so many files that the node wrote outside its disk.
                     `paths` are the newest. disk_idle: the node went on writing them, and left its disk alone
+        files-emptied  {paths, files, replaced}: a power loss has taken the content of so many files.
+                    replaced: each is known to have replaced an older content, by a rename or a truncation to 0
         disk-idle   {}: the node never wrote to its disk after the set-up, but another node did
         exited      {error, starting}: a service has ended, and its restart policy starts it again. starting: the
                     service had not been ready yet

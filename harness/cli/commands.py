@@ -39,7 +39,7 @@ from harness.run.store import (
     read_messages,
     read_verdict,
 )
-from harness.run.where import NOT_FIXED, is_replayable, predates_corrections, read_replay
+from harness.run.where import MAY_DIFFER, NOT_FIXED, is_replayable, predates_corrections, read_replay
 from harness.search.judge import Imports, expected, judge, judge_all, stored_history
 from harness.shrink.smallest import (
     AT_ONCE_S,
@@ -74,6 +74,8 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
     plan, where, instead = read_replay(path, backend=backend, subject=subject)
     if instead is not None:
         say(instead)
+    if predates_corrections(plan, where):
+        say(MAY_DIFFER)
     run = find(path, PLAN).parent
     if _is_of_probe(run):
         say(probes.NOTE)

@@ -8,6 +8,7 @@ from itertools import permutations, product
 from typing import Any
 
 from checkers.client_errors import TIME_OUT
+from checkers.evidence.emptied_files import FILES_EMPTIED
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import (
@@ -225,6 +226,8 @@ class EventWords:
             return f"has had no request for {data['for_ns'] / 1e9:g} s, like all nodes"
         if name == WOKE_LATE:
             return "lets its event loop wake late for the first time"
+        if name == FILES_EMPTIED:
+            return f"loses the unsynced content of {clip(', '.join(data['paths']), 160)}"
         if name == "starved":
             cause = "; the run alone needs them all" if data.get("own") else ""
             busy = duration(data["for_ns"] / 1e9)

@@ -155,6 +155,7 @@ def compile_campaign(
         machines=SWARM_MACHINES if campaign.is_swarm else MACHINES,
         recovery=_recovery(cluster, takes),
         quick_set_up=cluster.disk_sync_ns_max > Cluster().disk_sync_ms_max * MILLISECOND,
+        drawn_listings=True,
         work=work_budget(cluster.nodes, swarm=campaign.is_swarm),
         python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
         roles=roles,

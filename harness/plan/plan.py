@@ -231,6 +231,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """Only a simulated program in any language has it."""
     quick_set_up: bool = False
     """Whether a simulated program's slow disks are slow only during the load, and not in the set-up or afterwards."""
+    drawn_listings: bool = False
+    """Whether the seed draws the order in which a simulated program's directories are listed."""
     spares_disks: bool = False
     """Whether a power loss leaves the disk as a kill does.  Connections and clocks still lose their power."""
     kill_loses: Literal["nothing", "node", "cluster"] = "nothing"

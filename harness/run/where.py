@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from checkers.history import Header, HistoryError, SubjectEntry, read_header
+from faults.planned import PlannedFault
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.fit import Where
 from harness.plan.plan import Plan
@@ -21,6 +22,8 @@ from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput, require
 from harness.support.system import require_posix
 
+DISK_FAULTS = {"disk-full", "disk-io", "disk-sync", "kill-lose-unsynced", "kill-torn", "crash-points"}
+MAY_DIFFER = "the simulator was corrected after this plan was stored, so the replay may differ from the stored run"
 NOT_FIXED = "no longer shows, which does not count as fixed: the simulator was corrected after it was stored"
 
 
@@ -78,10 +81,20 @@ def predates_corrections(plan: Plan, where: Where) -> bool:
     """Whether the simulator may run this plan otherwise than when the plan was made.
 
     Some corrections for asyncio programs, such as the order of a pool's jobs, hold for old plans too.  They came with
-    `own_clocks`, which each later plan has.
+    `own_clocks`, which each later plan has.  So do the corrections of the simulated disks, which came with
+    `drawn_listings`.
     """
     kind = where.subject.kind
-    return has_virtual_time(where.backend) and kind.in_python and kind.has_adapter and not plan.machines.own_clocks
+    if not has_virtual_time(where.backend) or not kind.has_adapter:
+        return False
+    if kind.in_python and not plan.machines.own_clocks:
+        return True
+    return not plan.drawn_listings and any(map(_tests_disks, plan.faults))
+
+
+def _tests_disks(planned: PlannedFault) -> bool:
+    """Whether the fault can fail a sync or cut the power."""
+    return not DISK_FAULTS.isdisjoint(planned.fault.needs())
 
 
 def _header(history: Path) -> Header:

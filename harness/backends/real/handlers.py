@@ -14,6 +14,7 @@ from contextlib import suppress
 from functools import partial
 from typing import cast
 
+from checkers.evidence.emptied_files import FILES_EMPTIED, emptied_files
 from checkers.evidence.excuses import EXCUSED
 from faults.blocks import LinkBlocks
 from faults.fault import Proof
@@ -43,6 +44,7 @@ from harness.backends.real.answers import NoAnswer
 from harness.backends.real.churn import OnJoins, OnLeaves, OnRestarts, OnStrangers, OnUpgrades
 from harness.backends.real.contract import ContractControl
 from harness.backends.real.disk_faults import OnDisks, OnRestores, OnSlowDisks
+from harness.backends.real.emptied_files import emptied, sizes_in
 from harness.backends.real.frame_limit import OnSmallFrames
 from harness.backends.real.handler import Handler, Means, seen_on
 from harness.backends.real.lags import OnLags
@@ -201,7 +203,7 @@ class OnKills(Handler):
             if fault.disk == "lose-unsynced":
                 await self.network.silence(node)
             await self.states.kill(name, node, wipe=fault.disk == "wipe")
-            if fault.disk == "lose-unsynced" and self.states.dead(node) and await self.machines.lose_power(node):
+            if fault.disk == "lose-unsynced" and self.states.dead(node) and await self._lose_power(node):
                 hit.append(node)
             if fault.disk in DAMAGES and self.states.dead(node):
                 changes[node] = await self.machines.damage(node, fault.disk, name)
@@ -211,6 +213,14 @@ class OnKills(Handler):
 
         await self.states.each(fault.nodes, kill)
         return {"killed": len(fault.nodes), **proof_of(changes)}
+
+    async def _lose_power(self, node: int) -> bool:
+        before = await asyncio.to_thread(sizes_in, self.machines.data_directories().get(node))
+        has_lost = await self.machines.lose_power(node)
+        after = await asyncio.to_thread(sizes_in, self.machines.data_directories().get(node))
+        if paths := emptied(before, after):
+            self.run.tell(node, FILES_EMPTIED, emptied_files(paths, were_replaced=False))
+        return has_lost
 
     async def lift(self, name: str, fault: Kill) -> Proof:
         await self._let_go(name, fault)

@@ -56,6 +56,8 @@ class Disk:
         self._last_sync = 0
         self._written = False
         self.torn_found = 0
+        self.lost_replacements: list[str] = []
+        """The files that have replaced an older content without a sync, and have lost the new one in the last crash."""
         self.errors: dict[str, str] = {}  # disk fault in force -> "full", "io" or "sync"
         self.failures: Counter[str] = Counter()  # by fault
         self.delays_ns: dict[str, int] = {}  # by fault in force

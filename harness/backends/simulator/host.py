@@ -16,6 +16,7 @@ from pathlib import Path
 from random import Random
 from typing import Any, Protocol
 
+from checkers.evidence.emptied_files import FILES_EMPTIED, emptied_files
 from faults.streams import stream
 from harness.backends.backend import Answer, NodeObserver, Op
 from harness.backends.simulator.disk import Disk
@@ -213,7 +214,11 @@ class Host:
         broken, self._requests = self._requests, {}
         for done in broken.values():
             done(None)
-        return self.disk.crash("keep" if spares_disk else fate)
+        lost = self.disk.crash("keep" if spares_disk else fate)
+        if self.disk.lost_replacements:
+            self.tell(FILES_EMPTIED, emptied_files(self.disk.lost_replacements, were_replaced=True))
+            self.disk.lost_replacements = []
+        return lost
 
     def _ask(self, call: Callable[..., list[Effect]], *arguments: Any) -> list[Effect]:
         """Call the node, and return its effects.

@@ -44,7 +44,8 @@ class Sets:
             os.fsync(self.directory)
 
     def append(self, record):
-        self.journal.write(b"\n" + json.dumps(record).encode())
+        # A record whose sync has failed may turn into zeros.  They must not join the line before or after them.
+        self.journal.write(b"\n" + json.dumps(record).encode() + b"\n")
         try:
             os.fsync(self.journal)
         except OSError:

@@ -75,7 +75,7 @@ def test_a_sync_can_fail_and_the_next_succeeds_without_the_writes(cluster, error
         with cluster.fault("disk", nodes=[0], error=error), pytest.raises(knhk.OperationFailed, match=said):
             cluster[0].invoke("run", "os.fsync(f)")
         left.add(cluster[0].invoke("run", "os.fsync(f); f.write(b'!'); os.chdir('..'); Path('top/a').read_text()"))
-    assert left == {"A!", "A+!"}
+    assert left == {"A\0!", "A+!"}
 
 
 def test_under_failing_syncs_each_write_succeeds(cluster):

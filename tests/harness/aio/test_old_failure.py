@@ -30,7 +30,7 @@ def test_a_replay_says_so(tmp_path, capsys):
 
 
 def test_only_an_old_plan_of_an_asyncio_program_is_in_doubt():
-    new = msgspec.structs.replace(ENTRY, plan=msgspec.structs.replace(PLAN, machines=MACHINES))
+    new = msgspec.structs.replace(ENTRY, plan=msgspec.structs.replace(PLAN, machines=MACHINES, drawn_listings=True))
     assert NOT_FIXED in corpus.caveat(ENTRY, where_to("sim", SUBJECT))
     assert corpus.caveat(new, where_to("sim", SUBJECT)) is corpus.caveat(ENTRY, where_to("sim", None)) is None
 

@@ -39,9 +39,11 @@ def answer_to(line, names):
 
 
 if __name__ == "__main__":
+    import failed_syncs
     import ways_to_write
 
+    names = vars(ways_to_write) | {"failed_syncs": failed_syncs}
     listener = socket.create_server(("", 7000))
     while True:
         with listener.accept()[0] as connection, connection.makefile("rw") as stream:
-            print(answer_to(stream.readline(), vars(ways_to_write)), file=stream, flush=True)
+            print(answer_to(stream.readline(), names), file=stream, flush=True)

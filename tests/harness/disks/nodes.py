@@ -1,18 +1,27 @@
-"""One simulated node that runs lines of Python on its disk: a server, or an asyncio program."""
+"""One simulated node that runs lines of Python on its disk, as a server or as an asyncio program; and real ext4."""
 
-from contextlib import closing
+import shutil
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
 
 import knhk
+from harness.backends.local import mounts
+from harness.backends.local.disk_image import DiskImage, disk_images
+from harness.backends.local.leftovers import make_run_directory, remove_run_directory
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
 from tests.harness.aio.programs_here import a_program
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 
 HERE = Path(__file__).parent
 needs_servers = [needs_virtual_time, pytest.mark.skipif(bool(why_not_isolated()), reason=f"{why_not_isolated()}")]
+needs_images = pytest.mark.real_nodes(problem=None if disk_images().ok else disk_images().seen)
+KINDS = [pytest.param("server", marks=needs_servers), "program"]
+"""The names of the fixtures in `conftest.py`."""
 ACTIONS = """
+import failed_syncs
+from ways_to_write import *
 class Actions:
     def read(self, key): pass
     def write(self, key, value): pass
@@ -24,9 +33,9 @@ async def start(node):
 
 
 class Node:
-    def __init__(self, subject, **settings):
+    def __init__(self, subject, seed=1, **settings):
         self.cluster = knhk.Cluster(
-            1, subject=subject, backend="sim", store=subject.parent, seed=1, operation_timeout_ms=20_000, **settings
+            1, subject=subject, backend="sim", store=subject.parent, seed=seed, operation_timeout_ms=20_000, **settings
         )
 
     def close(self):
@@ -48,6 +57,19 @@ def a_server(directory, **settings):
     return closing(Node(subject, **settings))
 
 
-def an_asyncio_program(directory):
-    source = (HERE / "ways_to_write.py").read_text() + ACTIONS
-    return closing(Node(a_program(directory, source, type="register")))
+def an_asyncio_program(directory, **settings):
+    for module in ("ways_to_write.py", "failed_syncs.py"):
+        shutil.copy(HERE / module, directory)
+    return closing(Node(a_program(directory, ACTIONS, type="register"), **settings))
+
+
+@contextmanager
+def an_image():
+    directory = make_run_directory()
+    try:
+        mounts.share(directory)
+        image = DiskImage(directory / "disk", directory / "data")
+        image.format()
+        yield image
+    finally:
+        remove_run_directory(directory)

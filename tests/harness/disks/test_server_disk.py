@@ -12,12 +12,6 @@ MANY_SYNCS = (
 )
 
 
-@pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    with a_server(tmp_path_factory.mktemp("server")) as node:
-        yield node
-
-
 def test_a_torn_write_over_old_bytes_ends_between_sectors(server):
     kept = set()
     for _ in range(6):
@@ -79,18 +73,13 @@ def test_a_failed_write_leaves_nothing(server, error, message):
         assert server.run("Path('a').read_text()") == "old"
 
 
-def test_each_open_descriptor_reports_a_failed_sync_once_and_the_writes_can_be_gone(server):
-    left = set()
-    while "old" not in left:
-        server.run("file = written('a', os.O_CREAT | os.O_TRUNC, b'old'); other = opened(); os.fsync(file)")
-        with server.cluster.disk(0, error="sync"):
-            assert server.run("os.write(file, b'new')") == "3"
-            assert server.run("os.fsync(file)") == "Input/output error"
-            left.add(server.run("Path('a').read_text()"))  # writes that are still there can fail a second time
-            assert server.run("os.fsync(other)") == "Input/output error"
-            if "old" in left:
-                assert server.run("os.fsync(file), os.fsync(other)") == "(None, None)"
-    assert left <= {"old", "oldnew"}
+def test_each_open_descriptor_reports_a_failed_sync_once(server):
+    server.run("file = written('a', os.O_CREAT | os.O_TRUNC, b'old'); other = opened(); os.fsync(file)")
+    with server.cluster.disk(0, error="sync"):
+        assert server.run("os.write(file, b'new')") == "3"
+        assert server.run("os.fsync(file)") == "Input/output error"
+        assert server.run("os.fsync(other)") == "Input/output error"
+        assert server.run("os.fsync(file), os.fsync(other)") == "(None, None)"
 
 
 def test_a_slow_disk_is_fast_for_unchanged_files_and_until_the_node_is_ready(tmp_path):

@@ -5,11 +5,8 @@ import sys
 
 import pytest
 
-from harness.backends.local import mounts
-from harness.backends.local.disk_image import DiskImage, disk_images
-from harness.backends.local.leftovers import make_run_directory, remove_run_directory
 from tests.harness.disks import ways_to_write
-from tests.harness.disks.nodes import a_server, an_asyncio_program, needs_servers
+from tests.harness.disks.nodes import an_image, needs_images, needs_servers
 from tests.harness.disks.ways_to_write import WAYS
 
 TRIES_MAX = 40
@@ -21,29 +18,11 @@ ON_SIMULATED_DISKS = [
 
 @pytest.fixture(scope="module")
 def image():
-    directory = make_run_directory()
-    try:
-        mounts.share(directory)
-        made = DiskImage(directory / "disk", directory / "data")
-        made.format()
+    with an_image() as made:
         yield made
-    finally:
-        remove_run_directory(directory)
 
 
-@pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    with a_server(tmp_path_factory.mktemp("server")) as node:
-        yield node
-
-
-@pytest.fixture(scope="module")
-def program(tmp_path_factory):
-    with an_asyncio_program(tmp_path_factory.mktemp("program")) as node:
-        yield node
-
-
-@pytest.mark.real_nodes(problem=None if disk_images().ok else disk_images().seen)
+@needs_images
 @pytest.mark.parametrize("name", WAYS)
 def test_ext4_leaves_what_the_suite_says(image, name):
     command = [sys.executable, "-S", ways_to_write.__file__, name]

@@ -4,6 +4,7 @@ As a program, this file runs one way in the working directory.  Nodes run it, so
 """
 
 import ctypes
+import errno
 import mmap
 import os
 import re
@@ -11,16 +12,20 @@ import shutil
 import struct
 import sys
 from collections import namedtuple
+from contextlib import contextmanager
 from pathlib import Path
 
 FAR = 8 << 20
 """No cache writes this offset together with the start of a file."""
-AT_FDCWD, CREAT, OPENAT2 = -100, 85, 437
+PAGE = 4096
+AT_FDCWD, AT_SYMLINK_FOLLOW, RENAME_EXCHANGE = -100, 0x400, 2
+GETDENTS, CREAT, GETDENTS64, RENAMEAT2, OPENAT2 = 78, 85, 217, 316, 437
+KEEP_SIZE, PUNCH_HOLE, COLLAPSE_RANGE, ZERO_RANGE, INSERT_RANGE = 1, 2, 8, 0x10, 0x20
 SYNC_FILE_RANGE_WRITE = 2
 
 Way = namedtuple("Way", "write left is_promised is_native")
 WAYS = {}
-libc = ctypes.CDLL(None)
+libc = ctypes.CDLL(None, use_errno=True)
 
 
 def promised(left, *, native=False):
@@ -33,20 +38,39 @@ def loses(left, *, native=False):
 
 
 def begin(name):
+    begin_with(b"old")
+    with in_top():
+        WAYS[name].write()
+
+
+def begin_with(content):
     shutil.rmtree("top", ignore_errors=True)
     Path("top").mkdir()
-    Path("top/a").write_text("old")
+    Path("top/a").write_bytes(content)
     Path("other").write_text("old")
     os.sync()
+
+
+@contextmanager
+def in_top():
     os.chdir("top")
     try:
-        WAYS[name].write()
+        yield
     finally:
         os.chdir("..")
 
 
+def sync_only_this_disk():
+    """A real `sync` would flush the disks of other tests, too."""
+    os.sync = lambda: libc.syncfs(os.open(".", os.O_RDONLY))
+
+
+def page(text):
+    return text.encode().ljust(PAGE, b".")
+
+
 def show(top="top"):
-    """Return all below `top` in one line.  A run of zeros is shown as one `_`."""
+    """Return all below `top` in one line.  A run of zeros is shown as one `_`, and the dots of a page not at all."""
     words = []
     for path in sorted(Path(top).rglob("*")):
         name = path.relative_to(top)
@@ -55,7 +79,8 @@ def show(top="top"):
         elif path.is_dir():
             words.append(f"{name}/")
         else:
-            words.append(f"{name}={re.sub(bytes(1) + b'+', b'_', path.read_bytes()).decode()}")
+            content = re.sub("\0+", "_", path.read_bytes().decode())
+            words.append(f"{name}={content.replace('.', '')}")
     return " ".join(words)
 
 
@@ -88,6 +113,58 @@ def with_far_end():
     os.pwrite(file, b"end", FAR)
     os.fsync(file)
     return file
+
+
+def with_pages(*texts):
+    file = written(content=b"".join(map(page, texts)))
+    os.fsync(file)
+    return file
+
+
+def renamed(file):
+    Path("a").rename("b")
+    return file
+
+
+def swapped():
+    file = written("b", os.O_CREAT)
+    os.fsync(file)
+    here = ctypes.c_long(AT_FDCWD)
+    assert libc.syscall(RENAMEAT2, here, b"a", here, b"b", ctypes.c_long(RENAME_EXCHANGE)) == 0
+    return file
+
+
+def fallocate(file, mode, offset, length, *, fails_with=0):
+    has_failed = libc.fallocate(file, mode, ctypes.c_long(offset), ctypes.c_long(length))
+    assert (ctypes.get_errno() if has_failed else 0) == fails_with
+
+
+def list_by_call(call, with_each=str):
+    """List `top` with a buffer for two names, so that the position in the directory matters."""
+    directory, buffer, names = os.open("top", os.O_RDONLY), ctypes.create_string_buffer(48), []
+    name_at = 19 if call == GETDENTS64 else 18
+    while (size := libc.syscall(call, directory, buffer, len(buffer))) > 0:
+        records = buffer.raw[:size]
+        while records:
+            name = records[name_at:].partition(b"\0")[0].decode()
+            if not name.startswith("."):
+                names.append(name)
+                with_each(f"top/{name}")
+            records = records[int.from_bytes(records[16:18], "little") :]
+    return names
+
+
+def list_with_seekdir():
+    """Read each name of `top` twice, with a step back in between."""
+    libc.opendir.restype = libc.readdir.restype = ctypes.c_void_p
+    libc.telldir.restype = ctypes.c_long
+    directory, names = ctypes.c_void_p(libc.opendir(b"top")), []
+    while True:
+        position = libc.telldir(directory)
+        if not libc.readdir(directory):
+            return [name for name in names if not name.startswith(".")]
+        libc.seekdir(directory, ctypes.c_long(position))
+        names.append(ctypes.string_at(libc.readdir(directory) + 19).decode())
 
 
 @promised("a=new")
@@ -200,6 +277,174 @@ def fsync_of_a_new_file_in_a_new_directory():
     """POSIX does not promise the names, but the file systems of Linux save them."""
     Path("d").mkdir()
     os.fsync(written("d/b", os.O_CREAT))
+
+
+@promised("b=old")
+def rename_and_fsync():
+    os.fsync(renamed(opened()))
+
+
+@promised("a=old b=old")
+def link_and_fsync():
+    os.link("a", "b")
+    os.fsync(opened())
+
+
+@promised("")
+def remove_and_fsync():
+    file = opened()
+    Path("a").unlink()
+    os.fsync(file)
+
+
+@promised("a=new b=old", native=True)
+def swap_and_fsync():
+    os.fsync(swapped())
+
+
+@promised("b=new")
+def rename_and_o_sync():
+    os.write(renamed(opened(flags=os.O_SYNC)), b"new")
+
+
+@promised("a=old c=")
+def rename_and_fdatasync_of_a_new_file():
+    file = opened("b", os.O_CREAT)
+    Path("b").rename("c")
+    os.fdatasync(file)
+
+
+@promised("b=oldnew")
+def rename_and_fdatasync_of_an_append():
+    os.fdatasync(renamed(written(flags=os.O_APPEND)))
+
+
+@promised("b=new")
+def rename_and_fdatasync_of_new_blocks_with_the_old_size():
+    os.fdatasync(renamed(written(flags=os.O_TRUNC)))
+
+
+@promised("b=old_new_end")
+def rename_and_fdatasync_of_a_write_into_a_hole():
+    file = with_far_end()
+    os.pwrite(file, b"new", FAR // 2)
+    os.fdatasync(renamed(file))
+
+
+@promised("a=on_hree_", native=True)
+def zero_ranges():
+    file = with_pages("one", "two", "three")
+    fallocate(file, ZERO_RANGE, 2, 2 * PAGE - 1)
+    fallocate(file, ZERO_RANGE, 3 * PAGE, PAGE)
+    fallocate(file, ZERO_RANGE | KEEP_SIZE, 3 * PAGE, FAR)
+    assert os.fstat(file).st_size == 4 * PAGE
+    os.fdatasync(file)
+
+
+@promised("a=one_three", native=True)
+def collapse_and_insert_ranges():
+    with_pages("one", "two", "three")
+    file = os.open("a", os.O_WRONLY | os.O_APPEND)
+    fallocate(file, COLLAPSE_RANGE, PAGE, PAGE)
+    fallocate(file, INSERT_RANGE, PAGE, 2 * PAGE)
+    assert os.fstat(file).st_size == 4 * PAGE
+    sync_directory()
+
+
+@promised("a=onetwo", native=True)
+def fallocate_that_fails():
+    file = with_pages("one", "two")
+    fallocate(file, COLLAPSE_RANGE, 1, PAGE, fails_with=errno.EINVAL)
+    fallocate(file, COLLAPSE_RANGE, PAGE, PAGE, fails_with=errno.EINVAL)
+    fallocate(file, INSERT_RANGE, 2 * PAGE, PAGE, fails_with=errno.EINVAL)
+    fallocate(file, ZERO_RANGE, 0, 0, fails_with=errno.EINVAL)
+    fallocate(file, PUNCH_HOLE, 0, PAGE, fails_with=errno.EOPNOTSUPP)
+    fallocate(os.open("a", os.O_RDONLY), ZERO_RANGE, 0, PAGE, fails_with=errno.EBADF)
+    fallocate(opened(".", os.O_TMPFILE), ZERO_RANGE, 0, PAGE)
+
+
+@loses("a=onetwothree", native=True)
+def fallocate_without_a_sync():
+    file = with_pages("one", "two", "three")
+    fallocate(file, ZERO_RANGE, 1, 5 * PAGE)
+    fallocate(file, PUNCH_HOLE | KEEP_SIZE, PAGE, PAGE)
+
+
+@loses("a=onetwo", native=True)
+def collapse_without_a_sync():
+    fallocate(with_pages("one", "two"), COLLAPSE_RANGE, 0, PAGE)
+
+
+@loses("a=one_three", native=True)
+def punch_a_hole_while_another_file_is_synced():
+    fallocate(with_pages("one", "two", "three"), PUNCH_HOLE | KEEP_SIZE, 1, 2 * PAGE)
+    sync_another_file()
+
+
+@loses("a=old b=new")
+def replace_and_fdatasync():
+    file = written("b", os.O_CREAT)
+    os.fsync(file)
+    Path("b").replace("a")
+    os.fdatasync(file)
+
+
+@loses("a=old")
+def link_and_fdatasync():
+    os.link("a", "b")
+    os.fdatasync(opened())
+
+
+@loses("a=old", native=True)
+def link_of_a_file_without_a_name_and_fdatasync():
+    file = written(".", os.O_TMPFILE)
+    os.fsync(file)
+    assert libc.linkat(AT_FDCWD, b"/proc/self/fd/%d" % file, AT_FDCWD, b"b", AT_SYMLINK_FOLLOW) == 0
+    os.fdatasync(file)
+
+
+@loses("a=old")
+def remove_and_fdatasync():
+    file = opened()
+    Path("a").unlink()
+    os.fdatasync(file)
+
+
+@loses("a=old b=new", native=True)
+def swap_and_fdatasync():
+    os.fdatasync(swapped())
+
+
+@loses("a=new")
+def rename_and_fdatasync_of_an_overwrite():
+    os.fdatasync(renamed(written()))
+
+
+@loses("a=o")
+def rename_and_fdatasync_of_a_size_that_is_committed():
+    os.truncate("a", 1)
+    sync_directory()
+    os.fdatasync(renamed(opened()))
+
+
+@loses("a=new")
+def rename_and_o_dsync():
+    os.write(renamed(opened(flags=os.O_DSYNC)), b"new")
+
+
+@loses("a=new")
+def rename_and_rwf_dsync():
+    os.pwritev(renamed(opened()), [b"new"], 0, os.RWF_DSYNC)
+
+
+@loses("a=new", native=True)
+def rename_and_msync():
+    mapped(renamed(opened())).flush()
+
+
+@loses("a=old")
+def truncate_with_o_sync():
+    os.ftruncate(opened(flags=os.O_SYNC), 1)
 
 
 @loses("a=old")
@@ -326,6 +571,6 @@ def new_names_without_a_sync():
 
 
 if __name__ == "__main__":
-    os.sync = lambda: libc.syncfs(os.open(".", os.O_RDONLY))  # a real one would flush the disks of other tests, too
+    sync_only_this_disk()
     begin(sys.argv[1])
     print(show())

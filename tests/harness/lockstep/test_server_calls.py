@@ -41,7 +41,7 @@ def test_a_machine_holds_exactly_the_calls_that_the_table_gives_it(tmp_path, mon
     network = Interface(loop, place, Lan(strict=True), Random(0), transmit=Mock())
     disk = Directory(Random(0), place.data, loop, sync_ns_max=0, follows_changes=True)
     monkeypatch.setattr(program, "Program", Mock())
-    machine = program.Machine(loop, place, network, disk, Mock(), Mock(), Random(0))
+    machine = program.Machine(loop, place, network, disk, Mock(), Mock(), Random(0), listing_order=Mock())
     program.NodeProgram(machine, ["true"], {}, place.data, on_exit=Mock()).kill()
     calls = program.Program.call_args.kwargs["calls"]
     only_here = {name_of(number) for number in calls if BY_CALL[number].way is not Way.HELD}

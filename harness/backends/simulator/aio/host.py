@@ -34,6 +34,7 @@ from harness.backends.simulator.aio.uptime import Uptime
 from harness.backends.simulator.aio.wakeups import BusySlots
 from harness.backends.simulator.disk import SYNC_NS_MAX
 from harness.backends.simulator.host import WAITING_MAX, WALL_START_NS, Host, MakeNode, Mesh, SansIO
+from harness.backends.simulator.listing_order import listing_order_of
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.storm import Work
 from harness.backends.simulator.tcpip.frames import UDP, content_of, refusal_of
@@ -90,6 +91,7 @@ class AsyncioHost(Host):
             flush_setup=mesh.flush_setup,
             strict=strict,
             sync_ns_max=sync_ns_max,
+            listing_order=mesh.listing_order_of(self.number),
         )
 
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
@@ -222,6 +224,7 @@ class AsyncioMesh(Mesh):
         self._late_loops = plan.machines.late_loops
         self.lan = Lan(strict=plan.machines.strict_sockets)
         self.strict_disks: bool = plan.machines.strict_disks
+        self.listing_order_of = partial(listing_order_of, plan)
         self.in_setup: bool = True
         self.expected_exceptions = subject.expected_exceptions
         self._directory = directory

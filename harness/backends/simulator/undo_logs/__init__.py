@@ -1,4 +1,8 @@
-"""What a power loss can still undo in a real directory: the content of files (`unsynced`) and names (`file_names`).
+"""What a power loss can still undo in a real directory.
+
+unsynced.py       the log of one file's content.  changes.py has its entries
+failed_pages.py   the pages that a failed sync has left in the cache, but not on the disk
+file_names.py     the log of a disk's names
 
 The disks of asyncio programs (`..aio.disk`) and of servers (`..lockstep.servers.disk`) both keep these logs.  Each disk
 notices the changes in its own way, and decides what a sync saves.

@@ -3,7 +3,8 @@
 POSIX makes a name durable only when its directory is synced.  Linux promises more, and programs rely on that:
 
 - The journals of ext4 and XFS commit these changes in their order.  So a power loss keeps the first few.
-- On ext4, XFS and Btrfs, the sync of a file also saves the name that the file was created with or renamed to.
+- On ext4, XFS and Btrfs, the `fsync` of a file also saves the name that the file was created with or renamed to.
+- On ext4, `fdatasync` does so only if the file is new, or has a new size or new blocks.
 - On Btrfs, the sync of one file does not save the names of others.
 - Each of the three commits by itself within 30 s.
 
@@ -19,15 +20,28 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from enum import Enum, auto
 from io import FileIO
+from itertools import takewhile
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
+from harness.backends.simulator.undo_logs.changes import Change
 from harness.backends.simulator.undo_logs.unsynced import CHANGES_MAX, OLD_BYTES_MAX, Unsynced
 from harness.support import confined
 
 COMMIT_NS = 30 * 10**9
+
+
+class Naming(Enum):
+    """What a call does with a name."""
+
+    CREATE = auto()
+    LINK = auto()
+    REMOVE = auto()
+    RENAME = auto()
+    SWAP = auto()
 
 
 class Removed(NamedTuple):
@@ -40,13 +54,18 @@ class Removed(NamedTuple):
 
 @dataclass(slots=True)
 class NameChange:
-    """`path` is created, removed, or replaced by `source`.  A sync of one of `inodes` saves the change."""
+    """`path` is created or removed, or gets the file of `source`.  An `fsync` of one of `inodes` saves the change."""
 
+    naming: Naming
     path: Path
     source: Path | None
     removed: Removed | None
     inodes: set[int | None]
     safe_at: int
+    created: int | None = None
+    """The inode of a new file."""
+    last_write: Change | None = None
+    """The last unsynced change of a file that has replaced another one."""
 
 
 class Names:
@@ -59,16 +78,21 @@ class Names:
         self._attempt: tuple[NameChange, int | None] | None = None
         self._resized: dict[Unsynced, None] = {}  # the files whose size no commit has begun to save
 
-    def will_change(self, path: Path, now: int, *, source: Path | None = None) -> None:
+    def will_change(self, naming: Naming, path: Path, now: int, *, source: Path | None = None) -> None:
         """Call this before the system call.  The next use of this object sees whether the call has succeeded."""
         self._settle()
         try:
-            removed = self._removed(path)
+            removed = None if naming is Naming.SWAP else self._removed(path)
         except OSError:  # such a change is durable at once, and so are the earlier ones
             self.clear()
             return
         inodes = {_inode(name.parent) for name in (path, source) if name}
-        self._attempt = NameChange(path, source, removed, inodes, now + COMMIT_NS), _inode(path)
+        change = NameChange(naming, path, source, removed, inodes, now + COMMIT_NS)
+        if source is not None and removed is not None:
+            record = self._records.get(_inode(source) or 0)
+            if record is not None and record.dirty:
+                change.last_write = record.changes[-1]
+        self._attempt = change, _inode(path)
 
     def _removed(self, path: Path) -> Removed | None:
         if _inode(path) is None:
@@ -93,10 +117,15 @@ class Names:
         change, inode_before = self._attempt
         self._attempt = None
         inode = _inode(change.path)
-        if inode != inode_before:
-            change.inodes.add(inode)
-            self._changes.append(change)
-            self._old_bytes += _size(change)
+        if inode == inode_before:
+            return
+        change.inodes |= {inode, inode_before}
+        if change.naming is Naming.CREATE:
+            change.created = inode
+        if change.last_write is not None:
+            change.last_write.precedes_replacement = True
+        self._changes.append(change)
+        self._old_bytes += _size(change)
 
     def forget_safe(self, now: int) -> None:
         self._settle()
@@ -125,6 +154,12 @@ class Names:
             return bool(self._changes or self._resized)
         return any(inode in change.inodes for change in self._changes)
 
+    def is_new(self, now: int, inode: int) -> bool:
+        """Return whether the creation of this file is not safe."""
+        self._settle()
+        unsafe = takewhile(lambda change: change.safe_at > now, reversed(self._changes))
+        return any(change.created == inode for change in unsafe)
+
     def note_resize(self, record: Unsynced) -> None:
         self._resized[record] = None
 
@@ -147,14 +182,22 @@ class Names:
         for _ in range(lost):
             change = self._changes.pop()
             with suppress(OSError):  # native code has changed the name since
-                if change.source is not None:
-                    change.path.rename(change.source)
-                elif change.removed is None:
-                    confined.remove(change.path)
-                if change.removed is not None:
-                    self._bring_back(change.path, change.removed, files)
+                self._undo(change, files)
         self.clear()
         return lost
+
+    def _undo(self, change: NameChange, files: Callable[[], list[tuple[Path, Unsynced]]]) -> None:
+        if change.last_write is not None:
+            change.last_write.precedes_replacement = False
+        if change.source is None:
+            if change.removed is None:
+                confined.remove(change.path)
+        elif change.naming is Naming.SWAP:
+            _swap(change.path, change.source)
+        else:
+            change.path.rename(change.source)
+        if change.removed is not None:
+            self._bring_back(change.path, change.removed, files)
 
     def _bring_back(self, path: Path, removed: Removed, files: Callable[[], list[tuple[Path, Unsynced]]]) -> None:
         mode, content, record = removed
@@ -169,6 +212,12 @@ class Names:
             path.chmod(mode)
             os.utime(path, ns=(record.modified, record.modified))
             self._records[path.stat().st_ino] = record
+
+
+def _swap(first: Path, second: Path) -> None:
+    aside = first.rename(first.with_name(".knhk-swap"))
+    second.rename(first)
+    aside.rename(second)
 
 
 def _inode(path: Path) -> int | None:

@@ -19,7 +19,9 @@ from harness.backends.simulator.aio.disk.files import BYTES_MAX
 from harness.backends.simulator.aio.disk.handles import descriptors
 from harness.backends.simulator.aio.node import AsyncioNode
 from harness.backends.simulator.aio.patching import outside
-from harness.backends.simulator.undo_logs.unsynced import LOST_WITH_FAILED_SYNC, Change, Unsynced
+from harness.backends.simulator.undo_logs.changes import Change, Kind, is_in_hole
+from harness.backends.simulator.undo_logs.file_names import Naming
+from harness.backends.simulator.undo_logs.unsynced import Unsynced
 
 _SYNCS_EACH_WRITE = os.O_SYNC | os.O_DSYNC
 _WRITABLE = os.O_WRONLY | os.O_RDWR
@@ -39,52 +41,83 @@ class Descriptor:
         """The latest failure of a sync that this descriptor has reported, or that came before it was opened."""
 
     def write(self, number: int, data: Any, offset: int | None = None) -> int:
-        return len(self._write(number, data, offset))
+        return self._write(number, data, offset, self.flags)
 
-    def _write(self, number: int, data: Any, offset: int | None) -> range:
-        """Return the offsets of the written bytes."""
+    def write_many(self, number: int, buffers: Any, offset: int | None = None, flags: int = 0) -> int:
+        open_flags = self.flags
+        if flags and flags & os.RWF_DSYNC:
+            open_flags |= os.O_DSYNC
+        if flags and flags & os.RWF_SYNC:
+            open_flags |= os.O_SYNC
+        return self._write(number, b"".join(buffers), offset, open_flags)
+
+    def _write(self, number: int, data: Any, offset: int | None, flags: int) -> int:
         size = memoryview(data).nbytes
         if not size:
-            return range(0)
+            return 0
         if not self._finds_no_space_later():
-            self._may_fail(syncs=bool(self.flags & _SYNCS_EACH_WRITE))
+            self._may_fail(syncs=bool(flags & _SYNCS_EACH_WRITE) and not self.disk.strict)
 
         status = posix.fstat(number)
-        if self.flags & os.O_APPEND:  # on Linux, even `pwrite` then appends
+        position = posix.lseek(number, 0, os.SEEK_CUR)
+        if flags & os.O_APPEND:  # on Linux, even `pwrite` then appends
             start = status.st_size
-        elif offset is None:
-            start = posix.lseek(number, 0, os.SEEK_CUR)
         else:
-            start = offset
+            start = position if offset is None else offset
         self._limit(start + size)
 
+        unsynced = self.disk.unsynced(self.path, status)
+        if dropped := unsynced.dropped_before_write(start, start + size):
+            self._drop(number, unsynced, dropped)
         old = posix.pread(number, size, start) if start < status.st_size else b""
+        fills_hole = is_in_hole(number, start, old)
         if offset is None:
             length = posix.write(number, data)
         else:
             length = posix.pwrite(number, data, offset)
-        self._changed(number, status, Change(self.node.now, start, length, old, status.st_size))
-        return range(start, start + length)
+        self._changed(
+            number, unsynced, Change(self.node.now, start, length, old, status.st_size, fills_hole=fills_hole)
+        )
 
-    def write_many(self, number: int, buffers: Any, offset: int | None = None, flags: int = 0) -> int:
-        written = self._write(number, b"".join(buffers), offset)
-        if flags and flags & (os.RWF_SYNC | os.RWF_DSYNC):
-            self.sync(number, data_only=not flags & os.RWF_SYNC, written=written)
-        return len(written)
+        if flags & _SYNCS_EACH_WRITE:
+            try:
+                self._may_fail_to_sync(number)
+            except OSError:  # the bytes stay readable, and the position stays
+                posix.lseek(number, position, os.SEEK_SET)
+                raise
+            # A buffered file holds its native lock here, so with a flag of `open` the whole node waits.
+            self.sync(
+                number,
+                data_only=flags & os.O_SYNC != os.O_SYNC,
+                written=range(start, start + length),
+                whole_node=bool(self.flags & _SYNCS_EACH_WRITE),
+            )
+        return length
+
+    def _drop(self, number: int, unsynced: Unsynced, pages: list[int]) -> None:
+        flags = fcntl.fcntl(number, fcntl.F_GETFL)
+        fcntl.fcntl(number, fcntl.F_SETFL, flags & ~os.O_APPEND)  # or the old bytes would go to the end
+        unsynced.failed_pages.drop(number, pages)
+        fcntl.fcntl(number, fcntl.F_SETFL, flags)
 
     def truncate(self, number: int, size: int) -> None:
-        if size != posix.fstat(number).st_size:
+        status = posix.fstat(number)
+        if size != status.st_size:
             self._report("truncate", before=True)
             self._resize(number, size)
             self._report("truncate")
+        elif unsynced := self.disk.inodes.get(status.st_ino):
+            unsynced.keep_size(size, self.node.now)
 
     def _resize(self, number: int, size: int) -> None:
+        """Even with O_SYNC, ext4 does not sync a new size."""
         status = posix.fstat(number)
         if size != status.st_size:
             self._limit(size)
             old = posix.pread(number, max(0, status.st_size - size), size)
             posix.ftruncate(number, size)
-            self._changed(number, status, Change(self.node.now, size, 0, old, status.st_size))
+            change = Change(self.node.now, size, 0, old, status.st_size, Kind.RESIZE)
+            self._changed(number, self.disk.unsynced(self.path, status), change)
 
     def allocate(self, number: int, offset: int, length: int) -> None:
         self._may_fail(syncs=False)
@@ -94,6 +127,10 @@ class Descriptor:
         self.fsync(number, data_only=True)
 
     def fsync(self, number: int, *, data_only: bool = False) -> None:
+        self._may_fail_to_sync(number)
+        self.sync(number, data_only=data_only)
+
+    def _may_fail_to_sync(self, number: int) -> None:
         """After a failure, Linux does not try the writes again.  So the next sync may succeed without them.
 
         Each descriptor that was open at the failure gets the error once.
@@ -104,21 +141,12 @@ class Descriptor:
                 self._may_fail(syncs=True)
             except OSError as error:
                 unsynced.error = OSError(*error.args)  # a traceback would keep the program's objects
-                if self.disk.strict.random() < LOST_WITH_FAILED_SYNC and self.flags & _WRITABLE:
-                    self._drop(number, unsynced)
+                unsynced.fail_sync(number, self.node.now, self.disk.strict)
+                self.disk.names.note_resize(unsynced)
                 self.node.host.simulator.note(b"node %d fails to sync a file: " % self.node.place.number)
         if unsynced.error is not None and unsynced.error is not self.known_error:
             self.known_error = unsynced.error
             raise OSError(*unsynced.error.args)
-        self.sync(number, data_only=data_only)
-
-    def _drop(self, number: int, unsynced: Unsynced) -> None:
-        """Return to the content on the disk at once, as Btrfs does.  The position in the file stays."""
-        flags = fcntl.fcntl(number, fcntl.F_GETFL)
-        fcntl.fcntl(number, fcntl.F_SETFL, flags & ~os.O_APPEND)  # or the old bytes would go to the end
-        unsynced.drop_dirty(number)
-        fcntl.fcntl(number, fcntl.F_SETFL, flags)
-        self.stamp(number, unsynced)
 
     def sync(self, number: int, *, data_only: bool, written: range | None = None, whole_node: bool = False) -> None:
         """What another thread writes during the sync is not saved by it.  With `written`, only those pages are."""
@@ -127,14 +155,17 @@ class Descriptor:
         status = posix.fstat(number)
         done_at = self.node.now + span
         unsynced = self.disk.unsynced(self.path, status)
-        if unsynced.dirty and (not data_only or unsynced.has_new_size(status.st_size)):
+        now = self.node.now
+        commits = not data_only or unsynced.needs_commit(now) or self.disk.names.is_new(now, status.st_ino)
+        if commits and unsynced.awaits_sync:
             self.disk.names.sync_sizes(done_at)
         if written is None:
             unsynced.sync(done_at)
         else:
             unsynced.forget_safe(self.disk.now())
             unsynced.sync_range(number, written.start, written.stop, self.node.now, done_at)
-        self.disk.names.sync(done_at, status.st_ino)
+        if commits:
+            self.disk.names.sync(done_at, status.st_ino)
         self.node.block(span, whole_node=whole_node)
         self.node.host.simulator.note(b"node %d syncs a file: " % self.node.place.number)
         self._report("sync")
@@ -162,7 +193,7 @@ class Descriptor:
             fence.end_run(f"{fence.place()} makes {Path(self.path).name} larger than 1 GiB, the simulator's limit")
 
     def _finds_no_space_later(self) -> bool:
-        if not self.disk.strict or self.flags & _SYNCS_EACH_WRITE:
+        if not self.disk.strict:
             return False
         return self.disk.finds_no_space_later(self.disk.strict)
 
@@ -170,19 +201,13 @@ class Descriptor:
         if not self.disk.native:
             self.disk.may_fail(syncs=syncs)
 
-    def _changed(self, number: int, before: os.stat_result, change: Change) -> None:
-        unsynced = self.disk.unsynced(self.path, before)
+    def _changed(self, number: int, unsynced: Unsynced, change: Change) -> None:
         unsynced.forget_safe(self.disk.now())
         unsynced.add(change)
         if self.disk.strict and change.is_journaled:
             self.disk.names.note_resize(unsynced)
         self.stamp(number, unsynced)
         persisted(self.node, "changes a file")
-        if self.flags & _SYNCS_EACH_WRITE:
-            written = range(change.offset, change.offset + change.length)
-            data_only = self.flags & os.O_SYNC != os.O_SYNC
-            # A buffered file holds its native lock here, so the whole node waits.
-            self.sync(number, data_only=data_only, written=written, whole_node=True)
 
 
 def persisted(node: AsyncioNode, what: str) -> None:
@@ -210,7 +235,7 @@ def open_descriptor(node: AsyncioNode, path: Any, flags: int, mode: int = 0o777,
     real_flags = _real_flags(flags, is_below_disk=is_below_disk)
     if flags & os.O_CREAT and not os.path.lexists(found):
         file_fence.report_step(node, "create", found, before=True)
-        disk.will_change_name(found, node.now)
+        disk.will_change_name(Naming.CREATE, found, node.now)
     number = outside(posix.open, path, real_flags, mode, dir_fd=dir_fd)  # the audit event lacks dir_fd
 
     status = posix.fstat(number)

@@ -5,12 +5,14 @@ from __future__ import annotations
 import builtins
 import bz2
 import errno
+import glob
 import io
 import mmap
 import os
 import posix
 import shutil
 import stat
+import sys
 import tarfile
 import tempfile
 from collections.abc import Callable, Iterator
@@ -66,10 +68,11 @@ class Map(mmap.mmap):
 
 
 class Listing(Iterator[Any], AbstractContextManager[Any]):
-    """The result of `os.scandir`, in the order of the names."""
+    """The result of `os.scandir`, in the order of `_order_in`."""
 
     def __init__(self, node: AsyncioNode, path: Any = None) -> None:
-        self._entries = iter(sorted(posix.scandir(path), key=lambda entry: entry.name))
+        place_of = _order_in(node, path)
+        self._entries = iter(sorted(posix.scandir(path), key=lambda entry: place_of(entry.name)))
 
     def __next__(self) -> Any:
         return next(self._entries)
@@ -78,6 +81,29 @@ class Listing(Iterator[Any], AbstractContextManager[Any]):
         self._entries = iter(())
 
     __exit__ = close
+
+
+def _list_names(node: AsyncioNode, path: Any = None) -> list[Any]:
+    return sorted(posix.listdir(path), key=_order_in(node, path))
+
+
+def _order_in(node: AsyncioNode, path: Any) -> Callable[[Any], Any]:
+    """Return the key that sorts a directory's names.  The seed draws it for the node's own directories.
+
+    Any other directory is listed by name, because a module may list it in an import that several seeds share.
+    """
+    order = node.host.disk.listing_order
+    if order is None:
+        return _same_name
+    if isinstance(path, int):
+        is_drawn = path in descriptors
+    else:
+        is_drawn = is_own(node, locate(node, "." if path is None else path))
+    return order.place_of if is_drawn else _same_name
+
+
+def _same_name(name: Any) -> Any:
+    return name
 
 
 def _open(
@@ -256,8 +282,10 @@ def install() -> None:
     patch(os, "sync", _sync_all)
     patch(os, "getcwd", _working_directory)
     patch(os, "getcwdb", lambda node: os.fsencode(node.host.disk.cwd))
-    patch(os, "listdir", lambda node, path=None: sorted(posix.listdir(path)))
+    patch(os, "listdir", _list_names)
     patch(os, "scandir", Listing)
+    if sys.version_info[:2] == (3, 13):  # its `Path.glob` has kept the real function since the import
+        vars(glob)["_StringGlobber"].scandir = staticmethod(os.scandir)
     patch(tempfile, "_gettempdir", _temporary_directory)
     patch(tempfile, "_get_candidate_names", _temporary_names)
     # The kernel's ways to copy a file would pass by `Descriptor.write`.

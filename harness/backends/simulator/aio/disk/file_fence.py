@@ -20,6 +20,7 @@ from harness.backends.simulator.aio import fence, running, threads
 from harness.backends.simulator.aio.disk.handles import descriptors
 from harness.backends.simulator.aio.node import AsyncioNode, running_node
 from harness.backends.simulator.file_sites import site_name
+from harness.backends.simulator.undo_logs.file_names import Naming
 from harness.subjects.adapter.exceptions import is_theirs
 
 WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
@@ -50,7 +51,7 @@ _CHANGES = {
 }
 _ON_LINKS = ("os.rename", "os.remove", "os.rmdir", "os.mkdir", "os.symlink")
 """These act on a symbolic link itself, and not on its target."""
-_CREATIONS = ("os.mkdir", "os.link", "os.symlink")
+_CREATIONS = {"os.mkdir": Naming.CREATE, "os.link": Naming.LINK, "os.symlink": Naming.CREATE}
 _REMOVALS = ("os.remove", "os.rmdir")
 _SQLITE_WRITES_NO_FILE = {"mode=memory", "vfs=memdb", "mode=ro", "immutable=1"}
 _EVENTS = {*_CHANGES, "sqlite3.connect", "sqlite3.connect/handle", "ctypes.dlsym", "import"}
@@ -143,10 +144,10 @@ def _change(node: AsyncioNode | None, event: str, arguments: tuple[Any, ...]) ->
         return
     if event == "os.rename":
         report_step(node, "rename", paths[1], before=True)
-        node.host.disk.will_change_name(paths[1], node.now, source=paths[0])
+        node.host.disk.will_change_name(Naming.RENAME, paths[1], node.now, source=paths[0])
     elif (event in _REMOVALS and exists) or (event in _CREATIONS and not exists):
         report_step(node, "remove" if exists else "create", paths[-1], before=True)
-        node.host.disk.will_change_name(paths[-1], node.now)
+        node.host.disk.will_change_name(Naming.REMOVE if exists else _CREATIONS[event], paths[-1], node.now)
 
 
 def _connect(node: AsyncioNode, name: str) -> None:

@@ -13,7 +13,8 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
@@ -24,7 +25,8 @@ from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.disk.handles import Handles
 from harness.backends.simulator.disk import SYNC_NS_MAX, Disk
-from harness.backends.simulator.undo_logs.file_names import Names
+from harness.backends.simulator.listing_order import ListingOrder
+from harness.backends.simulator.undo_logs.file_names import Names, Naming
 from harness.backends.simulator.undo_logs.unsynced import Unsynced
 from harness.plan.plan import Plan
 from harness.support import confined
@@ -54,6 +56,7 @@ class Files(Disk):
         flush_setup: bool = False,
         strict: Random | None = None,
         sync_ns_max: int = SYNC_NS_MAX,
+        listing_order: ListingOrder | None = None,
     ) -> None:
         super().__init__(random, sync_ns_max=sync_ns_max)
         self.path = path
@@ -63,6 +66,7 @@ class Files(Disk):
         self.handles = Handles()
         self.inodes: dict[int, Unsynced] = {}
         self.strict = strict
+        self.listing_order = listing_order
         self.names = Names(strict or Random(0), self.inodes)
         self.native = ""
         """What writes to this disk without Python's file calls."""
@@ -77,11 +81,11 @@ class Files(Disk):
         for unsynced in self.inodes.values():
             unsynced.sync(done_at)
 
-    def will_change_name(self, path: str, now: int, *, source: str | None = None) -> None:
+    def will_change_name(self, naming: Naming, path: str, now: int, *, source: str | None = None) -> None:
         """Call this before the program creates, removes or replaces `path`."""
         if self.strict and not self.native and self.root in Path(path).parents:
             self.names.forget_safe(self.now())
-            self.names.will_change(Path(path), now, source=Path(source) if source else None)
+            self.names.will_change(naming, Path(path), now, source=Path(source) if source else None)
 
     def written(self) -> bool:
         return self.watch is None or self.watch.written()
@@ -121,10 +125,21 @@ class Files(Disk):
             self._fill(entries)
             return 0
         self.handles.close()
+        self._drop_failed_pages()
         if fate == "keep":
             return 0
         tear = self._random if fate == "torn" else None
         return self._lose(tear)
+
+    def _drop_failed_pages(self) -> None:
+        dropped = [unsynced for unsynced in self.inodes.values() if unsynced.end_program()]
+        if not dropped:
+            return
+        for path, unsynced in self._files():
+            if unsynced in dropped:
+                with _writable(path) as number:
+                    unsynced.failed_pages.drop(number)
+                    os.utime(number, ns=(unsynced.modified, unsynced.modified))
 
     def _lose(self, tear: Random | None) -> int:
         """Undo what is not safe, and return the number of lost changes."""
@@ -132,13 +147,13 @@ class Files(Disk):
         lost = self.names.lose(now, self._files)
         for path, unsynced in self._files():
             unsynced.forget_safe(now)
-            if not unsynced.changes:
+            if not unsynced.changes and not unsynced.failed_pages:
                 continue
-            mode = path.stat().st_mode
-            path.chmod(0o600)  # the program may have made it read-only
-            with path.open("r+b") as file:
-                path.chmod(mode)
-                lost += unsynced.lose(file.fileno(), now, tear)
+            with _writable(path) as number:
+                loss = unsynced.lose(number, now, tear)
+            lost += loss.changes
+            if loss.of_replacement and path.is_relative_to(self.path):
+                self.lost_replacements.append(str(path.relative_to(self.path)))
         return lost
 
     def directory(self) -> Path:
@@ -196,3 +211,12 @@ class Files(Disk):
                 path.chmod(mode)
                 os.utime(path, ns=(modified, modified))
                 self.inodes[path.stat().st_ino] = Unsynced(modified)
+
+
+@contextmanager
+def _writable(path: Path) -> Iterator[int]:
+    mode = path.stat().st_mode
+    path.chmod(0o600)  # the program may have made it read-only
+    with path.open("r+b") as file:
+        path.chmod(mode)
+        yield file.fileno()

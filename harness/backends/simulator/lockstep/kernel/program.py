@@ -55,7 +55,8 @@ class Program:
 
     `on_idle` is called when the program has stopped for now: read its output there, and give it more input.
     `on_exit` gets words such as "exit code 2" or "signal SIGSEGV", after a last `on_idle`.  It tells of the first
-    process, whose end also ends its children.  `calls` adds handlers, or replaces ours.
+    process, whose end also ends its children.  `calls` adds handlers, or replaces ours.  `on_absent` gets the name of
+    each absent call or flag that the program uses.
 
     The constructor raises OSError.  A command that cannot be started ends with exit code 127.
     """
@@ -69,6 +70,7 @@ class Program:
         on_idle: Callable[[], None],
         on_exit: Callable[[str], None],
         calls: Mapping[int, Handler] = MappingProxyType({}),
+        on_absent: Callable[[str], None] | None = None,
     ) -> None:
         self.held_calls = 0
         self.is_stuck = False
@@ -80,6 +82,7 @@ class Program:
         self._rest_ns = REST_MIN_NS
         self._lines_logged = self._logging_turns = 0
         self._tree = Tree(*spawn(launch, make_filter(frozenset(calls))), random)
+        self._tree.on_absent = on_absent
         self._scheduler = self._tree.scheduler
         self._stall_share = 0.0
         self._clock_stalls = ClockStalls(self._tree)

@@ -50,6 +50,7 @@ class Tree:
         self.signalfd_signals = 0
         self.has_io_signals = False
         self.absent_calls: dict[str, None] = {}
+        self.on_absent: Callable[[str], None] | None = None
         self.last_calls: deque[tuple[int, int, tuple[int, ...], int]] = deque(maxlen=LAST_CALLS_MAX)
         self.ending: str | None = None
         self.was_killed = False
@@ -158,6 +159,8 @@ class Tree:
     def note_absent(self, call: str) -> None:
         if len(self.absent_calls) < ABSENT_CALLS_MAX:
             self.absent_calls[call] = None
+            if self.on_absent is not None:
+                self.on_absent(call)
 
     def kill(self) -> None:
         self.was_killed = True

@@ -8,8 +8,8 @@ it blames nobody.
 Where file systems differ, this disk does as ext4 does, so that a verdict agrees with that of real nodes:
 
 - One commit of the journal saves all names and the sizes that `Names` tells of, whichever file's sync has caused it.
-- The sync of a directory commits.  That of a file commits if the file has a new name, or has been written.
-  But `fdatasync` and O_DSYNC need no commit for a write over blocks that the file already had.
+- The sync of a directory commits.  So does the `fsync` of a file whose content or names have changed.
+- `fdatasync`, O_DSYNC and `msync` commit only if the file is new, or has a new size or new blocks.
 - A power loss undoes all that is not safe.  With a torn write, the first few changes stay.
 """
 
@@ -17,8 +17,7 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from pathlib import Path
 from random import Random
 
@@ -26,11 +25,12 @@ from faults.kinds.kill import POWER_LOSSES
 from harness.backends.damage import damage
 from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.disk import Disk
-from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile
+from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, opened
 from harness.backends.simulator.lockstep.servers.mapped import MappedFile
 from harness.backends.simulator.loop import Loop
-from harness.backends.simulator.undo_logs.file_names import Names
-from harness.backends.simulator.undo_logs.unsynced import LOST_WITH_FAILED_SYNC, OLD_BYTES_MAX, Change, Unsynced
+from harness.backends.simulator.undo_logs.changes import Change, Kind, is_in_hole
+from harness.backends.simulator.undo_logs.file_names import Names, Naming
+from harness.backends.simulator.undo_logs.unsynced import OLD_BYTES_MAX, Unsynced
 from harness.plan.plan import Plan
 from harness.support import confined
 
@@ -55,7 +55,6 @@ class Directory(Disk):
         self._device = path.stat().st_dev
         # All by inode.  A file system in memory never gives a number to a second file.
         self._records: dict[int, Unsynced] = {}
-        self._extents: dict[int, tuple[int, int]] = {}  # the size and the blocks at the file's last sync
         self._mapped: dict[int, MappedFile] = {}
         self._records_max = SPARE_RECORDS
         self._names = Names(random, self._records)
@@ -74,50 +73,62 @@ class Directory(Disk):
         self.watch.note_write()
         self._names.forget_safe(self._loop.now)
 
-    def will_create(self, path: str) -> None:
-        self._will_change()
-        self._will_change_name(Path(path))
+    def will_create(self, path: str, *, is_link: bool = False) -> None:
+        self._will_change_name(Naming.LINK if is_link else Naming.CREATE, Path(path))
 
     def will_remove(self, path: str) -> None:
-        self._will_change()
-        self._will_change_name(Path(path))
+        self._will_change_name(Naming.REMOVE, Path(path))
 
     def will_rename(self, source: str, target: str, *, swaps: bool) -> None:
-        self._will_change()
-        if swaps:  # `Names` cannot undo that, and so none of the earlier changes
-            self._commit(self._loop.now)
-        else:
-            self._will_change_name(Path(target), Path(source))
+        self._will_change_name(Naming.SWAP if swaps else Naming.RENAME, Path(target), Path(source))
 
-    def _will_change_name(self, path: Path, source: Path | None = None) -> None:
+    def _will_change_name(self, naming: Naming, path: Path, source: Path | None = None) -> None:
+        self._will_change()
         if os.path.lexists(path):  # a power loss may bring this file back, and then undo its writes
             status = path.lstat()
             if stat.S_ISREG(status.st_mode):
                 self._record_of(status)
-        self._names.will_change(path, self._loop.now, source=source)
+        self._names.will_change(naming, path, self._loop.now, source=source)
 
-    def will_write(self, file: OpenFile, offset: int, length: int, *, syncs: bool) -> None:
-        if syncs or not self.finds_no_space_later(self._random):
-            self.may_fail(syncs=syncs)
+    def may_fail_to_write(self) -> None:
+        if not self.finds_no_space_later(self._random):
+            self.may_fail(syncs=False)
+
+    def will_write(self, file: OpenFile, offset: int, length: int) -> None:
         self.watch.note_write()
-        self._log(file, offset, length, offset + length)
+        record = self._record_of(file.status, offset, offset + length)
+        dropped = record.dropped_before_write(offset, offset + length)
+        if dropped and file.status.st_ino not in self._mapped:  # the cache keeps a page that is in use
+            with opened(file.link, os.O_WRONLY) as writable:
+                record.failed_pages.drop(writable, dropped)
+        self._log(file, record, Change(self._loop.now, offset, length, b"", file.status.st_size), offset + length)
 
     def will_resize(self, file: OpenFile, size: int) -> None:
+        if size == file.status.st_size:
+            if record := self._records.get(file.status.st_ino):
+                record.keep_size(size, self._loop.now)
+            return
         self._will_change()
-        self._log(file, size, 0, ALL_BYTES)
+        change = Change(self._loop.now, size, 0, b"", file.status.st_size, Kind.RESIZE)
+        self._log(file, self._record_of(file.status, size), change, ALL_BYTES)
 
-    def _log(self, file: OpenFile, offset: int, length: int, end: int) -> None:
-        """The change replaces the bytes from `offset` to `end`."""
-        record = self._record_of(file.status, offset, end)
-        old_bytes = min(end, file.status.st_size) - offset
+    def will_remap(self, file: OpenFile, start: int, end: int, remap: Callable[[int], None]) -> None:
+        """`remap` frees or moves the whole pages from `start` to `end`."""
+        self._will_change()
+        size = file.status.st_size
+        change = Change(self._loop.now, start, min(end, size) - start, b"", size, Kind.REMAP, remap=remap)
+        self._log(file, self._record_of(file.status, start, end), change, end)
+
+    def _log(self, file: OpenFile, record: Unsynced, change: Change, end: int) -> None:
+        """Give the change the bytes that it will replace, up to `end`, and add it to the record."""
+        old_bytes = min(end, change.size) - change.offset
         if old_bytes > OLD_BYTES_MAX:  # the log would forget it at once
             record.clear()
             return
-        old = b""
         if old_bytes > 0:
-            with _opened(file.link, os.O_RDONLY) as readable:
-                old = os.pread(readable, old_bytes, offset)
-        change = Change(self._loop.now, offset, length, old, file.status.st_size)
+            with opened(file.link, os.O_RDONLY) as readable:
+                change.old = os.pread(readable, old_bytes, change.offset)
+                change.fills_hole = is_in_hole(readable, change.offset, change.old)
         record.add(change)
         if change.is_journaled:
             self._names.note_resize(record)
@@ -134,7 +145,6 @@ class Directory(Disk):
             if len(self._records) >= self._records_max:
                 self._forget_removed_files()
             self._records[inode] = Unsynced(status.st_mtime_ns)
-        self._extents.setdefault(inode, (status.st_size, status.st_blocks))
         record = self._records[inode]
         record.modified = status.st_mtime_ns
         if inode in self._mapped:
@@ -151,7 +161,6 @@ class Directory(Disk):
         present = {status.st_ino for status in confined.entries(self.path).values()}
         for inode in self._records.keys() - present:
             del self._records[inode]
-            self._extents.pop(inode, None)
             if inode in self._mapped:
                 self._mapped.pop(inode).close()
         self._records_max = 2 * len(self._records) + SPARE_RECORDS
@@ -166,11 +175,9 @@ class Directory(Disk):
         try:
             self.may_fail(syncs=True)
         except OSError:
-            if self._random.random() < LOST_WITH_FAILED_SYNC:
-                with _opened(file.link, os.O_RDWR) as writable:
-                    record.drop_dirty(writable)
-                if file.status.st_ino in self._mapped:
-                    self._mapped[file.status.st_ino].forget_changes()
+            with opened(file.link, os.O_RDONLY) as readable:
+                record.fail_sync(readable, self._loop.now, self._random)
+            self._names.note_resize(record)
             raise
 
     def sync(self, file: OpenFile, *, data_only: bool, start: int = 0, end: int = ALL_BYTES) -> int:
@@ -181,24 +188,28 @@ class Directory(Disk):
             return self._sync_directory()
         now, status = self._loop.now, file.status
         record = self._record_of(status, start, end)
-        has_new_name = self._names.has_unsafe(now, status.st_ino)
-        if not record.changes and not has_new_name:
+        if data_only:
+            commits = record.needs_commit(now) or self._names.is_new(now, status.st_ino)
+        else:
+            commits = bool(record.changes) or self._names.has_unsafe(now, status.st_ino)
+        if not record.changes and not commits:
             return CLEAN_SYNC_NS
         span_ns = self._draw_sync_ns()
         if (start, end) == (0, ALL_BYTES):
             record.sync(now + span_ns)
         else:
-            with _opened(file.link, os.O_RDONLY) as readable:
+            with opened(file.link, os.O_RDONLY) as readable:
                 record.sync_range(readable, start, end, now, now + span_ns)
-        extent = status.st_size, status.st_blocks
-        if has_new_name or not data_only or extent != self._extents.get(status.st_ino):
+        if commits:
             self._commit(now + span_ns)
-        self._extents[status.st_ino] = extent
         return span_ns
+
+    def write_back(self, file: OpenFile) -> None:
+        self._record_of(file.status).sync(self._loop.now)
 
     def save_at_once(self, file: OpenFile) -> None:
         self._names.forget_safe(self._loop.now)
-        self._record_of(file.status).sync(self._loop.now)
+        self.write_back(file)
         self._commit(self._loop.now)
 
     def _sync_directory(self) -> int:
@@ -229,7 +240,6 @@ class Directory(Disk):
             record.sync(done_at)
             record.forget_safe(self._loop.now)
         self._commit(done_at)
-        self._extents.clear()
 
     def _flush(self) -> None:
         self._save_all(self._loop.now)
@@ -243,6 +253,7 @@ class Directory(Disk):
             self._log_mapped_writes(inode)
             self._mapped.pop(inode).close()
         self.watch.stopped(wiped=fate == "wipe")
+        self._drop_failed_pages()
         if fate == "wipe":
             self._flush()
             confined.remove(self.path)
@@ -252,14 +263,27 @@ class Directory(Disk):
         self.watch.before_power_loss()
         return self._lose(self._random if fate == "torn" else None)
 
+    def _drop_failed_pages(self) -> None:
+        dropped = [record for record in self._records.values() if record.end_program()]
+        if not dropped:
+            return
+        for path, record in self._files():
+            if record in dropped:
+                with opened(str(path), os.O_WRONLY) as writable:
+                    record.failed_pages.drop(writable)
+
     def _lose(self, tear: Random | None) -> int:
         now = self._loop.now
         lost = self._names.lose(now, self._files, keeps_some=tear is not None)
         for path, record in self._files():
             record.forget_safe(now)
-            if record.changes:
-                with _opened(str(path), os.O_RDWR) as writable:
-                    lost += record.lose(writable, now, tear, sector_bytes=SECTOR_BYTES)
+            if not record.changes and not record.failed_pages:
+                continue
+            with opened(str(path), os.O_RDWR) as writable:
+                loss = record.lose(writable, now, tear, sector_bytes=SECTOR_BYTES)
+            lost += loss.changes
+            if loss.of_replacement:
+                self.lost_replacements.append(str(path.relative_to(self.path)))
         self._flush()
         self._records.clear()
         return lost
@@ -276,15 +300,7 @@ class Directory(Disk):
         return self.path
 
     def damage(self, how: str, plan: Plan, fault: str, node: int) -> str:
-        self._flush()  # a later power loss must not repair the file
+        self._flush()
+        for record in self._records.values():  # a later power loss must not repair the file
+            record.clear()
         return damage(self.path, how, plan, fault, node)
-
-
-@contextmanager
-def _opened(path: str, flags: int) -> Iterator[int]:
-    """The file's mode does not matter, because the run's process is root in its namespaces."""
-    descriptor = os.open(path, flags)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)

@@ -31,12 +31,15 @@ from harness.backends.backend import Answer, Op
 from harness.backends.lookups import find_program, identity_of
 from harness.backends.simulator.file_sites import site_name
 from harness.backends.simulator.host import Host, MakeNode, SansIO
+from harness.backends.simulator.listing_order import listing_order_of
 from harness.backends.simulator.lockstep.environment import environment_for
 from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
 from harness.backends.simulator.lockstep.kernel.isolation import allow_descriptors
 from harness.backends.simulator.lockstep.kernel.machine.facts import name_hosts
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTimes
+from harness.backends.simulator.lockstep.kernel.stuck import Stuck
 from harness.backends.simulator.lockstep.network import Interface
+from harness.backends.simulator.lockstep.servers.absent_calls import AbsentCalls
 from harness.backends.simulator.lockstep.servers.clients import ClientProcess
 from harness.backends.simulator.lockstep.servers.disk import Directory
 from harness.backends.simulator.lockstep.servers.program import Machine
@@ -88,9 +91,17 @@ class ServerHost(LockstepHost):
             stream(self._seed, "network stack", number),
             transmit=partial(self._transmit, number),
         )
-        file_times = FileTimes(self._place.data)
         self._machine = Machine(
-            self._loop, self._place, self._interface, self.disk, file_times, self.log, self._random, self._report
+            loop=self._loop,
+            place=self._place,
+            network=self._interface,
+            disk=self.disk,
+            file_times=FileTimes(self._place.data),
+            log=self.log,
+            random=self._random,
+            report=self._report,
+            listing_order=listing_order_of(mesh.plan, number),
+            on_absent=lambda name: mesh.absent_calls.note(name, self._loop.now),
         )
 
     def _report(self, action: str, path: str, before: bool) -> None:
@@ -191,7 +202,16 @@ class ServerHost(LockstepHost):
             self.kill("keep")
             self.on_disk_exit()
         elif not self.stops_under_skew(why):
+            self._refuse_if_absent_call_is_in_doubt(why)
             super().crashed(why)
+
+    def _refuse_if_absent_call_is_in_doubt(self, why: str) -> None:
+        """Raises Stuck, which makes the verdict unknown.  The message of a failed set-up names all absent calls."""
+        if self._mesh.is_in_set_up:
+            return
+        if names := self._mesh.absent_calls.in_doubt(self.account().absent_calls, self._loop.now):
+            self.log_account()
+            raise Stuck(f"node {self.number} ended just after {', '.join(names)}, which virtual time lacks ({why})")
 
     def deliver(self, sender: bytes, frame: bytes) -> None:
         self.deferred += self.paused
@@ -302,6 +322,7 @@ class ServerMesh(LockstepMesh):
         self.idle = adapter_calls.idle_nodes(plan)
         self.follows_changes = _needs_followed_disks(plan)
         self.is_in_set_up = True
+        self.absent_calls = AbsentCalls()
         present = [node for node in nodes if node not in nodes_under(Join, plan.faults)]
         self.to_set_up = adapter_calls.nodes_to_set_up(present, self.idle, self.subjects)
         """The nodes whose `setup` has not succeeded yet, in their order."""
@@ -324,6 +345,7 @@ class ServerMesh(LockstepMesh):
 
     def end_set_up(self) -> None:
         self.is_in_set_up = False
+        self.absent_calls.end_set_up()
 
 
 def _needs_followed_disks(plan: Plan) -> bool:

@@ -9,7 +9,7 @@ import errno
 import os
 from collections.abc import Iterator
 
-from harness.backends.simulator.undo_logs.unsynced import PAGE_BYTES, Change
+from harness.backends.simulator.undo_logs.changes import PAGE_BYTES, Change
 
 BLOCK_BYTES = 16 * PAGE_BYTES
 
@@ -42,7 +42,8 @@ class MappedFile:
             for within in range(0, len(new), PAGE_BYTES):
                 page = old[within : within + PAGE_BYTES]
                 if page != new[within : within + PAGE_BYTES]:
-                    yield Change(now, offset + within, len(page), page, size)
+                    was_hole = not page.strip(b"\0")  # the write has filled it, so we can no longer ask the kernel
+                    yield Change(now, offset + within, len(page), page, size, fills_hole=was_hole)
 
     def _read(self, offset: int) -> bytes:
         return os.pread(self._descriptor, BLOCK_BYTES, offset)

@@ -9,11 +9,13 @@ from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
+from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.lockstep.environment import environment_in
 from harness.backends.simulator.lockstep.kernel.machine.facts import Facts
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileFacts, FileTimes
 from harness.backends.simulator.lockstep.kernel.machine.file_steps import Report, report_nothing
 from harness.backends.simulator.lockstep.kernel.machine.files import with_disk
+from harness.backends.simulator.lockstep.kernel.machine.listings import Listings
 from harness.backends.simulator.lockstep.kernel.machine.sockets import Sockets
 from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
 from harness.backends.simulator.lockstep.kernel.program import Launch, Program
@@ -29,7 +31,7 @@ TAIL_CHARACTERS = 4096
 
 
 class Machine(NamedTuple):
-    """`random` seeds each program.  `report` gets the server's steps on its files."""
+    """`random` seeds each program.  `report` gets the server's steps on its files, and `on_absent` its absent calls."""
 
     loop: Loop
     place: Host
@@ -39,6 +41,8 @@ class Machine(NamedTuple):
     log: Log
     random: Random
     report: Report = report_nothing
+    listing_order: ListingOrder | None = None
+    on_absent: Callable[[str], None] | None = None
 
 
 class NodeProgram:
@@ -65,6 +69,8 @@ class NodeProgram:
         if channel is None:  # clients keep no files, and Python's imports would make thousands of these calls
             facts |= FileFacts(machine.file_times, ids).calls
             report = machine.report
+        if machine.listing_order is not None:
+            facts |= Listings(machine.file_times.device, machine.listing_order.place_of).calls
         self._output, their_output = os.pipe()
         os.set_blocking(self._output, False)
         self.wires.watch(self._output, self._log_output)
@@ -85,6 +91,7 @@ class NodeProgram:
                 on_idle=self._collect,
                 on_exit=on_exit,
                 calls=self._sockets.calls(with_disk(facts, machine.disk, self._after, report)),
+                on_absent=machine.on_absent,
             )
         finally:
             os.close(nothing)

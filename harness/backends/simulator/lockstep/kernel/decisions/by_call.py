@@ -110,9 +110,10 @@ ROWS = (
     on_a_machine(
         "A server gets no real times, devices or free space.", "stat fstat lstat newfstatat statx statfs fstatfs"
     ),
+    on_a_machine("The seed draws the order of a server's listings.", "getdents getdents64"),
     passes(
         "They only look, and a file never blocks for long.",
-        """pread64 preadv lseek access faccessat faccessat2 getdents getdents64 readlink readlinkat
+        """pread64 preadv lseek access faccessat faccessat2 readlink readlinkat
         getxattr lgetxattr fgetxattr listxattr llistxattr flistxattr""",
     ),
     passes("It promises nothing durable.", "sync_file_range"),

@@ -151,6 +151,12 @@ IOCTL = Operations(
     passes("Their answers are constants.", "RNDGETENTCNT=0x5200 FS_IOC_GETFLAGS=0x6601"),
     absent("Files would share blocks, which few file systems can.", "FICLONE=0x9409 FICLONERANGE=0x940d", errno.ENOTTY),
     absent("Its flag FS_SYNC_FL would make writes durable.", "FS_IOC_SETFLAGS=0x6602", errno.ENOTTY),
+    absent(
+        "They tell or set how a file lies on a real disk.",
+        """FIBMAP=1 FIGETBSZ=2 FIOQSIZE=0x5460 FS_IOC_FIEMAP=0x660b FS_IOC_FSGETXATTR=0x581f FS_IOC_FSSETXATTR=0x5820
+        FS_IOC_GETVERSION=0x7601""",
+        errno.ENOTTY,
+    ),
     mask=0xFFFF,  # without the size and the direction of the argument
     error=errno.ENOTTY,
 )
@@ -170,7 +176,8 @@ OPEN_FLAGS = (
 TRANSFER_FLAGS = Flags(
     5,
     on_a_machine("The disk follows them.", "RWF_DSYNC=2 RWF_SYNC=4 RWF_APPEND=0x10 RWF_NOAPPEND=0x20"),
-    passes("They change only the real speed.", "RWF_HIPRI=1 RWF_NOWAIT=8 RWF_DONTCACHE=0x80"),
+    passes("They change only the real speed.", "RWF_HIPRI=1 RWF_NOWAIT=8"),
+    absent("A file in memory is its own cache.", "RWF_DONTCACHE=0x80", errno.EOPNOTSUPP),
     absent("The disk may tear any write.", "RWF_ATOMIC=0x40", errno.EOPNOTSUPP),
     error=errno.EOPNOTSUPP,
 )

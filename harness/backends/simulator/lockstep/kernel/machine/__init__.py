@@ -4,10 +4,12 @@ socket_table.py   what becomes of each family, flag, option and ioctl of a socke
 sockets.py        the entrance for TCP and UDP: making, listening and connecting.  socket_options.py has the options
 socket_pairs.py   what a program holds in place of a socket, and how `poll` sees its state
 connections.py    the reads and writes of TCP, and datagrams.py those of UDP.  messages.py reads their arguments
-files.py          joins the next three to the disk, which storage.py describes
+files.py          joins the next four to the disk, which storage.py describes
 syncs.py          the calls that make a file durable
 writes.py         those that change its content or its size
+allocations.py    `fallocate`
 file_names.py     those that change its name
+listings.py       the order of the names in a directory
 facts.py          the host name, and the files of /proc and /sys that would tell real figures
 file_facts.py     the times of files, and the free space
 """

@@ -75,13 +75,13 @@ class FileNames:
             status = os.fstat(opened.fileno())
             if size != status.st_size:
                 self._steps.around_call(tree, "truncate", path)
-                self._disk.will_resize(OpenFile(opened.fileno(), path, status), size)
+            self._disk.will_resize(OpenFile(opened.fileno(), path, status), size)
 
     def _create(self, tree: Tree, thread: Thread) -> None:
         path = _path_of(thread, CREATES[thread.number])
         if self._disk.has(path) and not os.path.lexists(path):
             self._steps.around_call(tree, "create", path)
-            self._disk.will_create(path)
+            self._disk.will_create(path, is_link=thread.number in (Call.LINK, Call.LINKAT))
 
     def _remove(self, tree: Tree, thread: Thread) -> None:
         path = _path_of(thread, REMOVES[thread.number])

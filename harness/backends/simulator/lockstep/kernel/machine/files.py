@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 
 from harness.backends.simulator.lockstep.kernel.calls import HANDLERS, Handler
+from harness.backends.simulator.lockstep.kernel.machine.allocations import Allocations
 from harness.backends.simulator.lockstep.kernel.machine.file_names import FileNames
 from harness.backends.simulator.lockstep.kernel.machine.file_steps import FileSteps, Report
 from harness.backends.simulator.lockstep.kernel.machine.storage import Storage
@@ -22,7 +23,7 @@ def with_disk(
     """Return `calls` and the handlers of the disk, which sees a call first.  `Syncs` explains `after`."""
     steps = FileSteps(report)
     syncs = Syncs(disk, steps, after)
-    watchers = Writes(disk, steps, syncs).watchers | FileNames(disk, steps).watchers
+    watchers = Writes(disk, steps, syncs).watchers | Allocations(disk).watchers | FileNames(disk, steps).watchers
     usual = {**HANDLERS, **calls}
     watched = {number: partial(_watch, watcher, usual.get(number)) for number, watcher in watchers.items()}
     return {**calls, **watched, **syncs.calls}

@@ -69,11 +69,15 @@ class Syncs:
                 return self.answer_after(tree, thread, ELSEWHERE_NS)
             return KERNEL  # which refuses it
         self._steps.before(tree, "sync", file.path)
-        self._try_writes(tree, file)
-        if descriptor in self._unreported:
-            return self._unreported.pop(descriptor)
+        if failure := self.failure_of(tree, thread, file):
+            return failure
         span_ns = self._disk.sync(file, data_only=thread.number == Call.FDATASYNC)
         return self.answer_after(tree, thread, span_ns, path=file.path)
+
+    def failure_of(self, tree: Tree, thread: Thread, file: OpenFile) -> int:
+        """Return the error of a call that syncs the descriptor in its first argument, or 0."""
+        self._try_writes(tree, file)
+        return self._unreported.pop(thread.process.descriptor(as_int(thread.arguments[0])), 0)
 
     def _try_writes(self, tree: Tree, file: OpenFile) -> int:
         """Return 0, or the answer of a failure.  Each descriptor that is open at a failure reports it once."""

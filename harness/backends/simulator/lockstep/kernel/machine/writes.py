@@ -5,6 +5,7 @@ Whether a write syncs is read from its open file.  So it does not matter how the
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import mmap
 import os
@@ -20,9 +21,10 @@ from harness.backends.simulator.lockstep.kernel.machine.storage import (
     Storage,
     answer_of,
     file_behind,
+    opened,
 )
 from harness.backends.simulator.lockstep.kernel.machine.syncs import Syncs
-from harness.backends.simulator.lockstep.kernel.process import Kind, Thread
+from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 Watcher = Callable[[Tree, Thread], int | None]
@@ -31,8 +33,7 @@ Watcher = Callable[[Tree, Thread], int | None]
 WRITES: tuple[int, ...] = (Call.WRITE, Call.WRITEV, Call.PWRITE64, Call.PWRITEV, Call.PWRITEV2)
 AT_POSITION = (1 << 64) - 1
 """The offset -1 of `pwritev2`."""
-RWF_DSYNC, RWF_SYNC, RWF_APPEND, RWF_NOAPPEND = 2, 4, 0x10, 0x20
-KEEP_SIZE, PUNCH_HOLE = 1, 2
+RWF_DSYNC, RWF_SYNC, RWF_NOWAIT, RWF_APPEND, RWF_NOAPPEND = 2, 4, 8, 0x10, 0x20
 MAP_SYNC = 0x80000
 """Only persistent memory has it, so such a map fails."""
 WRITE_BYTES_MAX = 0x7FFFF000
@@ -58,7 +59,7 @@ class Writes:
         self._disk = disk
         self._steps = steps
         self._syncs = syncs
-        self.watchers: dict[int, Watcher] = {Call.FALLOCATE: self._fallocate}
+        self.watchers: dict[int, Watcher] = {Call.PREADV2: self._preadv2}
         if disk.follows_changes:
             self.watchers.update(dict.fromkeys(WRITES, self._write))
             self.watchers.update(dict.fromkeys(COPIES, self._copy))
@@ -70,6 +71,13 @@ class Writes:
         if file is None or _flags_of(file.descriptor) & os.O_ACCMODE == os.O_RDONLY:
             return None
         return file
+
+    def _preadv2(self, tree: Tree, thread: Thread) -> int | None:
+        """ext4 can read only what its cache has, but a file in memory lacks that flag.  Sockets have it."""
+        if thread.arguments[5] & RWF_NOWAIT and file_behind(self._disk, thread, thread.arguments[0]):
+            tree.note_absent("preadv2(RWF_NOWAIT)")
+            return -errno.EOPNOTSUPP
+        return None
 
     def _write(self, tree: Tree, thread: Thread) -> int | None:
         file = self._writable(thread, thread.arguments[0])
@@ -86,17 +94,20 @@ class Writes:
         if flags & os.O_APPEND:  # on Linux, even `pwrite` then appends
             offset = file.status.st_size
         try:
-            self._disk.will_write(file, offset, length, syncs=bool(flags & os.O_DSYNC))
+            self._disk.may_fail_to_write()
+            self._disk.will_write(file, offset, length)
             if not flags & os.O_DSYNC:  # O_SYNC includes this flag
                 return None
             written = _write_for(thread, file, buffers, offset)
         except OSError as error:
             return answer_of(error)
-        if is_at_position:
-            os.lseek(file.descriptor, offset + written, os.SEEK_SET)
         file = file._replace(status=os.fstat(file.descriptor))
         data_only = flags & os.O_SYNC != os.O_SYNC
         self._steps.before(tree, "sync", file.path)
+        if failure := self._syncs.failure_of(tree, thread, file):  # the bytes stay readable, and the position stays
+            return failure
+        if is_at_position:
+            os.lseek(file.descriptor, offset + written, os.SEEK_SET)
         span_ns = self._disk.sync(file, data_only=data_only, start=offset, end=offset + written)
         return self._syncs.answer_after(tree, thread, span_ns, written, path=file.path)
 
@@ -115,9 +126,13 @@ class Writes:
             return None
         syncs = bool(_flags_of(file.descriptor) & os.O_DSYNC)
         try:
-            self._disk.will_write(file, offset, length, syncs=syncs)
+            if syncs:
+                self._disk.may_fail(syncs=True)
+            else:
+                self._disk.may_fail_to_write()
         except OSError as error:
             return answer_of(error)
+        self._disk.will_write(file, offset, length)
         if syncs:
             self._disk.save_at_once(file)
         return None
@@ -125,33 +140,11 @@ class Writes:
     def _ftruncate(self, tree: Tree, thread: Thread) -> None:
         number, size = thread.arguments[:2]
         file = self._writable(thread, number)
-        if file is not None and size != file.status.st_size and size < ALL_BYTES:
+        if file is None or size >= ALL_BYTES:
+            return
+        if size != file.status.st_size:
             self._steps.around_call(tree, "truncate", file.path)
-            self._disk.will_resize(file, size)
-
-    def _fallocate(self, tree: Tree, thread: Thread) -> int | None:
-        """Only set the size.  Logs of 64 MiB are common, and would take real memory and time."""
-        number, mode, offset, length = thread.arguments[:4]
-        mode = as_int(mode)
-        descriptor = thread.process.descriptor(as_int(number))
-        is_writable = descriptor.kind is Kind.FILE and _flags_of(descriptor.fd) & os.O_ACCMODE != os.O_RDONLY
-        if not is_writable or not 0 < length <= offset + length < ALL_BYTES:
-            return None
-        file = self._disk.find(descriptor.fd) if self._disk.follows_changes else None
-        try:
-            if file is not None and mode == PUNCH_HOLE | KEEP_SIZE:
-                self._disk.will_write(file, offset, length, syncs=False)
-            elif file is not None:
-                self._disk.may_fail(syncs=False)
-        except OSError as error:
-            return answer_of(error)
-        if mode not in (0, KEEP_SIZE):
-            return None
-        if mode == 0 and offset + length > os.fstat(descriptor.fd).st_size:
-            if file is not None:
-                self._disk.will_resize(file, offset + length)
-            os.ftruncate(descriptor.fd, offset + length)
-        return 0
+        self._disk.will_resize(file, size)
 
     def _mmap(self, tree: Tree, thread: Thread) -> None:
         """The filter holds only shared maps."""
@@ -194,8 +187,5 @@ def _buffers(thread: Thread) -> list[tuple[int, int]]:
 def _write_for(thread: Thread, file: OpenFile, buffers: list[tuple[int, int]], offset: int) -> int:
     """The thread must wait after its write, which it could not if the kernel did the call."""
     content = b"".join(thread.process.memory.read(address, size) for address, size in buffers if size)
-    descriptor = os.open(file.link, os.O_WRONLY)  # without the program's O_APPEND and O_DIRECT
-    try:
+    with opened(file.link, os.O_WRONLY) as descriptor:  # without the program's O_APPEND and O_DIRECT
         return os.pwrite(descriptor, content, offset)
-    finally:
-        os.close(descriptor)

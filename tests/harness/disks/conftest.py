@@ -1,0 +1,17 @@
+"""One node of each kind for all tests of a module."""
+
+import pytest
+
+from tests.harness.disks.nodes import a_server, an_asyncio_program
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    with a_server(tmp_path_factory.mktemp("server")) as node:
+        yield node
+
+
+@pytest.fixture(scope="module")
+def program(tmp_path_factory):
+    with an_asyncio_program(tmp_path_factory.mktemp("program")) as node:
+        yield node
