@@ -20,7 +20,9 @@ class Journal:
         data = path.read_bytes()
         self._size = data.rfind(b"\n") + 1  # a power loss may have torn the last line
         self.recovered = data[: self._size].splitlines(keepends=True)
-        self.append(b"")  # a killed process may have left lines that are not synced
+        # A killed process may have left lines that are not synced.  After a failed sync, only a new write saves them.
+        os.pwrite(self._file, data[: self._size], 0)
+        self.append(b"")
         directory = os.open(path.parent, os.O_RDONLY)
         os.fsync(directory)
         os.close(directory)

@@ -1,6 +1,7 @@
 """Campaigns find a missing sync in an asyncio program, and pass a correct program."""
 
 import shutil
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -31,6 +32,21 @@ PLANTED = {
 def test_the_example_is_valid(tmp_path, campaign):
     verdict = knhk.run(campaign, seed=1, subject=EXAMPLE / "subject.toml", store=tmp_path).verdict
     assert verdict.validity == "valid", verdict
+
+
+def test_the_example_saves_what_a_failed_sync_has_left_in_the_cache(tmp_path):
+    *within_first_page, across_pages = (letter * 1000 for letter in "abcde")
+    with closing(knhk.Cluster(1, subject=EXAMPLE / "subject.toml", store=tmp_path, seed=1)) as cluster:
+        node = cluster[0]
+        for element in within_first_page:
+            node.invoke("add", element)
+        with cluster.disk(0, error="sync"), pytest.raises(knhk.OperationFailed):
+            node.invoke("add", across_pages)
+        for disk in ("keep", "lose-unsynced"):
+            with cluster.kill(0, disk=disk):
+                pass
+            node.invoke("add", disk)
+        assert set(node.invoke("read")) == {*within_first_page, across_pages, "keep", "lose-unsynced"}
 
 
 @pytest.mark.parametrize("bug", PLANTED)

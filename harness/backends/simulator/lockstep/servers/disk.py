@@ -97,10 +97,7 @@ class Directory(Disk):
     def will_write(self, file: OpenFile, offset: int, length: int) -> None:
         self.watch.note_write()
         record = self._record_of(file.status, offset, offset + length)
-        dropped = record.dropped_before_write(offset, offset + length)
-        if dropped and file.status.st_ino not in self._mapped:  # the cache keeps a page that is in use
-            with opened(file.link, os.O_WRONLY) as writable:
-                record.failed_pages.drop(writable, dropped)
+        self._drop(file, record, record.dropped_before_write(offset, offset + length))
         self._log(file, record, Change(self._loop.now, offset, length, b"", file.status.st_size), offset + length)
 
     def will_resize(self, file: OpenFile, size: int) -> None:
@@ -117,7 +114,14 @@ class Directory(Disk):
         self._will_change()
         size = file.status.st_size
         change = Change(self._loop.now, start, min(end, size) - start, b"", size, Kind.REMAP, remap=remap)
-        self._log(file, self._record_of(file.status, start, end), change, end)
+        record = self._record_of(file.status, start, end)
+        self._drop(file, record, record.failed_pages.between(start, end))  # ext4 empties the cache of that range
+        self._log(file, record, change, end)
+
+    def _drop(self, file: OpenFile, record: Unsynced, failed_pages: list[int]) -> None:
+        if failed_pages and file.status.st_ino not in self._mapped:  # the cache keeps a page that is in use
+            with opened(file.link, os.O_WRONLY) as writable:
+                record.failed_pages.drop(writable, failed_pages)
 
     def _log(self, file: OpenFile, record: Unsynced, change: Change, end: int) -> None:
         """Give the change the bytes that it will replace, up to `end`, and add it to the record."""
