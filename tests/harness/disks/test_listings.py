@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from tests.harness.disks.nodes import HERE, KINDS, an_asyncio_program, an_image, needs_images, needs_servers
+from tests.harness.disks.nodes import HERE, KINDS, an_asyncio_program, an_image, needs_images
 
 NAMES = [f"{number:02}" for number in range(20)]
 CREATE = f"(begin_with(b''), os.unlink('top/a'), [Path('top', name).touch() for name in {NAMES}])"
@@ -50,13 +50,8 @@ def test_a_simulated_disk_has_one_mixed_order_also_after_a_restart(request, kind
     listings = [eval(node.run(way)) for way in ways]
     node.restart("keep")
     assert_one_mixed_order([*listings, eval(node.run(ways[0]))])
-
-
-@needs_servers[0]
-@needs_servers[1]
-def test_a_server_can_remove_names_while_it_lists_them(server):
-    server.run(CREATE)
-    assert eval(server.run(REMOVE_WHILE_LISTING)) == (len(NAMES), [])
+    if kind == "server":
+        assert eval(node.run(REMOVE_WHILE_LISTING)) == (len(NAMES), [])
 
 
 def test_the_seed_decides_the_order(tmp_path):

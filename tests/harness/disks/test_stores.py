@@ -12,6 +12,7 @@ from harness.run.where import MAY_DIFFER, where_to
 from tests.harness.disks.nodes import HERE, needs_images, needs_servers
 
 ADAPTERS = {"server": "store_server.py", "program": "stores.py"}
+KINDS = (("server", needs_servers), ("program", ()))
 POWER_LOSS = {"fault": "kill", "disk": "lose-unsynced", "nodes": [0], "start_s": 1.3, "duration_s": 0.1}
 FAILING_SYNCS = {"fault": "disk", "error": "sync", "nodes": [0], "start_s": 0.1, "duration_s": 0.2}
 NO_DEFAULT_EXT4 = "noauto_da_alloc"
@@ -44,9 +45,6 @@ def anomalies(verdict):
 
 def in_both(store, faults, is_correct):
     return [pytest.param(kind, store, faults, is_correct, id=f"{kind}-{store}", marks=marks) for kind, marks in KINDS]
-
-
-KINDS = (("server", needs_servers), ("program", ()))
 
 
 @pytest.mark.parametrize(
