@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 way, *peers = sys.argv[1:]
-elements = set(Path("journal").read_text().splitlines())
+elements = set(Path("journal").read_text().replace("\0", "").splitlines())  # a failed sync can leave zeros
 journal = os.open("journal", os.O_WRONLY | os.O_APPEND | (os.O_SYNC if way == "o-sync" else 0))
 udp = socket.socket(type=socket.SOCK_DGRAM)
 udp.bind(("", 7001))
