@@ -202,12 +202,12 @@ def open_commit(network: bytes, wire: WireCommit, verify: Verify = verify) -> Co
     """
     if len(wire.header) != HEADER_BYTES or len(wire.deps) % ID_BYTES or len(wire.body) > BODY_BYTES_MAX:
         raise BadCommit("layout", "header, dependencies or body has an impossible length")
-    domain, net, author, incarnation, seq, prev, deps_hash, body_hash, clock = _HEADER.unpack(wire.header)
+    domain, net, author, _, seq, prev, deps_hash, body_hash, _ = _HEADER.unpack(wire.header)
     if domain != DOMAIN or net != network:
         raise BadCommit("network", "another domain or another mesh")
     if (seq == 0) != (prev == NO_COMMIT):
         raise BadCommit("link", "seq 0, and only it, has no previous commit")
-    deps = tuple(wire.deps[i : i + ID_BYTES] for i in range(0, len(wire.deps), ID_BYTES))
+    deps = _dependencies(wire.deps)
     if len(deps) > DEPENDENCIES_MAX or prev in deps or any(a >= b for a, b in pairwise(deps)):
         raise BadCommit("link", "dependencies must ascend, without prev, within the limit")
     if deps_hash != _deps_hash(wire.deps) or body_hash != _body_hash(wire.body):
@@ -215,6 +215,23 @@ def open_commit(network: bytes, wire: WireCommit, verify: Verify = verify) -> Co
     if not verify(author, wire.header, wire.signature):
         raise BadCommit("signature")
     body = _open_body(wire.body)
+    if body.proof is not None:
+        check_proof(network, body.proof, verify)
+    return _commit_of(wire, body)
+
+
+def reopen_commit(wire: WireCommit) -> Commit:
+    """Decode a commit that has passed `open_commit` before, and is known to be unchanged.  It checks nothing."""
+    return _commit_of(wire, _decode_body(wire.body))
+
+
+def _dependencies(packed: bytes) -> tuple[bytes, ...]:
+    return tuple(packed[i : i + ID_BYTES] for i in range(0, len(packed), ID_BYTES)) if packed else ()
+
+
+def _commit_of(wire: WireCommit, body: _BodyWithDots) -> Commit:
+    _, _, author, incarnation, seq, prev, _, _, clock = _HEADER.unpack(wire.header)
+    deps = _dependencies(wire.deps)
     return Commit(
         id=commit_id(wire.header),
         author=author,
@@ -225,7 +242,7 @@ def open_commit(network: bytes, wire: WireCommit, verify: Verify = verify) -> Co
         clock=clock,
         operations=body.operations,
         proof=body.proof,
-        accused=check_proof(network, body.proof, verify) if body.proof else None,
+        accused=body.proof.author if body.proof else None,
         parents=deps if seq == 0 else (prev, *deps),
         wire=wire,
         dots_ahead=body.dots_ahead,

@@ -39,6 +39,7 @@ from knhk_mesh.formats.commits import (
     make_commit,
     network_id,
     open_commit,
+    reopen_commit,
 )
 from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.ledger.log import CLOCK_ALLOWANCE_MS, CommitLog
@@ -100,7 +101,7 @@ class Replica:
     def recover(self, records: Iterable[Record], *, intact: bool = False, reports: bool = True) -> list[Event]:
         """Load the records of this node's journal, in order.  Raises ConfigError if this node cannot have written them.
 
-        The signatures were verified before the records were written.  If checksums show the records to be `intact`,
+        The commits were verified before the records were written.  If checksums show the records to be `intact`,
         that is not repeated.  With `reports`, the returned events report this node's own commits again, because the
         events from before a crash may be lost.
         """
@@ -117,7 +118,7 @@ class Replica:
     def _recover_commit(self, place: int, data: bytes, *, intact: bool) -> Commit:
         try:
             wire = decode_wire(data)
-            commit = open_commit(self.network, wire, _was_verified) if intact else self._opened(wire)
+            commit = reopen_commit(wire) if intact else self._opened(wire)
         except (BadCommit, msgspec.MsgspecError) as error:
             raise ConfigError(f"journal record {place} is no commit of this network: {error}") from None
         if self.log.missing_past(commit):
@@ -316,10 +317,6 @@ class Replica:
             self.state.fold(one)
             self.heads.accepted(one)
         return newly
-
-
-def _was_verified(author: AgentId, message: bytes, signature: bytes) -> bool:
-    return True
 
 
 def _disk(commit: Commit) -> tuple[AgentId, bytes]:
