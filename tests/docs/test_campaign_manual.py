@@ -13,9 +13,14 @@ from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 
 MANUAL = (Path(__file__).parents[2] / "docs" / "campaigns.md").read_text()
+TRANSACTIONS = (Path(__file__).parents[2] / "docs" / "transactions.md").read_text()
 FIELDS = [
-    MANUAL.partition(heading)[2].split("```toml\n")[1].split("```")[0]
-    for heading in ("## Fields", "## Keys of the reference mesh")
+    page.partition(heading)[2].split("```toml\n")[1].split("```")[0]
+    for page, heading in [
+        (MANUAL, "## Fields"),
+        (MANUAL, "## Keys of the reference mesh"),
+        (TRANSACTIONS, "## As a workload"),
+    ]
 ]
 LEAST = parse_campaign(b'name = "a"\nshows = "b"\n[[workloads]]\ntype = "orset"', source="least")
 
