@@ -19,6 +19,7 @@ import json
 import shutil
 import subprocess
 import sys
+import threading
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypedDict, TypeVar
@@ -93,6 +94,7 @@ class ToxiproxyServer:
     ) -> None:
         self.host = host
         self.port = port
+        self._removing: dict[str, threading.Lock] = {}  # by proxy
         self._consumer: Any = type("Consumer", (APIConsumer,), {"host": host, "port": port})
         self._options: dict[str, Any] = {
             "timeout": timeout_s,
@@ -186,9 +188,14 @@ class ToxiproxyServer:
         self.remove_toxics([(proxy, name)])
 
     def remove_toxics(self, names: Sequence[tuple[str, str]]) -> None:
-        """Remove toxics, each named with its proxy, and check that they are gone."""
+        """Remove toxics, each named with its proxy, and check that they are gone.
+
+        Removing a `timeout` closes the proxy's connections.  If Toxiproxy already has the next removal waiting, it
+        can start that on a half-closed connection, and never answer again.  So a proxy gets one removal at a time.
+        """
         for proxy, name in names:
-            self._call("delete", _path(proxy, "toxics", name))
+            with self._removing.setdefault(proxy, threading.Lock()):
+                self._call("delete", _path(proxy, "toxics", name))
         there = self._all_toxics()
         for proxy, name in names:
             _expect(name not in there.get(proxy, {}), f"toxic {name} of {proxy} is still there")
