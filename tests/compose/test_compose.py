@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.backends.docker.engine import FREEZE_TRIES
 from harness.backends.local.ports import free_ports
 from tests.harness.backends.docker_here import needs_docker
 from tests.waiting import PATIENCE_S, wait_for
@@ -49,6 +50,16 @@ class Mesh:
         done = subprocess.run(command, env=self.environment, capture_output=True, text=True, timeout=180, check=False)
         assert done.returncode == 0, done.stderr
         return done.stdout
+
+    def pause(self, service: str) -> None:
+        """On a busy machine the engine may give up, as `until_frozen` explains."""
+        for tries in range(1, FREEZE_TRIES + 1):
+            try:
+                self.compose("pause", service)
+                return
+            except AssertionError as error:
+                if "unable to freeze" not in str(error) or tries == FREEZE_TRIES:
+                    raise
 
     def call(self, node: int, path: str, body: object = None):
         if node not in self.tokens:
@@ -126,7 +137,8 @@ def test_a_mesh_by_hand(transport: str) -> None:
 
         wait_for(lambda: mesh.votes(0))
         earlier = mesh.compose("logs", "node0")
-        mesh.compose("pause", "node2", "node3")
+        mesh.pause("node2")
+        mesh.pause("node3")
         wait_for(lambda: "read-only mode:" in mesh.compose("logs", "node0").removeprefix(earlier))
         mesh.compose("unpause", "node2", "node3")
         wait_for(lambda: "read-only mode has ended" in mesh.compose("logs", "node0").removeprefix(earlier))
