@@ -317,10 +317,14 @@ class FaultEntry(msgspec.Struct, frozen=True):
     rate_kb_s: float = 0.0
     intermittent: bool | msgspec.UnsetType = msgspec.UNSET
     """Each of its links is blocked only for a part of its time, so none is surely open or surely blocked."""
+    one_thread: bool | msgspec.UnsetType = msgspec.UNSET
+    """It pauses only one thread of each node, so the node may go on working."""
 
     @property
     def effects(self) -> Effects:
         effects = effects_of(self.fault)
+        if self.one_thread:
+            return effects._replace(process="may-stall")
         return effects._replace(network="degraded") if self.intermittent else effects
 
 

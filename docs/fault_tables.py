@@ -95,6 +95,7 @@ LABELS = {
     "lie": "`liar`, `lie`",
     "filter": '`partition`, `by = "filter"`',
     **{capability: f"`link`, `{field}`" for field, capability in NEEDS.items()},
+    "pause-thread": "`pause`, `one_thread`",
     "kill-keep": "`kill`",
     "kill-lose-unsynced": '`kill`, `"lose-unsynced"`',
     "kill-torn": '`kill`, `"torn"`',

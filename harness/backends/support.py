@@ -33,6 +33,7 @@ _KINDS = {
     "slow-disk": "slow disk",
     "small-frames": "small frames",
     "pause-holder": "paused holder",
+    "pause-thread": "paused thread",
 }
 
 

@@ -55,6 +55,7 @@ _EFFECTS = {
     "replayed": ("frame", "replayed"),
     "lied": ("message", "falsified"),
     "deferred": ("step", "delayed"),
+    "threads": ("thread", "stopped"),
     "syncs": ("sync", "delayed"),
     "records_lost": ("record", "lost from the disk"),
 }

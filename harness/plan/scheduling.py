@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Annotated
 
 import msgspec
 
+from faults.planned import PlannedFault, capabilities_needed
 from faults.streams import stream
 from harness.plan.limits import MILLISECOND
 
@@ -14,7 +16,7 @@ STALL_SHARES = (0.0, 0.003, 0.03)
 CLOCK_STALL_NS_MIN, CLOCK_STALL_NS_MAX = MILLISECOND // 10, 5 * MILLISECOND
 CLOCK_STALL_SHARES = (0.0, 0.005, 0.05)
 GO_PROCESSORS = 4
-"""In a run with stalls at the clock.  With one, a goroutine that stands still there would stop all others."""
+"""In a run whose threads stand still at the clock.  With one, such a goroutine would stop all others."""
 
 
 class Scheduling(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -28,6 +30,11 @@ class Scheduling(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """A thread stands still at this share of its readings of the clock, until the load ends."""
     go_processors: Annotated[int, msgspec.Meta(ge=1, le=64)] = 1
     """So many goroutines can be under way at once.  This holds from the start of each program."""
+
+    def suited_to(self, faults: Iterable[PlannedFault]) -> Scheduling:
+        if any("pause-thread" in capabilities_needed(planned) for planned in faults):
+            return msgspec.structs.replace(self, go_processors=GO_PROCESSORS)
+        return self
 
     def without_stalls(self) -> Scheduling:
         return msgspec.structs.replace(self, stall_share=0.0, clock_stall_share=0.0)

@@ -28,6 +28,7 @@ from checkers.history import (
 from faults import blocks
 from faults.fault import Proof
 from faults.kinds import kind_of
+from faults.kinds.pause import Pause
 from faults.planned import PlannedFault
 from harness.plan.custom import workload_of
 
@@ -42,6 +43,8 @@ def fault_entry(planned: PlannedFault) -> FaultEntry:
     """Return what checkers need to know of a planned fault.  A fault at the leader has no nodes until it begins."""
     fault = planned.fault
     fields = {} if planned.leader else fault.entry()
+    if isinstance(fault, Pause) and fault.one_thread:
+        fields["one_thread"] = True
     links = fields.get("links")
     if isinstance(links, blocks.LinkBlocks):  # the checkers have their own types
         fields["links"] = LinkBlocks(tuple(Block(block.sources, block.targets) for block in links.blocks))

@@ -122,11 +122,14 @@ MAELSTROM = SubjectKind(
     judged_by_protocol=True,
     disks=False,
     large_campaigns=False,
-    faults=("cut", "latency", "jitter", "loss", "reorder", "late", "pause", "ambush", "old-messages", "burst"),
+    faults=(
+        "cut", "latency", "jitter", "loss", "reorder", "late", "pause", "pause-thread", "ambush", "old-messages",
+        "burst",
+    ),
     on_request={
         "duplicates": ("duplicate",),
         "skew": ("skew-offset", "skew-step", "skew-strobe"),
         "kills": ("kill-keep",),
         "byzantine": ("twins", "lie"),
     },
-)
+)  # fmt: skip

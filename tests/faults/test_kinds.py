@@ -83,6 +83,7 @@ FAULTS: list[tuple[Fault, tuple[str, ...]]] = [
         ("corrupt", "duplicate", "jitter", "loss", "reorder"),
     ),
     (Pause(nodes=(1,)), ("pause",)),
+    (Pause(nodes=(1,), one_thread=5), ("pause-thread",)),
     (Kill(nodes=(1,)), ("kill-keep",)),
     (Kill(nodes=(1,), disk="lose-unsynced"), ("kill-lose-unsynced",)),
     (Kill(nodes=(1,), disk="torn"), ("kill-torn",)),

@@ -19,7 +19,10 @@ NODES_MAX = 16
 """Real nodes share the cores of one machine, so there cannot be many."""
 OFFERS_OF_ALL_VERSIONS = ("events", "visibility", "stable")
 """If the subject offers these, checkers expect them of every node."""
-OF_SOME_HOSTS = ("filter", "disconnect", "late", "kill-lose-unsynced", "kill-torn", "disk-sync", "slow-disk", *DAMAGE)
+OF_SOME_HOSTS = (
+    "filter", "disconnect", "late", "kill-lose-unsynced", "kill-torn", "disk-sync", "slow-disk", *DAMAGE,
+    "pause-thread",
+)  # fmt: skip
 """These need more than all real nodes have."""
 
 

@@ -155,6 +155,9 @@ class SimulatedFaults(Lifecycle):
         return Cut(links=tuple(links))
 
     def pause(self, fault: str, pause: Pause) -> None:
+        if pause.one_thread:
+            self._stop_threads(fault, pause)
+            return
         self._counted[fault] = {node: self._hosts[node].deferred for node in pause.nodes}
         for node in pause.nodes:
             self._holders.setdefault(node, set()).add(fault)
@@ -162,14 +165,33 @@ class SimulatedFaults(Lifecycle):
             self._skew_stops.pause(node, self._loop.now)
 
     def resume(self, fault: str, pause: Pause) -> Proof:
+        if pause.one_thread:
+            return self._release_threads(fault, pause)
         before = self._counted.pop(fault)
         deferred = sum(self._hosts[node].deferred - count for node, count in before.items())
         late_restarts = sum(self._hosts[node].killed and self._holders[node] == {fault} for node in pause.nodes)
         for node in pause.nodes:
-            if self._holders[node] == {fault}:
+            if self._holders[node] == {fault} and not self._hosts[node].is_stopping_a_thread():
                 self._skew_stops.resume(node, self._loop.now)
         self._release(fault, pause.nodes)
         return {"bites": deferred + late_restarts, "deferred": deferred}
+
+    def _stop_threads(self, fault: str, pause: Pause) -> None:
+        """This fault holds no node, so it delays neither a restart nor the end of a pause."""
+        for node in pause.nodes:
+            self._hosts[node].stop_thread(fault, pause.one_thread)
+            self._skew_stops.pause(node, self._loop.now)  # the thread may be the one that watches the clock
+
+    def _release_threads(self, fault: str, pause: Pause) -> Proof:
+        stopped = 0
+        for node in pause.nodes:
+            host = self._hosts[node]
+            if not host.paused:
+                self._skew_stops.resume(node, self._loop.now)
+            stopped += host.release_thread(fault)
+            if host.is_stopping_a_thread():
+                self._skew_stops.pause(node, self._loop.now)
+        return {"bites": stopped, "threads": stopped}
 
     def pause_holder(self, fault: str, pause: PauseHolder) -> Proof:
         """The run's clients already send nothing."""

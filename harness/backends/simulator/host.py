@@ -281,6 +281,17 @@ class Host:
         """Send SIGTERM, if the node is a process, and wait until it has ended.  The caller then kills it."""
         done()
 
+    def stop_thread(self, fault: str, readings: int) -> None:
+        """Stop one thread, after about so many readings of the clock.  It needs the capability "pause-thread"."""
+        raise NotImplementedError
+
+    def release_thread(self, fault: str) -> bool:
+        """Undo `stop_thread`.  Return whether a thread has stood still."""
+        raise NotImplementedError
+
+    def is_stopping_a_thread(self) -> bool:
+        return False
+
     def pause(self) -> None:
         self.paused = True
 

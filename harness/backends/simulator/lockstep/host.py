@@ -10,6 +10,7 @@ from harness.backends.backend import Answer, Op
 from harness.backends.simulator.backend import SimulatorBackend
 from harness.backends.simulator.host import WALL_START_NS, Host, MakeNode, Mesh, Transmit
 from harness.backends.simulator.lockstep.kernel.account import Account, joined
+from harness.backends.simulator.lockstep.kernel.stalls import ThreadStop
 from harness.backends.simulator.messages import text_label
 from harness.plan.plan import Plan
 from harness.plan.scheduling import Scheduling
@@ -26,6 +27,8 @@ class Supervised(Protocol):
     def account(self) -> Account: ...
     def pause(self) -> None: ...
     def resume(self) -> None: ...
+    def stop_thread(self, stop: ThreadStop) -> None: ...
+    def release_thread(self, stop: ThreadStop) -> None: ...
     def kill(self) -> None: ...
     def set_wall_offset(self, offset_ns: int) -> None: ...
     def set_scheduling(self, scheduling: Scheduling) -> None: ...
@@ -44,6 +47,8 @@ class LockstepHost(Host):
         self.program: Supervised | None = None
         self._account_at_crash = joined([])
         self._scheduling = Scheduling()
+        self._thread_stops: dict[str, ThreadStop] = {}  # by their faults
+        self._released_thread_at: int | None = None
 
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
         self._observer(self.number, name, at, WALL_START_NS + at, data)
@@ -58,6 +63,8 @@ class LockstepHost(Host):
         if program is not None:
             program.set_wall_offset(self.wall_offset_ns)
             program.set_scheduling(self._scheduling)
+            for stop in self._thread_stops.values():
+                program.stop_thread(stop)
 
     def set_scheduling(self, scheduling: Scheduling) -> None:
         """It holds for the present life, and for all later ones."""
@@ -104,6 +111,27 @@ class LockstepHost(Host):
         super().resume()
         if self.program is not None:
             self.program.resume()
+
+    def stop_thread(self, fault: str, readings: int) -> None:
+        """If this life ends before a thread has stopped, or the node is dead, a thread of the next life stops."""
+        stop = self._thread_stops[fault] = ThreadStop(readings)
+        if self.program is not None:
+            self.program.stop_thread(stop)
+
+    def release_thread(self, fault: str) -> bool:
+        stop = self._thread_stops.pop(fault)
+        self._released_thread_at = self._loop.now
+        if self.program is not None:
+            self.program.release_thread(stop)
+        return stop.has_hit
+
+    def is_stopping_a_thread(self) -> bool:
+        return bool(self._thread_stops)
+
+    def has_stopped_a_thread_within(self, span_ns: int) -> bool:
+        if self._thread_stops:
+            return True
+        return self._released_thread_at is not None and self._loop.now - self._released_thread_at < span_ns
 
     def account(self) -> Account:
         """Return what its programs are doing, or what they were doing when the node crashed."""

@@ -7,7 +7,7 @@
     calls/         what each held call does
     account.py     what its threads wait for, and which calls it has made
     watchdog.py    ends a thread that makes no held call, and clock_loop.py one that only reads its clock
-    stalls.py      lets a thread stand still, so that races show
+    stalls.py      lets a thread stand still, briefly or for a whole fault, so that races show
     idle_loop.py   lets a loop that polls rest, and go_monitor.py does so for Go's runtime
     go_code.py     takes the cycle counter and a busy loop out of Go's runtime
 

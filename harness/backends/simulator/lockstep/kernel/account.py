@@ -96,6 +96,8 @@ def _state_of(tree: Tree, thread: Thread) -> ThreadState:
 def _doing(tree: Tree, thread: Thread) -> str:
     if any(child.vfork_caller is thread for child in thread.process.children):
         return "waiting for a child (vfork)"
+    if thread in tree.stopped:
+        return "stopped by a pause"
     if thread.number == Call.TUXCALL:
         return "busy reading the clock"
     if thread.is_in_sync:

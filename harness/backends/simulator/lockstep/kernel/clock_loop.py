@@ -23,11 +23,13 @@ class ClockLoop:
         self._began_at = self._last_at = 0
         self._cpu_at_start = 0.0
 
-    def look(self, now: int) -> None:
-        """Raises Stuck."""
+    def look(self, now: int, *, may_wait_long: bool) -> None:
+        """Raises Stuck.  With `may_wait_long`, only processor time counts: the loop may wait for a stopped thread."""
         used = processor_time(self._pid)
         if now - self._last_at > READING_PAUSE_NS:
             self._began_at, self._cpu_at_start = now, used
+        if may_wait_long:
+            self._began_at = now
         self._last_at = now
         if used - self._cpu_at_start > stuck.COMPUTING_MAX_S or now - self._began_at > READING_MAX_NS:
             raise Stuck("a thread stays in a loop without a system call that can wait, and keeps reading the clock")

@@ -27,7 +27,7 @@ from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import UPTIME_NS, WAITS
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.spawn import Launch, spawn
-from harness.backends.simulator.lockstep.kernel.stalls import ClockStalls, stall
+from harness.backends.simulator.lockstep.kernel.stalls import ClockStalls, ThreadStop, stall
 from harness.backends.simulator.lockstep.kernel.stuck import Stuck
 from harness.backends.simulator.lockstep.kernel.tree import Killed, Tree
 from harness.backends.simulator.loop import Loop
@@ -113,6 +113,8 @@ class Program:
         except BaseException as error:
             self.is_stuck = isinstance(error, Stuck)
             self.kill()
+            if self.is_stuck and self._tree.stopped:
+                raise Stuck(f"{error}; a pause had stopped one thread, for which another may have waited") from error
             raise
         finally:
             self._is_settling = False
@@ -148,6 +150,17 @@ class Program:
     def resume(self) -> None:
         self._is_paused = False
         self.settle()
+
+    def stop_thread(self, stop: ThreadStop) -> None:
+        """Let one thread stand still at a later reading of the clock, until `release_thread`."""
+        if not self._is_dead:
+            self._clock_stalls.add_stop(stop)
+
+    def release_thread(self, stop: ThreadStop) -> None:
+        """In a paused program, the thread goes on with all others."""
+        if not self._is_dead:
+            self._clock_stalls.remove_stop(stop)
+            self._settle()
 
     def kill(self) -> None:
         """End all its processes, without `on_exit`.  A second call does nothing."""

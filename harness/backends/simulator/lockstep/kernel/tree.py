@@ -47,6 +47,7 @@ class Tree:
         self.processes: list[Process] = []  # in the order of their births, until they are reaped
         self.threads: dict[int, Thread] = {}
         self.signalled: dict[Process, None] = {}
+        self.stopped: set[Thread] = set()  # by a fault; they are neither ready nor among those that wait
         self.signalfd_signals = 0
         self.has_io_signals = False
         self.absent_calls: dict[str, None] = {}
@@ -264,6 +265,7 @@ class Tree:
     def _remove_thread(self, thread: Thread) -> None:
         del self.threads[thread.tid]
         thread.process.threads.remove(thread)
+        self.stopped.discard(thread)
         self.scheduler.forget(thread)
         if thread in self._running:
             self._running.remove(thread)

@@ -117,7 +117,11 @@ class Life:
             self.pipes.give(line)
 
     def _demand_init(self) -> None:
-        if not self.shell.ready:
+        if self.shell.ready:
+            return
+        if self._host.has_stopped_a_thread_within(INIT_NS):  # that thread may be the one that answers
+            self._after(INIT_NS, self._demand_init)
+        else:
             self.crashed(why_not_started(self.shell, self.pipes.lines, INIT_NS / SECOND))
 
     def receive(self, now: object, peer: bytes, line: bytes) -> tuple[()]:

@@ -8,6 +8,7 @@ from harness.backends.backend import Backend
 from harness.backends.simulator.kind import SIMULATOR
 from harness.backends.simulator.lockstep.kind import VIRTUAL_TIME, examine, machine_obstacle, obstacles
 from harness.backends.simulator.lockstep.proxy import LockstepBackend
+from harness.backends.support import Support
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 
@@ -18,8 +19,13 @@ def _make(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
     return LockstepBackend(plan, subject, MaelstromMesh)
 
 
+def _support(plan: Plan, subject: Subject) -> Support:
+    return {**SIMULATOR.support(plan, subject), "pause-thread": None}
+
+
 MAELSTROM_PROGRAMS = SIMULATOR._replace(
     make=_make,
+    support=_support,
     obstacles=obstacles,
     setup_obstacle=machine_obstacle,
     examine=examine,

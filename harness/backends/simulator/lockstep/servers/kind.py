@@ -17,7 +17,7 @@ CAPABILITIES = (
     "ambush", "old-messages",
     "pause", "pause-holder", "kill-keep", "kill-lose-unsynced", "kill-torn", "kill-wipe", *DAMAGE,
     "disk-full", "disk-io", "disk-sync", "slow-disk", "crash-points",
-    "skew-offset", "skew-step", "skew-strobe", "join", "leave", "restart", "lag", "twins",
+    "skew-offset", "skew-step", "skew-strobe", "join", "leave", "restart", "lag", "twins", "pause-thread",
 )  # fmt: skip
 ONLY_REAL = ("upgrade", "member", "restore", "stranger", "toxic")
 REMEDY = "use --backend local"

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from functools import partial
 
 from harness.backends.simulator.lockstep.kernel.account import Account, joined
+from harness.backends.simulator.lockstep.kernel.stalls import ThreadStop
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
 from harness.plan.scheduling import Scheduling
 
@@ -41,6 +42,7 @@ class Server:
         self._is_dead = False
         self._wall_offset_ns = 0
         self._scheduling = Scheduling()
+        self._thread_stops: list[ThreadStop] = []
         self._is_terminated = False
 
     @property
@@ -65,6 +67,8 @@ class Server:
         program = NodeProgram(machine, command, self._environment, machine.place.data, on_exit=on_exit, ids=self._ids)
         program.supervised.set_wall_offset(self._wall_offset_ns)
         program.supervised.set_scheduling(self._scheduling)
+        for stop in self._thread_stops:
+            program.supervised.stop_thread(stop)
         if self._is_paused:
             program.supervised.pause()
         return program
@@ -111,6 +115,16 @@ class Server:
         self._is_paused = False
         for program in self.programs:
             program.supervised.resume()
+
+    def stop_thread(self, stop: ThreadStop) -> None:
+        self._thread_stops.append(stop)
+        for program in self.programs:
+            program.supervised.stop_thread(stop)
+
+    def release_thread(self, stop: ThreadStop) -> None:
+        self._thread_stops.remove(stop)
+        for program in self.programs[:]:  # a crash point may kill the server meanwhile
+            program.supervised.release_thread(stop)
 
     def kill(self) -> None:
         self._is_dead = True
