@@ -68,6 +68,7 @@ nav:
       - disks-and-clocks.md
       - ambush.md
       - byzantine.md
+      - resets.md
       - toxics.md
   - What to check:
       - actions.md

@@ -93,6 +93,9 @@ EFFECTS = {
     # An ambush acts through other faults, and each of these has its own entry.
     "ambush": Effects(may_miss=True),
     "toxic": Effects(network="degraded"),
+    "reset": Effects(network="degraded", may_miss=True),
+    # Its nodes work, but their clients may get no answers.
+    "lost-reply": Effects(process="may-stall", may_miss=True),
     "disconnect": Effects(network="isolated"),
     "small-frames": Effects(),
     "pause": Effects(process="paused"),

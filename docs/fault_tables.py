@@ -23,7 +23,7 @@ from faults.planned import all_capabilities
 from harness.backends.containers import support as containers
 from harness.backends.kind import Finding
 from harness.backends.local import disks
-from harness.backends.namespaces import proxies, server_clocks
+from harness.backends.namespaces import lost_replies, proxies, server_clocks
 from harness.backends.registry import BACKENDS
 from harness.backends.support import DAMAGE, possible
 from harness.fit.abilities import probe
@@ -86,7 +86,8 @@ KEYS = {
     "`ports`": ("ports", "peer"),
 }
 """The conditions in a subject's file, each with its key and a value."""
-TOOLS = DISK_IMAGES, STRACE, TOXIPROXY, LIBFAKETIME, VDSO = "disk images", "strace", "Toxiproxy", "libfaketime", "vDSO"
+TOOLS = ("disk images", "strace", "Toxiproxy", "libfaketime", "vDSO", "nftables")
+DISK_IMAGES, STRACE, TOXIPROXY, LIBFAKETIME, VDSO, NFTABLES = TOOLS
 QUIC, DIRECT, HOOKS = "QUIC", "direct", "hooks"
 
 LABELS = {
@@ -209,6 +210,7 @@ def _machine_with(tools: Collection[str]) -> Iterator[None]:
         (disks, "why_no_power_loss", lambda: reason_against(DISK_IMAGES)),
         (disks, "why_no_slow_disk", lambda: reason_against(STRACE)),
         (containers, "_why_no_slow_disk", lambda: reason_against(STRACE)),
+        (lost_replies, "why_no_lost_replies", lambda: reason_against(NFTABLES)),
         (proxies, "missing_tool", lambda: reason_against(TOXIPROXY)),
         (server_clocks, "reasons_against_library", lambda subject: {"a program with the shared C library": None}),
         (server_clocks, "libfaketime", lambda: finding(LIBFAKETIME)),

@@ -25,6 +25,8 @@ POWER_LOSS = "power-loss"
 _WORD_OF = {kind: word for word, kind in ALIASES.items()}
 WORDS = (*(_WORD_OF.get(kind, kind) for kind in KINDS if kind != "failover"), POWER_LOSS)
 """What a role's `faults` may list.  A failover needs the word of the fault that keeps its node away."""
+_ALSO_ALLOWED_BY = dict.fromkeys(("reset", "lost-reply"), ("link", "toxic"))
+"""A role that may have bad links, or Toxiproxy's resets, must expect that a connection breaks."""
 
 
 class Role(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -39,7 +41,9 @@ class Role(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """What people call each of its nodes, such as "worker-2"."""
 
     def allows(self, word: str) -> bool:
-        return self.faults is None or word in self.faults
+        if self.faults is None:
+            return True
+        return any(listed in self.faults for listed in (word, *_ALSO_ALLOWED_BY.get(word, ())))
 
     @property
     def serves(self) -> bool:

@@ -10,6 +10,7 @@ lost.  It kills no node that another kill has dead, because the first restart wo
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from itertools import chain
 from math import inf
 from random import Random
 from typing import Annotated, Any, Literal, NamedTuple, get_args
@@ -33,6 +34,7 @@ from faults.planned import At, PlannedFault
 from faults.roles import POWER_LOSS, Role, exposed, role_named
 from faults.schedule import SECOND
 from faults.streams import stream
+from faults.swarm_resets import ResetKind, Times, drawn_resets
 from faults.upkeep import Upkeep, with_upkeep
 
 Kind = Literal["partition", "one-way", "kill", "power-loss", "pause", "slow", "loss", "skew", "torn", "failed-sync"]
@@ -86,7 +88,8 @@ class Swarm(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=Tru
     In a cluster with roles, each fault draws a role that it may hit, and its target lies within that role.  The leader
     is of the first role, and "all" is every node that the fault may hit.  With `role`, faults hit only that role.
 
-    In some runs, the kinds of `upkeep` take the place of some faults: see `faults.upkeep`.
+    In some runs, the kinds of `upkeep` take the place of some faults: see `faults.upkeep`.  The kinds of `resets`
+    come beside the others, and do not count for `overlap`: see `faults.swarm_resets`.
     """
 
     kinds: Annotated[tuple[Kind, ...], Meta(min_length=1)] = DEFAULT_KINDS
@@ -99,6 +102,7 @@ class Swarm(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=Tru
     aimed: bool = True
     role: str = ""
     upkeep: tuple[Upkeep, ...] = ()
+    resets: tuple[ResetKind, ...] = ()
 
     def possible_kinds(self, nodes: int, roles: Sequence[Role]) -> tuple[Kind, ...]:
         """Return the kinds that can hit something in a cluster with these roles.  Raises FaultError."""
@@ -123,10 +127,16 @@ class Swarm(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=Tru
         """
         tables = self._drawn(nodes, seed, load_s, roles, beside, byzantine)
         spares_first_role = bool(roles) and self.role not in ("", roles[0].name)
-        if not self.upkeep or byzantine or spares_first_role:
-            return tables
-        can_lose_power = "power-loss" in self.kinds
-        return with_upkeep(tables, self.upkeep, nodes=nodes, seed=seed, roles=roles, can_lose_power=can_lose_power)
+        if self.upkeep and not byzantine and not spares_first_role:
+            loses_power = "power-loss" in self.kinds
+            tables = with_upkeep(tables, self.upkeep, nodes=nodes, seed=seed, roles=roles, can_lose_power=loses_power)
+        return chain(tables, self._resets(nodes, seed, load_s, roles))  # the resets come last, so no other id changes
+
+    def _resets(self, nodes: int, seed: int, load_s: float, roles: Sequence[Role]) -> Iterator[FaultSpec]:
+        times = Times(self.start_s, load_s - self.calm_s, self.length_s)
+        if times.end_s - times.start_s > AT_ONCE_S:
+            among = [role_named(roles, self.role)] if self.role else roles
+            yield from drawn_resets(self.resets, times, nodes=nodes, seed=seed, roles=among)
 
     def _drawn(
         self,

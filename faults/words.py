@@ -33,6 +33,10 @@ def of(where: str) -> str:
     return f"of {where}" if where else ""
 
 
+def one_in(every: int) -> str:
+    return f"(1 in {every})" if every > 1 else ""
+
+
 def nodes_words(nodes: Iterable[int]) -> str:
     """Return "node 0" or "nodes 0, 2"."""
     numbers = sorted(nodes)

@@ -27,11 +27,13 @@ from faults.kinds import (
     liar,
     lie,
     link,
+    lost_reply,
     member,
     old_messages,
     operator,
     pause,
     pause_holder,
+    reset,
     restart,
     restore,
     skew,
@@ -83,6 +85,8 @@ KINDS = {
     "old-messages": Kind(old_messages.OldMessagesSpec, old_messages.OldMessages, "network"),
     "burst": Kind(burst.BurstSpec, burst.Burst, "network"),
     "toxic": Kind(toxic.ToxicSpec, toxic.PortToxic, "network"),
+    "reset": Kind(reset.ResetSpec, reset.Reset, "network"),
+    "lost-reply": Kind(lost_reply.LostReplySpec, lost_reply.LostReply, "network"),
 }
 """The fault kinds by their name in a campaign, `fault = "..."`."""
 ALIASES = {"partition": "cut"}

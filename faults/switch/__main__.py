@@ -24,19 +24,20 @@ def serve(harness: Connection) -> None:
     except OSError as error:
         harness.send(error)
         return
-    ports: dict[int, int] = {}
+    readers = switch.readers()
     while True:
         wait_s = switch.deliver(time.monotonic_ns())
-        for ready in select.select([harness.fileno(), *ports], [], [], wait_s)[0]:  # epoll waits whole milliseconds
-            if ready in ports:
-                switch.take(ports[ready])
+        for ready in select.select([harness.fileno(), *readers], [], [], wait_s)[0]:  # epoll has only milliseconds
+            if ready != harness.fileno():
+                if ready in readers:  # the last call may have closed it
+                    readers[ready]()
                 continue
             method, *arguments = harness.recv()
             try:
                 harness.send(getattr(switch, method)(*arguments))
             except OSError as error:
                 harness.send(error)
-            ports = {port.socket.fileno(): number for number, port in switch.ports.items()}
+            readers = switch.readers()
 
 
 if __name__ == "__main__":

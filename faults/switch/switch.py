@@ -9,18 +9,23 @@ import heapq
 import os
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from ipaddress import IPv4Interface
 from itertools import count, permutations
 
 from faults.fault import Proof
 from faults.kinds.cut import Cut
 from faults.kinds.link import Link
+from faults.kinds.reset import Reset
 from faults.link import LinkPolicy
+from faults.resets import Resets
 from faults.switch import interface
 from faults.switch.datagrams import PAYLOAD, fragment_of, is_datagram, with_payload
+from faults.switch.loopback import LoopbackResets
 from faults.switch.ports import Port, mac_of
+from faults.switch.segments import data_segment, reset_frame
 
 MTU = 1500
 HEADER_BYTES = 28
@@ -35,10 +40,11 @@ Edge = tuple[int, int]
 
 @dataclass(slots=True)
 class _Route:
-    """From one port to the address of one node.  `descriptor` is that of the port which gets the packets, or -1."""
+    """From one port to the address of one node.  The port `target` gets the packets; `descriptor` is its, or -1."""
 
     policy: LinkPolicy
     mac: bytes
+    target: int | None = None
     descriptor: int = -1
     packets: int = 0
     bytes: int = 0
@@ -83,6 +89,8 @@ class Switch:
         self._delivered_bytes: Counter[int] = Counter()  # by the descriptor of the receiver's port
         self._fragments = 0
         self._packets_before: dict[str, Counter[Edge]] = {}
+        self._resets = Resets()
+        self._loopbacks: dict[str, list[LoopbackResets]] = {}  # by the fault
 
     def add(self, port: int, existing: str) -> str:
         """Make a port, which reaches no other until `route`.  Return the path of its namespace."""
@@ -102,7 +110,9 @@ class Switch:
     def route(self, table: list[tuple[int, int, int | None]]) -> None:
         """For each (port, node, target), send the port's packets for the node's address to the port `target`."""
         for port, node, target in table:
-            self._routes[port][node].descriptor = -1 if target is None else self.ports[target].socket.fileno()
+            route = self._routes[port][node]
+            route.target = target
+            route.descriptor = -1 if target is None else self.ports[target].socket.fileno()
 
     def nft(self, port: int, script: str) -> str:
         """Without root, only this process has the right to set and read a node's rules."""
@@ -147,6 +157,29 @@ class Switch:
         if only_datagrams:
             proof["datagrams"] = sum(packets[edge] for edge in fault.links)
         return proof
+
+    def begin_resets(self, name: str, fault: Reset) -> None:
+        self._resets.apply(name, fault)
+
+    def end_resets(self, name: str) -> Proof:
+        return self._resets.lift(name)
+
+    def watch_loopback(self, name: str, port: int) -> None:
+        """Complete the resets that a packet filter makes within the port's namespace, until `end_watches`."""
+        self._loopbacks.setdefault(name, []).append(LoopbackResets(self.ports[port].namespace))
+
+    def end_watches(self, name: str) -> None:
+        for loopback in self._loopbacks.pop(name, ()):
+            loopback.close()
+
+    def readers(self) -> dict[int, Callable[[], None]]:
+        """Return what to call when a descriptor is readable."""
+        readers: dict[int, Callable[[], None]] = {}
+        for number, port in self.ports.items():
+            readers[port.socket.fileno()] = partial(self.take, number)
+        for loopbacks in self._loopbacks.values():
+            readers |= {loopback.socket.fileno(): loopback.take for loopback in loopbacks}
+        return readers
 
     def _packets(self, *, only_datagrams: bool = False) -> Counter[Edge]:
         packets: Counter[Edge] = Counter()
@@ -216,11 +249,24 @@ class Switch:
             self._lost[port] += 1
 
     def _send(self, port: int, route: _Route, frame: bytes) -> None:
+        if self._resets.in_force:
+            frame = self._or_reset(port, route, frame)
         try:
             os.write(route.descriptor, route.mac + frame[6:])  # without ARP, a node sends to its own MAC address
             self._delivered_bytes[route.descriptor] += len(frame)
         except OSError:
             self._lost[port] += route.descriptor >= 0
+
+    def _or_reset(self, port: int, route: _Route, frame: bytes) -> bytes:
+        """Return the frame, or the reset that a fault puts in its place.  Its sender gets one over the link back."""
+        segment, target = data_segment(frame), route.target
+        if segment is None or target is None or target in self._silent:
+            return frame
+        sender, receiver, now = port % self._nodes, target % self._nodes, time.monotonic_ns()
+        if not self._resets.hits(now, (sender, receiver), segment.source_port, segment.target_port):
+            return frame
+        self._forward(target, self._routes[target][sender], reset_frame(segment.turned(), self._macs[receiver]), now)
+        return reset_frame(segment, self._macs[sender])
 
     def deliver(self, now: int) -> float | None:
         """Forward the delayed packets that are due.  Return the seconds until the next one is."""

@@ -22,6 +22,7 @@ _KINDS = {
     "reorder": "reordering",
     "late": "late frames",
     "old-messages": "old messages",
+    "lost-reply": "lost reply",
     "corrupt": "corruption",
     "rate": "low bandwidth",
     "kill-lose-unsynced": "power loss",
@@ -55,6 +56,7 @@ _OF_LINKS = (
     "ambush",
     "old-messages",
     "lie",
+    "reset",
 )
 
 
@@ -73,6 +75,9 @@ def support_of(backend: str, subject: Subject, has: Collection[str], against: Su
         "upgrade": None if subject.previous else no_previous(subject),
         "lie": why_no_lies(subject) or (None if "lie" in has else "nodes lie only in the simulator; use --backend sim"),
     } | {key: reason for key, reason in against.items() if reason}
+    if not subject.kind.has_adapter:
+        no_sockets = f"{name} is {subject.kind.noun}, and {{faults}} need a program with an adapter"
+        against |= dict.fromkeys(("reset", "lost-reply"), no_sockets)
     if not subject.data_files:
         against |= dict.fromkeys(DAMAGE, f"{name} names no data_files, which {{faults}} need")
     if not subject.networked:

@@ -31,6 +31,7 @@ from faults.kinds.slow_disk import SlowDiskSpec
 from faults.kinds.twins import TwinsSpec
 from faults.streams import stream
 from faults.swarm import DEFAULT_KINDS, NEEDS
+from faults.swarm_resets import ResetKind
 from faults.upkeep import Upkeep
 from harness.fit.failover import possible_failover
 from harness.fit.guarantee import guarantee, has_users_sentence
@@ -208,7 +209,9 @@ class Fitting:
             return
         aimed = swarm.aimed and "leader" in self._subject.offers
         upkeep = tuple(kind for kind in swarm.upkeep or self._usual_upkeep() if kind in self._capabilities)
-        self.campaign = replace(self.campaign, swarm=replace(swarm, kinds=kinds, aimed=aimed, upkeep=upkeep))
+        resets = tuple(kind for kind in swarm.resets or get_args(ResetKind) if kind in self._capabilities)
+        swarm = replace(swarm, kinds=kinds, aimed=aimed, upkeep=upkeep, resets=resets)
+        self.campaign = replace(self.campaign, swarm=swarm)
 
     def _usual_upkeep(self) -> tuple[Upkeep, ...]:
         """Each swarm has it for a program that an adapter runs.  Other subjects have no code of their own for it."""

@@ -12,8 +12,10 @@ from faults.kinds.byzantine import Byzantine
 from faults.kinds.cut import Cut
 from faults.kinds.kill import DAMAGES, Kill
 from faults.kinds.link import DELAY_MS_MAX, Link
+from faults.kinds.lost_reply import LostReply
 from faults.kinds.pause import Pause
 from faults.kinds.reactive import ReactiveFault
+from faults.kinds.reset import Reset
 from faults.kinds.skew import PERIOD_MS_MAX, PERIOD_MS_MIN, SKEW_MS_MAX, Skew
 from faults.planned import At, PlannedFault, Trigger, all_capabilities, capabilities_needed
 from harness.backends.namespaces.handlers import HANDLERS as SERVERS
@@ -43,6 +45,8 @@ LINKS = ((0, 1), (1, 0))
         (lambda: Link(links=LINKS, rate_kb_s=-5), "rate_kb_s: "),
         (lambda: Link(links=LINKS, rate_kb_s=1e9), "rate_kb_s: "),
         (lambda: Link(links=LINKS, rate_kb_s=1e-305), "rate_kb_s: "),
+        (lambda: Reset(links=LINKS, every=0), "every: not in 1 .. "),
+        (lambda: LostReply(nodes=(0,), every=-1), "every: not in 1 .. "),
         (lambda: Pause(nodes=()), "nodes: at least one"),
         (lambda: Kill(nodes=(-1,)), "nodes: are numbered from 0"),
         (lambda: Kill(nodes=(1, 1)), "nodes: each at most once"),
@@ -82,6 +86,8 @@ FAULTS: list[tuple[Fault, tuple[str, ...]]] = [
         Link(links=LINKS, jitter_ms=1, loss=0.1, duplicate=0.1, reorder=0.1, corrupt=0.1),
         ("corrupt", "duplicate", "jitter", "loss", "reorder"),
     ),
+    (Reset(links=LINKS), ("reset",)),
+    (LostReply(nodes=(1,), every=2), ("lost-reply",)),
     (Pause(nodes=(1,)), ("pause",)),
     (Pause(nodes=(1,), one_thread=5), ("pause-thread",)),
     (Kill(nodes=(1,)), ("kill-keep",)),
@@ -136,7 +142,8 @@ def test_a_kind_has_one_name_and_a_handler_on_each_backend(name: str) -> None:
         assert kind.fault in SIMULATED
         return
     assert kind.fault in SERVERS
-    assert (kind.fault in SIMULATED) == (kind.fault in REAL) or name == "member", "only an adapter changes members"
+    needs_an_adapter = name in ("member", "reset", "lost-reply")
+    assert (kind.fault in SIMULATED) == (kind.fault in REAL) or needs_an_adapter
     assert (kind.fault in SIMULATED) == (name != "toxic"), "only servers have named ports"
 
 

@@ -8,12 +8,15 @@ from typing import cast
 from faults.fault import Proof
 from faults.kinds.cut import Cut
 from faults.kinds.link import Link
+from faults.kinds.lost_reply import LostReply
 from faults.kinds.member import Member
 from faults.kinds.pause_holder import PauseHolder
+from faults.kinds.reset import Reset
 from faults.kinds.small_frames import SmallFrames
 from faults.kinds.toxic import PortToxic
 from harness.backends.namespaces.control import AdapterControl
 from harness.backends.namespaces.holders import OnClientProcesses
+from harness.backends.namespaces.lost_replies import OnLostReplies
 from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.namespaces.toxics import OnToxics
 from harness.backends.real import handlers
@@ -30,6 +33,18 @@ class OnPackets(Handler):
         return await asyncio.to_thread(self.network.lift, name, fault)
 
     async def take_back(self, name: str, fault: Cut | Link) -> None:
+        await self.lift(name, fault)
+
+
+class OnResets(Handler):
+    async def inject(self, name: str, fault: Reset) -> Proof:
+        await asyncio.to_thread(cast(SwitchNetwork, self.network).call, "begin_resets", name, fault)
+        return {"links": len(fault.links)}
+
+    async def lift(self, name: str, fault: Reset) -> Proof:
+        return cast(Proof, await asyncio.to_thread(cast(SwitchNetwork, self.network).call, "end_resets", name))
+
+    async def take_back(self, name: str, fault: Reset) -> None:
         await self.lift(name, fault)
 
 
@@ -61,8 +76,10 @@ HANDLERS: handlers.Handlers = {
     **handlers.HANDLERS,
     Cut: OnPackets,
     Link: OnPackets,
+    LostReply: OnLostReplies,
     Member: OnMembers,
     PauseHolder: OnClientProcesses,
     PortToxic: OnToxics,
+    Reset: OnResets,
     SmallFrames: OnSmallDatagrams,
 }

@@ -30,12 +30,14 @@ def switch_support(backend: str, subject: Subject, own: Support) -> Support:
     """`own` has the backend's word on skew, and on any other fault that it does in its own way."""
     from harness.backends.local.disks import disk_support
     from harness.backends.namespaces.handlers import HANDLERS
+    from harness.backends.namespaces.lost_replies import why_no_lost_replies
     from harness.backends.namespaces.proxies import missing_tool
     from harness.backends.real.capabilities import handled
 
     against = {
         **disk_support(spared=not subject.claims_durability),
         "toxic": missing_tool() if subject.ports else None,
+        "lost-reply": why_no_lost_replies(),
         "byzantine": other_protocol(subject),
         "trigger": f"{subject.name} is {subject.kind.noun}, and does not report the steps that {{faults}} wait for",
         **own,

@@ -23,7 +23,7 @@ from harness.backends.simulator.disk import sync_ns_max_of
 from harness.backends.simulator.faults import SimulatedFaults
 from harness.backends.simulator.garbage import rare_collections
 from harness.backends.simulator.heap import sample_times, tell_heaps
-from harness.backends.simulator.host import Host, Mesh
+from harness.backends.simulator.host import Connections, Host, Mesh
 from harness.backends.simulator.invariants import KEY, Invariants
 from harness.backends.simulator.liars import SimulatedLiars
 from harness.backends.simulator.loop import Loop
@@ -102,6 +102,10 @@ class SimulatorBackend:
             versions=versions,
             plan=plan,
         )
+        self._resets = self.faults.resets
+        self._lan: Connections | None = getattr(mesh, "lan", None)
+        if self._lan is not None:
+            self._lan.resets = self._resets
         self.steps = Steps(plan)
         self._wiretap = Wiretap(self.steps, self._mesh.content_of) if needs_wiretap(plan) else None
 
@@ -279,6 +283,8 @@ class SimulatorBackend:
         loop = self.loop
         loop.note(NOTE.pack(loop.now, source, target, len(frame)) + frame)
         host = self._twins.route(source, target, frame) if self._twins.of else self.hosts[target]
+        if self._resets.in_force and self._resets_connection(source, target, frame, host):
+            return
         if self.recorder is not None:
             self.recorder.arrived(loop.now, source, target, frame, host)
         if host is not None:
@@ -290,6 +296,29 @@ class SimulatorBackend:
         if self._wiretap is not None:
             is_received = host is not None and host.node is not None and not host.paused
             self._wiretap.arrived(source, target, frame, is_received=is_received)
+
+    def _resets_connection(self, source: int, target: int, segment: bytes, host: Host | None) -> bool:
+        """Return whether a fault hits the segment.  Its receiver then gets a reset now, and its sender over the link.
+
+        A segment is hit when it arrives, so a fault also meets a reply that is under way.  A node that is down, or that
+        does not know the connection, refuses the segment by itself.
+        """
+        if self._lan is None or host is None or host.node is None or not host.expects(self._ids[source], segment):
+            return False
+        now = self.loop.now
+        resets = self._lan.resets_in_place_of(now, (source, target), segment)
+        if resets is None:
+            return False
+        for_receiver, for_sender = resets
+        arrivals = self.network.send(now, target, source, for_sender)
+        if self.recorder is not None:
+            self.recorder.arrived(now, source, target, segment, None)
+            self.recorder.sent(now, source, target, for_receiver, [(now, for_receiver)])
+            self.recorder.sent(now, target, source, for_sender, arrivals)
+        self._deliver(source, target, for_receiver)
+        for at, arriving in arrivals:
+            self.loop.at(at, self._deliver, target, source, arriving)
+        return True
 
     def _in_flight(self) -> Iterator[tuple[int, int, bytes]]:
         """Yield the source, the target and the bytes of each frame that is under way."""

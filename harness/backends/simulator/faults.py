@@ -26,10 +26,12 @@ from faults.kinds.leave import Leave
 from faults.kinds.liar import Liar as SigningLiar
 from faults.kinds.lie import Lie
 from faults.kinds.link import Link
+from faults.kinds.lost_reply import LostReply
 from faults.kinds.member import Member
 from faults.kinds.old_messages import OldMessages
 from faults.kinds.pause import Pause
 from faults.kinds.pause_holder import IN_NODE, PauseHolder
+from faults.kinds.reset import Reset
 from faults.kinds.restart import Restart
 from faults.kinds.restore import Restore
 from faults.kinds.skew import Skew
@@ -39,6 +41,7 @@ from faults.kinds.stranger import Stranger
 from faults.kinds.twins import Twins
 from faults.kinds.upgrade import Upgrade, Version
 from faults.planned import PlannedFault
+from faults.resets import Resets
 from harness.backends.damage import proof_of
 from harness.backends.simulator.host import Host
 from harness.backends.simulator.lags import LagWatch
@@ -58,7 +61,7 @@ CAPABILITIES = (
     "late", "pause", "kill-keep", "kill-lose-unsynced", "kill-torn", "kill-wipe",
     "skew-offset", "skew-step", "skew-strobe", "trigger", "member", "crash-points",
     "join", "leave", "restore", "upgrade", "disk-full", "disk-io", "disk-sync", "slow-disk", "stranger", "twins",
-    "small-frames", "pause-holder", "lag", "ambush", "old-messages", "lie",
+    "small-frames", "pause-holder", "lag", "ambush", "old-messages", "lie", "reset", "lost-reply",
     *(f"byzantine-{strategy}" for strategy in STRATEGIES),
 )  # fmt: skip
 """The capabilities of the simulator.
@@ -101,6 +104,7 @@ class SimulatedFaults(Lifecycle):
         self._lags: dict[str, LagWatch] = {}
         self._injected_at = -1
         self.lost_power: set[int] = set()
+        self.resets = Resets()
 
     def inject(self, planned: PlannedFault) -> Proof:
         """Start a fault.  Its start is part of the trace hash."""
@@ -138,6 +142,12 @@ class SimulatedFaults(Lifecycle):
         evidence = self.lift_links(fault, link)
         self._settle(link.links)
         return evidence
+
+    def begin_resets(self, fault: str, resets: Reset | LostReply) -> None:
+        self.resets.apply(fault, resets)
+
+    def end_resets(self, fault: str, resets: Reset | LostReply) -> Proof:
+        return self.resets.lift(fault)
 
     def count_frames(self, fault: str, small: SmallFrames) -> Proof:
         return {"bites": self._network.measured, "dropped": self._network.too_large, "largest": self._network.largest}
@@ -336,6 +346,8 @@ HANDLERS: dict[type[BaseFault], Handler] = {
     Cut: Handler(SimulatedFaults.cut, SimulatedFaults.lift_links),
     OldMessages: Handler(SimulatedFaults.deliver_old, SimulatedFaults.count_old),
     Link: Handler(SimulatedFaults.inject_links, SimulatedFaults.lift_slow_links),
+    Reset: Handler(SimulatedFaults.begin_resets, SimulatedFaults.end_resets),
+    LostReply: Handler(SimulatedFaults.begin_resets, SimulatedFaults.end_resets),
     Disconnect: Handler(SimulatedFaults.disconnect, SimulatedFaults.reconnect),
     Pause: Handler(SimulatedFaults.pause, SimulatedFaults.resume),
     PauseHolder: Handler(SimulatedFaults.pause_holder, lambda *_: {"bites": 1}),

@@ -17,6 +17,7 @@ from random import Random
 from typing import Any, Protocol
 
 from checkers.evidence.emptied_files import FILES_EMPTIED, emptied_files
+from faults.resets import Resets
 from faults.streams import stream
 from harness.backends.backend import Answer, NodeObserver, Op
 from harness.backends.simulator.disk import Disk
@@ -49,6 +50,14 @@ class SansIO(Protocol):
 
 
 MakeNode = Callable[[Random, list[Record]], SansIO]
+
+
+class Connections(Protocol):
+    """The `lan` of a mesh whose frames are TCP segments and datagrams: see `tcpip.stack.Lan`."""
+
+    resets: Resets
+
+    def resets_in_place_of(self, now: int, link: tuple[int, int], frame: bytes) -> tuple[bytes, bytes] | None: ...
 
 
 class Mesh(Protocol):

@@ -48,6 +48,7 @@ def test_every_kind_is_paired():
     paired = {*FAULTS, *(kind["fault"] for kind in (*PAIRED, TWINS, REPLACE, SLOW_DISK, PAUSE))}
     paired.add("old-messages")  # it lasts for no time, and tests/harness/ambush/ has it under the others
     paired |= {"liar", "lie"}  # they need hooks, and tests/harness/lies/ has them under the others
+    paired |= {"reset", "lost-reply"}  # they need connections, and tests/harness/resets/ has them in swarms
     assert paired == {kind.__struct_config__.tag for kind in HANDLERS}
 
 

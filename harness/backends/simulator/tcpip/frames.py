@@ -33,6 +33,12 @@ def refusal_of(frame: bytes, *, strict: bool) -> bytes | None:
     return SEGMENT.pack(RESET, target, source, id, 0, 0)
 
 
+def resets_for(segment: bytes) -> tuple[bytes, bytes]:
+    """Return the reset for the segment's receiver, and that for its sender."""
+    _, source, target, id, _, _ = SEGMENT.unpack_from(segment)
+    return SEGMENT.pack(RESET, source, target, id, 0, 0), SEGMENT.pack(RESET, target, source, id, 0, 0)
+
+
 def payload_of(frame: bytes) -> bytes:
     header = UDP if frame[0] in DATAGRAMS else SEGMENT
     return frame[header.size :]

@@ -24,6 +24,7 @@ from itertools import count
 from random import Random
 from typing import Protocol
 
+from faults.resets import EPHEMERAL, Resets
 from harness.backends.simulator.messages import text_label
 from harness.backends.simulator.storm import KIB_BITS
 from harness.backends.simulator.tcpip.addresses import (
@@ -55,13 +56,13 @@ from harness.backends.simulator.tcpip.frames import (
     UNREACHABLE,
     payload_of,
     refusal_of,
+    resets_for,
 )
 from harness.backends.simulator.tcpip.ports import Bound, Ports, PortUse, receiver
 from harness.backends.simulator.tcpip.tcp import FIN_WAIT_NS, NEVER, SEGMENT_BYTES, Connection, ConnectionKey, Timers
 from harness.subjects.adapter.adapter import Host
 
 _UDP_BYTES = UDP.size
-EPHEMERAL = range(32768, 61000)
 LOOPBACK_NS = 20_000
 ALL_HOSTS = "224.0.0.1"
 FIRST_DESCRIPTOR = 1 << 20
@@ -76,6 +77,14 @@ class Lan:
     """The plan's `strict_sockets`."""
     targets: list[Address] = field(default_factory=list)
     """The multicast and broadcast addresses in use.  An index keeps the header of all datagrams equally long."""
+    resets: Resets = field(default_factory=Resets)
+
+    def resets_in_place_of(self, now: int, link: tuple[int, int], frame: bytes) -> tuple[bytes, bytes] | None:
+        """If a fault hits this arriving frame, return the reset for its receiver, and that for its sender."""
+        if frame[0] != DATA or len(frame) <= SEGMENT.size:
+            return None
+        _, source_port, target_port = UDP.unpack_from(frame)  # a segment begins like a datagram
+        return resets_for(frame) if self.resets.hits(now, link, source_port, target_port) else None
 
 
 class Node(Timers, Protocol):
@@ -125,6 +134,7 @@ class Stack:
         self.ip = node.place.ip
         self.strict = lan.strict
         self.accepted = accepted
+        self._lan = lan
         self._targets = lan.targets
         self.agents = {ip: agent for ip, agent in agents.items() if ip != self.ip}
         frame_bytes_max = node.place.frame_bytes_max or 1 << 16
@@ -237,11 +247,26 @@ class Stack:
             kind, source, port, id, number, acknowledged = SEGMENT.unpack_from(frame)
             key = port, (ip, source), id
             if connection := self.connections.get(key):
+                if own and self._lan.resets.in_force and self._loses_reply(connection, frame):
+                    return
                 connection.arrive(kind, number, acknowledged, frame[SEGMENT.size :])
             elif kind == SYN and key not in self.accepted:
                 self._receive_syn(key, frame, own or self.ip)
             else:
                 self._refuse(ip, frame, own or self.ip)
+
+    def _loses_reply(self, connection: Connection, segment: bytes) -> bool:
+        """Reset a connection within this node, if a fault hits the segment.  Return whether it has."""
+        if connection.of_server:  # no network lies between the parts of a server
+            return False
+        number = self.node.place.number
+        resets = self._lan.resets_in_place_of(self.node.now, (number, number), segment)
+        if resets is None:
+            return False
+        _, for_sender = resets
+        self.send(connection.peer[0], for_sender, connection.ip)
+        connection.arrive(RESET, 0, 0, b"")
+        return True
 
     def expects(self, ip: str, frame: bytes) -> bool:
         """Whether the frame is a datagram, or a segment of one of this stack's connections."""

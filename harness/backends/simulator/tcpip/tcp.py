@@ -113,6 +113,8 @@ class Connection:
         self.fin_received = False
         self.is_instant = stack.is_instant(peer[0])
         self.sharing = Sharing()
+        self.of_server = False
+        """Whether a supervised server has this end, and not its clients."""
         self.refuses_data = False
         """After a shutdown of both directions, Linux answers new data with a reset."""
         self._closed = False  # by the program

@@ -1,0 +1,66 @@
+"""Reset: TCP connections between nodes break while both ends live, as when a proxy or a firewall forgets them.
+
+The fault took effect if it has reset a connection.  `faults.resets` decides which segment that happens to.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import permutations
+from random import Random
+from typing import Any, Literal
+
+from faults.kinds.kind import LinksFault, LinksSpec, check_one_of, require, some_links
+from faults.words import EVERY_LINK, on, one_in, phrase
+
+Moment = Literal["data", "reply"]
+EVERY_MAX = 1_000_000
+
+
+class Reset(LinksFault, frozen=True, tag="reset"):
+    """Data that is about to arrive over one of the links is lost, and both ends of its connection get a reset.
+
+    With `at` "reply", only data from the end that has accepted the connection counts.  That end has then carried out
+    the request, and the other end cannot know.  Of the segments that count on a link, one in `every` is hit.
+    """
+
+    at: Moment = "data"
+    every: int = 1
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        check_every(self.every)
+
+    @classmethod
+    def capabilities(cls) -> tuple[str, ...]:
+        return ("reset",)
+
+    def needs(self) -> list[str]:
+        return ["reset"]
+
+    def entry(self) -> dict[str, Any]:
+        """A reset ends both directions of a connection."""
+        return {"links": tuple(sorted({*self.links, *((b, a) for a, b in self.links)}))}
+
+    def describe(self, where: str) -> str:
+        lost = "replies" if self.at == "reply" else "data"
+        return phrase(f"connection resets that lose {lost}", one_in(self.every), on(where))
+
+
+class ResetSpec(LinksSpec, frozen=True, tag="reset"):
+    """The fault is on all links, or on those that `shape`, `groups` or `links` selects."""
+
+    at: Moment = "data"
+    every: int = 1
+
+    def draw(self, regions: Sequence[str], random: Random) -> tuple[Reset, str]:
+        check_one_of(self, ("shape", "groups", "links"), needed=False)
+        count = len(regions)
+        everywhere = tuple(permutations(range(count), 2))
+        links, where = self.draw_links(count, random) or some_links(everywhere, EVERY_LINK, count)
+        fault = Reset(links=links, at=self.at, every=self.every)
+        return fault, fault.describe(where)
+
+
+def check_every(every: int) -> None:
+    require(1 <= every <= EVERY_MAX, f"every: not in 1 .. {EVERY_MAX}")
