@@ -63,7 +63,7 @@ class NodeProgram:
         self._tail = ""
         self._machine = machine
         self._is_dead = False
-        self._sockets = Sockets(machine.network.pairs, self.wires)
+        self._sockets = Sockets(machine.network.pairs, self.wires, of_server=channel is None)
         facts = Facts(machine.place.name).calls
         report: Report = report_nothing
         if channel is None:  # clients keep no files, and Python's imports would make thousands of these calls

@@ -48,9 +48,10 @@ class Route(NamedTuple):
 
 
 class Sockets:
-    """The sockets of one program.  `wires` get the news of them."""
+    """The sockets of one program.  `wires` get the news of them.  No fault hits a server's connections to itself."""
 
-    def __init__(self, pairs: Pairs, wires: Wires) -> None:
+    def __init__(self, pairs: Pairs, wires: Wires, *, of_server: bool = False) -> None:
+        self._of_server = of_server
         self._pairs = pairs
         self._wires = wires
         self._unpushed: dict[Connection, None] = {}
@@ -111,6 +112,7 @@ class Sockets:
         if thread.process.descriptors.get(number) is descriptor:  # or SIGPIPE has ended the process, or the pair is new
             pair.after_call(descriptor.fd)
         if isinstance(endpoint, StreamEndpoint) and (connection := endpoint.connection):
+            connection.of_server = self._of_server
             if connection.is_instant:
                 connection.push()
             else:
