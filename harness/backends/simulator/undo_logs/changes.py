@@ -11,6 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
 from math import inf
+from mmap import mmap
 
 PAGE_BYTES = 4096
 
@@ -34,7 +35,7 @@ class Change:
     at: int
     offset: int
     length: int
-    old: bytes
+    old: bytes | mmap
     size: int
     kind: Kind = Kind.WRITE
     fills_hole: bool = False
@@ -84,9 +85,9 @@ def page_end(offset: int) -> int:
     return offset + -offset % PAGE_BYTES
 
 
-def is_in_hole(descriptor: int, offset: int, old: bytes) -> bool:
+def is_in_hole(descriptor: int, offset: int, old: bytes | mmap) -> bool:
     """Return whether the file has no blocks for some of the bytes `old`, which were read at `offset`."""
-    if b"\0" not in old:
+    if old.find(b"\0", 0) < 0:
         return False
     position = posix.lseek(descriptor, 0, os.SEEK_CUR)
     hole_at = posix.lseek(descriptor, offset, os.SEEK_HOLE)

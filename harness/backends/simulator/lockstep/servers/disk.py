@@ -27,6 +27,7 @@ from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.disk import Disk
 from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, opened
 from harness.backends.simulator.lockstep.servers.mapped import MappedFile
+from harness.backends.simulator.lockstep.servers.sparse import read_sparse
 from harness.backends.simulator.lockstep.servers.twin_disk import copy_directory
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.undo_logs.changes import Change, Kind, is_in_hole
@@ -132,7 +133,7 @@ class Directory(Disk):
             return
         if old_bytes > 0:
             with opened(file.link, os.O_RDONLY) as readable:
-                change.old = os.pread(readable, old_bytes, change.offset)
+                change.old = read_sparse(readable, old_bytes, change.offset)
                 change.fills_hole = is_in_hole(readable, change.offset, change.old)
         record.add(change)
         if change.is_journaled:
