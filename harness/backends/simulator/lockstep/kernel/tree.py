@@ -36,6 +36,8 @@ class Killed(Exception):
 class Tree:
     """`ending` says how the first process has ended.  `signalled` has the processes that may have a new signal.
 
+    A value of `signalled` has the only threads that can have such a signal, or is None if each thread can.
+
     `signalfd_signals` is the union of the masks of all signalfds that the program has made.  `has_io_signals` says
     whether it has asked for signals such as SIGIO.  `absent_calls` and `last_calls` are for `account.py`.
     """
@@ -46,7 +48,7 @@ class Tree:
         self.listener = Listener(listener)
         self.processes: list[Process] = []  # in the order of their births, until they are reaped
         self.threads: dict[int, Thread] = {}
-        self.signalled: dict[Process, None] = {}
+        self.signalled: dict[Process, set[Thread] | None] = {}
         self.stopped: set[Thread] = set()  # by a fault; they are neither ready nor among those that wait
         self.signalfd_signals = 0
         self.has_io_signals = False

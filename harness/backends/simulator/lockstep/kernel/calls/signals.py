@@ -34,20 +34,22 @@ ALL_SIGNALS = (1 << 64) - 1
 
 def deliver_signals(tree: Tree) -> None:
     """A process stays in `tree.signalled` while a signal can reach a thread, which may still pass it on to another."""
-    staying: dict[Process, None] = {}
+    staying: dict[Process, set[Thread] | None] = {}
     while tree.signalled:  # a fatal signal adds the parent and the children
         process = next(iter(tree.signalled))
-        del tree.signalled[process]
-        if _deliver_to(tree, process):
-            staying[process] = None
+        targets = tree.signalled.pop(process)
+        if _deliver_to(tree, process, targets):
+            staying[process] = targets
     if tree.has_io_signals:
         staying |= {process: None for process in tree.processes if not process.has_ended}
     tree.signalled = staying
 
 
-def _deliver_to(tree: Tree, process: Process) -> bool:
+def _deliver_to(tree: Tree, process: Process, targets: set[Thread] | None) -> bool:
     scheduler, reaches_a_thread = tree.scheduler, False
     for thread in process.threads[:]:
+        if targets is not None and thread not in targets:
+            continue
         if thread.notice is None:  # suspended by its vfork
             reaches_a_thread = True
             continue
@@ -146,8 +148,18 @@ def tgkill(tree: Tree, thread: Thread) -> int:
     target = tree.threads.get(tid)
     if target is None:
         return -errno.ESRCH
-    tree.signalled[target.process] = None
+    if thread.number == Call.RT_SIGQUEUEINFO:  # it is for the whole process
+        tree.signalled[target.process] = None
+    else:
+        _note_signal_for(tree, target)
     return KERNEL
+
+
+def _note_signal_for(tree: Tree, target: Thread) -> None:
+    """Go preempts by such signals.  To look at all threads for each of them would be slow."""
+    targets = tree.signalled.setdefault(target.process, set())
+    if targets is not None:
+        targets.add(target)
 
 
 @handles(Call.MQ_NOTIFY)
