@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from harness.backends.simulator.lockstep.kernel import filter as bpf
-from harness.backends.simulator.lockstep.kernel.abi import Call, name_of
+from harness.backends.simulator.lockstep.kernel.abi import NUMBERS, Call, name_of
 from harness.backends.simulator.lockstep.kernel.calls.table import HANDLERS, OPERATION_HANDLERS
 from harness.backends.simulator.lockstep.kernel.decisions.by_call import ABSENT_UNSEEN, BY_CALL, ROWS
 from harness.backends.simulator.lockstep.kernel.decisions.by_flag import BY_FLAG
@@ -49,13 +49,13 @@ def action_of(code, number, arguments=(0,) * 6, architecture=bpf.AUDIT_ARCH_X86_
 
 def test_each_call_has_one_decision():
     names = [name for row in ROWS for name in row.names.split()]
-    assert sorted(names) == sorted(call.name.lower() for call in Call)
+    assert sorted(names) == sorted(NUMBERS)
 
 
 @pytest.mark.skipif(not HEADER.exists(), reason="the headers of Linux are not installed")
 def test_the_numbers_are_those_of_linux():
     numbers = {int(number): name for name, number in re.findall(r"__NR__?(\w+) (\d+)", HEADER.read_text())}
-    known = numbers.keys() & set(Call)
+    known = numbers.keys() & set(NUMBERS.values())
     assert len(known) > 350
     assert {number: name_of(number) for number in known} == {number: numbers[number] for number in known}
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import ctypes
 import os
 import struct
-from enum import IntEnum
 
 MICROSECOND, MILLISECOND, SECOND = 10**3, 10**6, 10**9
 P_PIDFD = 3
@@ -14,8 +13,8 @@ TIME = struct.Struct("<qq")
 """A timespec or a timeval: seconds, and nanoseconds or microseconds."""
 
 
-class Call(IntEnum):
-    """All system calls of Linux 6.15."""
+class Call:
+    """All system calls of Linux 6.15.  It is no enum: in Python 3.11, to name a member costs as much as five calls."""
 
     READ = 0
     WRITE = 1
@@ -399,13 +398,18 @@ class Call(IntEnum):
     OPEN_TREE_ATTR = 467
 
 
+NUMBERS: dict[str, int] = {name.lower(): number for name, number in vars(Call).items() if name.isupper()}
+_NAMES = {number: name for name, number in NUMBERS.items()}
+
+_NO_ARGUMENTS = (0,) * 6
 _libc = ctypes.CDLL(None, use_errno=True)
 _libc.syscall.restype = ctypes.c_long
+_libc.syscall.argtypes = [ctypes.c_long] * (1 + len(_NO_ARGUMENTS))
 
 
-def system_call(call: Call, *arguments: int) -> int:
+def system_call(call: int, *arguments: int) -> int:
     """Raises OSError."""
-    result: int = _libc.syscall(*map(ctypes.c_long, (call, *arguments)))
+    result: int = _libc.syscall(call, *arguments, *_NO_ARGUMENTS[len(arguments) :])
     if result < 0:
         code = ctypes.get_errno()
         raise OSError(code, f"{name_of(call)}: {os.strerror(code)}")
@@ -418,10 +422,7 @@ def open_pidfd(pid: int) -> int:
 
 
 def name_of(number: int) -> str:
-    try:
-        return Call(number).name.lower()
-    except ValueError:
-        return f"number {number}"
+    return _NAMES.get(number) or f"number {number}"
 
 
 def as_int(argument: int) -> int:

@@ -17,6 +17,7 @@ from harness.backends.simulator.lockstep.kernel.scheduler import Scheduler
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 NAP_NS, LONG_NAP_NS = 20 * MICROSECOND, 100 * MILLISECOND
+FUTEX, EPOLL_PWAIT = Call.FUTEX, Call.EPOLL_PWAIT
 FUTEX_WAIT_PRIVATE = 128
 """An idle thread of Go waits with this operation.  A condition variable of C uses another."""
 
@@ -33,8 +34,7 @@ class GoMonitors:
 
     def _sleep(self, handler: Handler, tree: Tree, thread: Thread) -> int:
         answer = handler(tree, thread)
-        memory = thread.process.memory
-        if memory.is_go and thread.deadline is not None and memory.read_time(thread.arguments[0]) == NAP_NS:
+        if thread.process.memory.is_go and thread.deadline is not None and thread.sleep_ns == NAP_NS:
             self._naps[thread] = (thread.notice, thread.deadline)
         return answer
 
@@ -52,7 +52,11 @@ class GoMonitors:
     def _is_idle_beside(self, monitor: Thread) -> bool:
         waiting = self._scheduler.waiting
         for thread in monitor.process.threads:
-            has_no_work = thread.number == Call.FUTEX and thread.arguments[1] == FUTEX_WAIT_PRIVATE
-            if not (thread in waiting and (has_no_work or thread.number == Call.EPOLL_PWAIT or thread is monitor)):
+            if thread not in waiting:
+                return False
+            if thread.number == FUTEX:
+                if thread.arguments[1] != FUTEX_WAIT_PRIVATE:
+                    return False
+            elif thread.number != EPOLL_PWAIT and thread is not monitor:
                 return False
         return True

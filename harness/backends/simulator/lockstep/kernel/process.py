@@ -8,7 +8,6 @@ import select
 import stat
 from collections.abc import Callable, Hashable
 from contextlib import ExitStack, suppress
-from enum import Enum, auto
 from functools import partial
 
 from harness.backends.simulator.lockstep.kernel.abi import P_PIDFD, Call, open_pidfd, system_call
@@ -22,24 +21,35 @@ EXIT_PATIENCE_MS = 60_000
 Condition = Callable[[], object]
 
 
-class Kind(Enum):
-    FILE = auto()  # never blocks for long
-    RANDOM = auto()  # /dev/random and /dev/urandom
-    PIPE = auto()
-    SOCKET = auto()
-    OTHER = auto()  # such as an eventfd or an epoll
+class Kind:
+    """What a descriptor is.  Like `Call`, it is no enum, for speed."""
+
+    FILE = "file"  # never blocks for long
+    RANDOM = "random"  # /dev/random and /dev/urandom
+    PIPE = "pipe"
+    SOCKET = "socket"
+    OTHER = "other"  # such as an eventfd or an epoll
 
 
 class Descriptor:
     """Our copy of a program's descriptor.  Both share one open file, and so its flags and its readiness."""
 
-    __slots__ = ("fd", "is_readable", "is_writable", "kind")
+    __slots__ = ("fd", "inode", "is_readable", "is_writable", "kind")
 
     def __init__(self, fd: int) -> None:
+        status = os.fstat(fd)
         self.fd = fd
-        self.kind = _kind_of(os.fstat(fd))
-        self.is_readable = readiness({fd: select.POLLIN})
-        self.is_writable = readiness({fd: select.POLLOUT})
+        self.inode = status.st_ino
+        self.kind = _kind_of(status)
+        self.is_readable: Condition = _always
+        self.is_writable: Condition = _always
+        if self.kind != Kind.FILE:
+            self.is_readable = readiness({fd: select.POLLIN})
+            self.is_writable = readiness({fd: select.POLLOUT})
+
+
+def _always() -> bool:
+    return True
 
 
 def readiness(events_by_fd: dict[int, int]) -> Condition:
@@ -50,7 +60,7 @@ def readiness(events_by_fd: dict[int, int]) -> Condition:
     return partial(poller.poll, 0)
 
 
-def _kind_of(status: os.stat_result) -> Kind:
+def _kind_of(status: os.stat_result) -> str:
     if stat.S_ISFIFO(status.st_mode):
         return Kind.PIPE
     if stat.S_ISSOCK(status.st_mode):
@@ -145,9 +155,9 @@ class Thread:
         "number",
         "on_wall_clock",
         "process",
+        "sleep_ns",
         "tid",
         "timed_out",
-        "until",
         "watched",
         "written",
         "yields",
@@ -162,12 +172,12 @@ class Thread:
         self.deadline: int | None = None  # it lasts until the call is answered, also when the handler tries again
         self.on_wall_clock = False
         self.timed_out: int | None = None
-        self.until: Condition | None = None
         self.interrupted: Callable[[], int] | None = None
         self.is_in_sync = False  # it is then neither ready nor among those that wait
         self.watched: tuple[Descriptor, ...] = ()
         self.awaited_signals = 0
         self.masked_signals = 0  # by the mask of its call, which the kernel does not know while the call is held
         self.futex: Hashable = None
+        self.sleep_ns = 0  # what its last sleep for a duration has asked for
         self.written = 0  # by a write that had to wait in its middle
         self.yields = 0  # since it last waited for something, or opened a file

@@ -133,7 +133,7 @@ class Program:
         """Whether something outside the program has ended a thread's wait, so that it should be settled."""
         if self._is_dead or self._is_paused:
             return False
-        return any(thread.until() for thread in self._scheduler.waiting if thread.until)
+        return self._scheduler.is_any_satisfied()
 
     def account(self) -> Account:
         """It also works after the program's end."""

@@ -50,6 +50,8 @@ class Scheduler:
     def __init__(self) -> None:
         self.ready: list[Thread] = []
         self.waiting: dict[Thread, None] = {}
+        self.conditions: dict[Thread, Condition] = {}
+        """The waiting threads that have an `until`.  They are few, and only they are looked at in each step."""
         self.futexes: dict[Hashable, list[Thread]] = {}
         self.timers: dict[Hashable, Timer] = {}
         self.wall_offset = WALL_START_NS - UPTIME_NS
@@ -60,7 +62,7 @@ class Scheduler:
         self._has_run = False  # since that counter was read
 
     def now(self) -> int:
-        if self._has_run and self._shown_in:
+        if self._has_run and self._shown_in is not None:
             self._has_run = False
             self.catch_up_with(self._shown_in)
         return self._now
@@ -114,8 +116,10 @@ class Scheduler:
         again when `until` is true, or when a descriptor of `watched` is closed.  `interrupted` gives the answer if a
         signal's handler must run.  Without it, the call restarts, or fails with EINTR if it has a deadline.
         """
-        thread.timed_out, thread.until, thread.watched, thread.interrupted = timed_out, until, watched, interrupted
+        thread.timed_out, thread.watched, thread.interrupted = timed_out, watched, interrupted
         self.waiting[thread] = None
+        if until is not None:
+            self.conditions[thread] = until
         return WAITS
 
     def wake(self, thread: Thread, answer: int | None = None) -> None:
@@ -131,6 +135,7 @@ class Scheduler:
 
     def _end_wait(self, thread: Thread) -> None:
         del self.waiting[thread]
+        self.conditions.pop(thread, None)
         thread.awaited_signals = 0
         if thread.futex is not None:
             queue = self.futexes[thread.futex]
@@ -140,15 +145,26 @@ class Scheduler:
             thread.futex = None
 
     def wake_satisfied(self) -> None:
-        for thread in tuple(self.waiting):
-            if thread.until and thread.until():
+        conditions = self.conditions
+        for thread in tuple(conditions):
+            if conditions[thread]():
                 self.wake(thread)
+
+    def is_any_satisfied(self) -> bool:
+        for until in self.conditions.values():  # noqa: SIM110 (a generator would cost more than the tests)
+            if until():
+                return True
+        return False
 
     def wake_due(self) -> None:
         now = self.now()
         for thread in tuple(self.waiting):
             if thread.deadline is not None and thread.deadline <= now:
                 self.wake(thread, thread.timed_out)
+        if self.timers:
+            self._expire_timers(now)
+
+    def _expire_timers(self, now: int) -> None:
         for timer in list(self.timers.values()):
             if timer.deadline is None or timer.deadline > now:
                 continue
@@ -161,8 +177,11 @@ class Scheduler:
             timer.expire(expirations)
 
     def next_deadline(self) -> int | None:
-        deadlines = [thread.deadline for thread in self.waiting if thread.deadline is not None]
-        if self.timers:
-            deadlines += [timer.deadline + SLACK_NS for timer in self.timers.values() if timer.deadline is not None]
-        earliest = min(deadlines) if deadlines else TIME_MAX_NS
+        earliest = TIME_MAX_NS
+        for thread in self.waiting:
+            if thread.deadline is not None and thread.deadline < earliest:
+                earliest = thread.deadline
+        for timer in self.timers.values():
+            if timer.deadline is not None:
+                earliest = min(earliest, timer.deadline + SLACK_NS)
         return earliest if earliest < TIME_MAX_NS else None

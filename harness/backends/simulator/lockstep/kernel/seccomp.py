@@ -27,7 +27,8 @@ RESPONSE = struct.Struct("<QqiI")  # id, result, error, flags
 NEW_FD = struct.Struct("<QIIII")  # id, flags, our descriptor, theirs, its flags
 ID = struct.Struct("<Q")
 CONTINUE = SET_FD = SYNC_WAKE_UP = 1
-EMPTY_NOTICE = bytes(NOTICE.size)
+EMPTY_NOTICE = bytearray(NOTICE.size)
+"""It never changes.  But for `bytes`, Python's `ioctl` would first make an error about a buffer that is read-only."""
 
 
 def install_filter(code: bytes) -> int:
@@ -44,13 +45,14 @@ class Listener:
 
     def __init__(self, fd: int) -> None:
         self.fd = fd
+        self._response = bytearray(RESPONSE.size)
         with suppress(OSError):  # since Linux 6.6, and only for speed: both sides take turns on one core
             ioctl(fd, SET_FLAGS, SYNC_WAKE_UP)
 
     def receive(self) -> tuple[int, ...] | None:
         """Return the fields of NOTICE, or None if it was withdrawn.  Blocks unless `fd` is readable."""
         try:
-            notice = NOTICE.unpack(ioctl(self.fd, RECEIVE, EMPTY_NOTICE))
+            notice = NOTICE.unpack(ioctl(self.fd, RECEIVE, EMPTY_NOTICE, False))
         except (FileNotFoundError, InterruptedError):
             return None
         if notice[3] != AUDIT_ARCH_X86_64 or notice[2] >= FIRST_X32_CALL:
@@ -58,12 +60,13 @@ class Listener:
         return notice
 
     def answer(self, notice: int, answer: int) -> None:
+        response = self._response
         if answer == KERNEL:
-            response = RESPONSE.pack(notice, 0, 0, CONTINUE)
+            RESPONSE.pack_into(response, 0, notice, 0, 0, CONTINUE)
         elif answer < 0:
-            response = RESPONSE.pack(notice, 0, answer, 0)
+            RESPONSE.pack_into(response, 0, notice, 0, answer, 0)
         else:
-            response = RESPONSE.pack(notice, answer, 0, 0)
+            RESPONSE.pack_into(response, 0, notice, answer, 0, 0)
         try:  # noqa: SIM105 (`suppress` would cost a tenth of a held call)
             ioctl(self.fd, SEND, response)
         except FileNotFoundError:

@@ -26,6 +26,7 @@ from harness.backends.simulator.lockstep.kernel.scheduler import SLACK_NS
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 WAIT, WAKE, REQUEUE, CMP_REQUEUE, WAIT_BITSET, WAKE_BITSET = 0, 1, 3, 4, 9, 10
+WAIT_OPERATIONS = (WAIT, WAIT_BITSET)
 PRIVATE, ON_WALL_CLOCK = 128, 256
 OPERATION_BITS = PRIVATE - 1
 ANY_BIT = -1
@@ -47,7 +48,7 @@ def futex(tree: Tree, thread: Thread) -> int:
     address, flags, value, timeout_at, _, third_value = thread.arguments
     operation, process, scheduler = flags & OPERATION_BITS, thread.process, tree.scheduler
     key = (process, address) if flags & PRIVATE else _shared_key(process, address)
-    if operation in (WAIT, WAIT_BITSET):
+    if operation in WAIT_OPERATIONS:
         if not _holds(process, address, value):
             return -errno.EAGAIN
         if timeout_at and thread.deadline is None:
@@ -114,7 +115,7 @@ def _has_changed(waiter: Thread) -> bool:
 
 
 def _holds(process: Process, address: int, value: int) -> bool:
-    return process.memory.read(address, INT.size) == INT.pack(as_int(value))
+    return int.from_bytes(process.memory.read(address, INT.size), "little") == value & 0xFFFFFFFF
 
 
 def _bits_of(waiter: Thread) -> int:

@@ -21,13 +21,13 @@ def all_handlers(of_the_machine: Mapping[int, Handler]) -> dict[int, Handler]:
     """Return a handler for each number.  Those of the machine replace ours."""
     handlers: dict[int, Handler] = defaultdict(lambda: _without_handler)
     for number, handler in {**HANDLERS, **of_the_machine}.items():
-        handlers[int(number)] = handler
+        handlers[number] = handler
     for number, table in BY_FLAG.items():
         handler = handlers.get(number, _let_pass)
         if isinstance(table, Flags):
-            handlers[int(number)] = partial(_check_flags, table, handler)
+            handlers[number] = partial(_check_flags, table, handler)
         else:
-            handlers[int(number)] = partial(_check_operation, table, handler)
+            handlers[number] = _by_operation(table, handler)
     return handlers
 
 
@@ -46,11 +46,22 @@ def _check_flags(table: Flags, handler: Handler, tree: Tree, thread: Thread) -> 
     return _turn_down(tree, flag.row, f"{name_of(thread.number)}({flag.name})")
 
 
-def _check_operation(table: Operations, handler: Handler, tree: Tree, thread: Thread) -> int:
-    name, row = table.choice_in(thread.arguments)
-    if row.is_obstacle:
+def _by_operation(table: Operations, handler: Handler) -> Handler:
+    place, mask = table.place, table.mask
+    by_value = {
+        value: OPERATION_HANDLERS.get(name, handler)
+        for value, (name, row) in table.choices.items()
+        if not row.is_obstacle
+    }
+
+    def check_operation(tree: Tree, thread: Thread) -> int:
+        chosen = by_value.get(thread.arguments[place] & mask)
+        if chosen is not None:
+            return chosen(tree, thread)
+        name, row = table.choice_in(thread.arguments)
         return _turn_down(tree, row, f"{name_of(thread.number)}({name})")
-    return OPERATION_HANDLERS.get(name, handler)(tree, thread)
+
+    return check_operation
 
 
 def _turn_down(tree: Tree, row: Row, name: str) -> int:

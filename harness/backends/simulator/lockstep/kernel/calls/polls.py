@@ -114,7 +114,8 @@ def _wait(
     tree: Tree, thread: Thread, watched: tuple[Descriptor, ...], is_ready: Condition, timeout: int | None, mask_at: int
 ) -> int:
     """Return KERNEL, TIMED_OUT or WAITS.  `mask_at` has the signals that are blocked during the call, or is 0."""
-    is_ready = as_seen_by(tree, thread, is_ready)
+    if tree.signalfd_signals:
+        is_ready = as_seen_by(tree, thread, is_ready)
     if is_ready():
         return KERNEL
     scheduler = tree.scheduler
@@ -125,6 +126,7 @@ def _wait(
         thread.deadline = scheduler.now() + timeout + SLACK_NS
     if mask_at and apply_mask(thread, mask_at):
         return KERNEL
-    await_signalfds(tree, thread)
+    if tree.signalfd_signals:
+        await_signalfds(tree, thread)
     thread.yields = 0
     return scheduler.wait(thread, until=is_ready, watched=watched, interrupted=never_restarted)

@@ -45,7 +45,7 @@ def clock_nanosleep(tree: Tree, thread: Thread) -> int:
 
 def _sleep_for(tree: Tree, thread: Thread, duration_at: int, rest_at: int) -> int:
     memory, scheduler = thread.process.memory, tree.scheduler
-    duration = memory.read_time(duration_at)
+    duration = thread.sleep_ns = memory.read_time(duration_at)
     end = scheduler.now() + duration
     thread.deadline = end + SLACK_NS
     if duration < SLACK_NS:  # a loop of such sleeps, as in Go's monitor, waits for another thread as yields do

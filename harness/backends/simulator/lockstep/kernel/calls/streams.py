@@ -41,13 +41,13 @@ DONT_WAIT, WAIT_FOR_ALL, PEEK = int(socket.MSG_DONTWAIT), int(socket.MSG_WAITALL
 @handles(Call.READ, Call.READV, Call.RECVFROM, Call.RECVMSG, Call.ACCEPT, Call.ACCEPT4)
 def read(tree: Tree, thread: Thread) -> int:
     descriptor = thread.process.descriptor(as_int(thread.arguments[0]))
-    if descriptor.kind is Kind.RANDOM and thread.number in (Call.READ, Call.READV):
+    if descriptor.kind == Kind.RANDOM and thread.number in (Call.READ, Call.READV):
         return sum(random_bytes(tree, thread, address, size) for address, size in _buffers(thread))
     if not _may_block(thread, descriptor):
         return KERNEL
     if _waits_for_all(thread, descriptor):
         return _read_all(tree, thread, descriptor)
-    may_be_signalfd = descriptor.kind is Kind.OTHER
+    may_be_signalfd = descriptor.kind == Kind.OTHER
     is_readable = as_seen_by(tree, thread, descriptor.is_readable) if may_be_signalfd else descriptor.is_readable
     if is_readable() or (thread.number == Call.READ and thread.arguments[2] == 0):
         return KERNEL
@@ -59,7 +59,7 @@ def read(tree: Tree, thread: Thread) -> int:
 def _waits_for_all(thread: Thread, descriptor: Descriptor) -> bool:
     if thread.number != Call.RECVFROM or thread.arguments[3] & (WAIT_FOR_ALL | PEEK) != WAIT_FOR_ALL:
         return False
-    return descriptor.kind is Kind.SOCKET and _is_plain_stream(thread, descriptor)
+    return descriptor.kind == Kind.SOCKET and _is_plain_stream(thread, descriptor)
 
 
 def _read_all(tree: Tree, thread: Thread, descriptor: Descriptor) -> int:
@@ -89,7 +89,7 @@ def write(tree: Tree, thread: Thread) -> int:
     if not _may_block(thread, descriptor):
         return KERNEL
     has_room = descriptor.is_writable() or _has_room_left(descriptor)
-    if has_room or descriptor.kind is Kind.PIPE:  # the last page of a pipe may have room, too
+    if has_room or descriptor.kind == Kind.PIPE:  # the last page of a pipe may have room, too
         buffers = _buffers(thread)
         size = sum(length for _, length in buffers)
         if has_room and (size <= select.PIPE_BUF or not _is_plain_stream(thread, descriptor)):
@@ -105,7 +105,7 @@ def write(tree: Tree, thread: Thread) -> int:
 
 def _has_room_left(descriptor: Descriptor) -> bool:
     """A Unix socket counts as writable only up to a quarter of its buffer.  But a write waits only if that is full."""
-    if descriptor.kind is not Kind.SOCKET:
+    if descriptor.kind != Kind.SOCKET:
         return False
     with _as_socket(descriptor) as ours:
         if ours.family != socket.AF_UNIX:
@@ -120,7 +120,7 @@ def _has_room_left(descriptor: Descriptor) -> bool:
 
 
 def _may_block(thread: Thread, descriptor: Descriptor) -> bool:
-    if descriptor.kind is Kind.FILE or not os.get_blocking(descriptor.fd):
+    if descriptor.kind == Kind.FILE or not os.get_blocking(descriptor.fd):
         return False
     place = FLAGS_ARGUMENT.get(thread.number)
     return place is None or not thread.arguments[place] & DONT_WAIT
@@ -131,7 +131,7 @@ def _wait(tree: Tree, thread: Thread, descriptor: Descriptor, is_ready: Conditio
     if thread.deadline is not None:
         if thread.deadline <= scheduler.now():
             return _take_written(thread) or -errno.EAGAIN
-    elif descriptor.kind is Kind.SOCKET:
+    elif descriptor.kind == Kind.SOCKET:
         with _as_socket(descriptor) as ours:
             seconds, microseconds = TIME.unpack(ours.getsockopt(socket.SOL_SOCKET, timeout_option, TIME.size))
         if seconds or microseconds:
@@ -166,8 +166,8 @@ def pieces_of(buffers: list[tuple[int, int]], start: int, size: int) -> Iterator
 
 def _is_plain_stream(thread: Thread, descriptor: Descriptor) -> bool:
     """Return whether the call's bytes can be written in pieces."""
-    if descriptor.kind is not Kind.SOCKET:
-        return descriptor.kind is Kind.PIPE
+    if descriptor.kind != Kind.SOCKET:
+        return descriptor.kind == Kind.PIPE
     if thread.number == Call.SENDMSG:
         _, _, control_bytes = MESSAGE.unpack(thread.process.memory.read(thread.arguments[1], MESSAGE.size))
         if control_bytes:

@@ -15,7 +15,6 @@ from __future__ import annotations
 import errno
 from collections.abc import Callable
 
-from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
@@ -25,7 +24,7 @@ OPERATION_HANDLERS: dict[str, Handler] = {}
 """For the held operations of calls that otherwise pass, by their names in `decisions.by_flag`."""
 
 
-def handles(*calls: Call) -> Callable[[Handler], Handler]:
+def handles(*calls: int) -> Callable[[Handler], Handler]:
     def register(handler: Handler) -> Handler:
         HANDLERS.update(dict.fromkeys(calls, handler))
         return handler

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import errno
 
-from harness.backends.simulator.lockstep.kernel.abi import Call
+from harness.backends.simulator.lockstep.kernel.abi import NUMBERS, Call
 from harness.backends.simulator.lockstep.kernel.decisions.rows import absent, held, on_a_machine, passes, refused
 
 ROWS = (
@@ -149,7 +149,7 @@ ROWS = (
     ),
 )
 
-BY_CALL = {int(Call[name.upper()]): row for row in ROWS for name in row.names.split()}
+BY_CALL = {NUMBERS[name]: row for row in ROWS for name in row.names.split()}
 UNKNOWN = absent("The table lacks it.", "")
 
 ABSENT_UNSEEN = (Call.RSEQ, Call.CLONE3)

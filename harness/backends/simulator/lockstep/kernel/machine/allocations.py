@@ -38,7 +38,7 @@ class Allocations:
         descriptor = thread.process.descriptor(as_int(number))
         is_on_disk = self._disk.find(descriptor.fd) is not None
         is_writable = fcntl.fcntl(descriptor.fd, fcntl.F_GETFL) & os.O_ACCMODE != os.O_RDONLY
-        if not (is_on_disk or descriptor.kind is Kind.FILE) or not is_writable or not 0 < length <= end < ALL_BYTES:
+        if not (is_on_disk or descriptor.kind == Kind.FILE) or not is_writable or not 0 < length <= end < ALL_BYTES:
             return None
         if mode not in (*RESERVING, *ZEROING, *MOVING):
             return None

@@ -21,6 +21,7 @@ from harness.backends.simulator.lockstep.kernel.machine.messages import WITH_ROW
 from harness.backends.simulator.lockstep.kernel.machine.socket_call import SocketCall
 from harness.backends.simulator.lockstep.kernel.machine.socket_table import (
     ERROR_QUEUE,
+    LOW_WATER,
     NO_SIGNAL,
     OUT_OF_BAND,
     PEEK,
@@ -78,6 +79,22 @@ def _broken_pipe(call: SocketCall, flags: int) -> int:
     tree.signalled[thread.process] = None
     deliver_signals(tree)
     return WAITS if thread.process.has_ended or tree.ending else -errno.EPIPE
+
+
+def read(call: SocketCall) -> int:
+    """Does what `receive` would for the call `read`.  Most calls of a server are its two usual cases, kept short."""
+    thread, pair = call.thread, call.pair
+    _, address, size, _, _, _ = thread.arguments
+    endpoint = cast(StreamEndpoint, pair.endpoint)
+    connection = endpoint.connection
+    if connection is None or not size or thread.written or LOW_WATER in pair.options:
+        return receive(call)
+    if connection.received:
+        thread.process.memory.write(address, connection.received[:size])
+        return len(connection.read(size))  # only now, because a bad buffer must lose nothing
+    if not endpoint.readable():
+        return call.wait(endpoint.readable, RECEIVE_TIMEOUT)
+    return receive(call)
 
 
 def receive(call: SocketCall) -> int:
@@ -151,7 +168,7 @@ def send_file(call: SocketCall) -> int:
     if file.kind in (Kind.PIPE, Kind.SOCKET, Kind.RANDOM):
         return -errno.EINVAL
 
-    def read(size: int) -> bytes:
+    def read_file(size: int) -> bytes:
         if not offset_at:
             return os.read(file.fd, size)  # our copy shares the position
         (offset,) = LONG.unpack(process.memory.read(offset_at, LONG.size))
@@ -159,7 +176,7 @@ def send_file(call: SocketCall) -> int:
         process.memory.write(offset_at, LONG.pack(offset + len(data)))
         return data
 
-    return _send(call, size, read)
+    return _send(call, size, read_file)
 
 
 def splice_from_pipe(call: SocketCall) -> int:
@@ -205,7 +222,7 @@ def _pipe_of(call: SocketCall, number: int) -> tuple[Descriptor, int, int]:
     """Return the other end of a `splice`, its size and its flags."""
     _, input_offset_at, _, output_offset_at, size, flags = call.thread.arguments
     pipe = call.thread.process.descriptor(as_int(number))
-    if pipe.kind is not Kind.PIPE or input_offset_at or output_offset_at:
+    if pipe.kind != Kind.PIPE or input_offset_at or output_offset_at:
         raise failure(errno.EINVAL)
     return pipe, size, flags
 

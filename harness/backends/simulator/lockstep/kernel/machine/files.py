@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from functools import partial
 
 from harness.backends.simulator.lockstep.kernel.calls import HANDLERS, Handler
 from harness.backends.simulator.lockstep.kernel.machine.allocations import Allocations
@@ -25,12 +24,15 @@ def with_disk(
     syncs = Syncs(disk, steps, after)
     watchers = Writes(disk, steps, syncs).watchers | Allocations(disk).watchers | FileNames(disk, steps).watchers
     usual = {**HANDLERS, **calls}
-    watched = {number: partial(_watch, watcher, usual.get(number)) for number, watcher in watchers.items()}
+    watched = {number: _watched(watcher, usual.get(number)) for number, watcher in watchers.items()}
     return {**calls, **watched, **syncs.calls}
 
 
-def _watch(watcher: Watcher, usual: Handler | None, tree: Tree, thread: Thread) -> int:
-    answer = watcher(tree, thread)
-    if answer is not None:
-        return answer
-    return usual(tree, thread) if usual else KERNEL
+def _watched(watcher: Watcher, usual: Handler | None) -> Handler:
+    def watch(tree: Tree, thread: Thread) -> int:
+        answer = watcher(tree, thread)
+        if answer is not None:
+            return answer
+        return usual(tree, thread) if usual else KERNEL
+
+    return watch

@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import struct
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from dataclasses import dataclass
 
 from harness.backends.simulator.lockstep.kernel.abi import INT, LONG, Call, as_int, failure
 from harness.backends.simulator.lockstep.kernel.calls.streams import IO_VECTOR, VECTORS_MAX, pieces_of
@@ -38,7 +38,8 @@ WITH_OFFSET = frozenset({Call.PREADV2, Call.PWRITEV2})
 NO_OFFSET = (1 << 64) - 1
 
 
-class Message(NamedTuple):
+@dataclass(slots=True)
+class Message:
     """`buffers` has the address and the length of each, and `size` their sum.
 
     `header_at` is 0 for a call without a msghdr.  `address_size` is a pointer in `recvfrom`.
@@ -56,6 +57,9 @@ class Message(NamedTuple):
 
     def read(self, start: int, size: int) -> bytes:
         """Return at most `size` bytes of the buffers, from the byte `start` on."""
+        if len(self.buffers) == 1:  # the usual case, kept short
+            size = min(size, self.size - start)
+            return self.memory.read(self.buffers[0][0] + start, size) if size > 0 else b""
         return b"".join([self.memory.read(at, length) for at, length in pieces_of(self.buffers, start, size)])
 
     def write(self, start: int, data: bytes) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
-from typing import NamedTuple
 
 from harness.backends.simulator.lockstep.kernel.abi import MICROSECOND, SECOND, TIME
 from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pair
@@ -16,7 +16,8 @@ from harness.backends.simulator.lockstep.kernel.tree import Tree
 from harness.backends.simulator.tcpip.inet import Option
 
 
-class SocketCall(NamedTuple):
+@dataclass(slots=True)
+class SocketCall:
     """`thread.written` counts what the call has transferred before it had to wait."""
 
     tree: Tree

@@ -6,10 +6,8 @@ A call on any other descriptor goes on as if this module did not exist.
 from __future__ import annotations
 
 import errno
-import os
 import socket
 from collections.abc import Mapping
-from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -58,7 +56,7 @@ class Sockets:
 
     def calls(self, others: Mapping[int, Handler]) -> dict[int, Handler]:
         """Return the handlers for the `Program`.  Those of `others` get each call that is not on one of our sockets."""
-        on_any_socket: dict[Call, SocketHandler] = {
+        on_any_socket: dict[int, SocketHandler] = {
             Call.BIND: _bind,
             Call.LISTEN: self._listen,
             Call.ACCEPT: self._accept,
@@ -74,7 +72,8 @@ class Sockets:
         routes = [
             *((call, Route(handler, handler)) for call, handler in on_any_socket.items()),
             *((call, Route(connections.send, datagrams.send)) for call in SENDS),
-            *((call, Route(connections.receive, datagrams.receive)) for call in RECEIVES),
+            *((call, Route(connections.receive, datagrams.receive)) for call in RECEIVES if call != Call.READ),
+            (Call.READ, Route(connections.read, datagrams.receive)),
             (Call.SENDFILE, Route(connections.send_file, _cannot_splice)),
             (Call.SENDFILE, Route(_cannot_splice, _cannot_splice, argument=1)),
             (Call.SPLICE, Route(connections.splice_to_pipe, _cannot_splice)),
@@ -83,7 +82,7 @@ class Sockets:
         calls = {**others, Call.SOCKET: self._socket}
         for call, route in routes:
             otherwise = calls.get(call) or HANDLERS.get(call, _in_kernel)
-            calls[call] = partial(self._dispatch, route, otherwise)
+            calls[call] = self._routed(route, otherwise)
         return calls
 
     def flush(self) -> None:
@@ -93,18 +92,29 @@ class Sockets:
         self._unpushed.clear()
         self._pairs.collect()
 
-    def _dispatch(self, route: Route, otherwise: Handler, tree: Tree, thread: Thread) -> int:
-        number = as_int(thread.arguments[route.argument])
-        descriptor = thread.process.descriptor(number)
-        pair = self._pairs.by_inode.get(os.fstat(descriptor.fd).st_ino) if descriptor.kind is Kind.SOCKET else None
-        if pair is None:
-            return otherwise(tree, thread)
+    def _routed(self, route: Route, otherwise: Handler) -> Handler:
+        for_tcp, for_udp, argument = route
+        by_inode = self._pairs.by_inode
+
+        def dispatch(tree: Tree, thread: Thread) -> int:
+            number = as_int(thread.arguments[argument])
+            descriptor = thread.process.descriptor(number)
+            pair = by_inode.get(descriptor.inode) if descriptor.kind == Kind.SOCKET else None
+            if pair is None:
+                return otherwise(tree, thread)
+            handler = for_tcp if isinstance(pair.endpoint, StreamEndpoint) else for_udp
+            return self._carry_out(handler, SocketCall(tree, thread, pair, descriptor), number)
+
+        return dispatch
+
+    def _carry_out(self, handler: SocketHandler, call: SocketCall, number: int) -> int:
+        """`number` is the program's descriptor."""
+        thread, pair, descriptor = call.thread, call.pair, call.descriptor
         pair.user = self._wires
         self._pairs.collect()  # the call must not overtake the program's earlier closes
         endpoint = pair.endpoint
-        handler = route.for_tcp if isinstance(endpoint, StreamEndpoint) else route.for_udp
         try:
-            answer = handler(SocketCall(tree, thread, pair, descriptor))
+            answer = handler(call)
         except OSError as error:
             answer = thread.written or -(error.errno or errno.EIO)
         if answer != WAITS:
@@ -196,7 +206,7 @@ class Sockets:
 
     def _with_new_pair(self, call: SocketCall) -> int:
         """Put a new pair in the place of the spent one, and let the thread try again."""
-        tree, thread, pair, _ = call
+        tree, thread, pair = call.tree, call.thread, call.pair
         number = as_int(thread.arguments[0])
         if _has_other_references(thread.process.pid, number, pair.inode):
             raise refuse("a socket again after its connection has failed, while an epoll or a second descriptor has it")
