@@ -7,6 +7,7 @@ partition.
 from __future__ import annotations
 
 import asyncio
+import gc
 import os
 import socket
 import sys
@@ -36,6 +37,7 @@ async def serve(channel: Channel) -> None:
         return
     if UNWATCHED not in sys.argv:
         clients.dials.watch()
+    _reset_collector()
     channel.send(number, "ok", as_json(dir(clients.kind), ""))
 
     async def invoke(name: str, action: str, arguments: list[Any], timeout_s: float) -> tuple[str, Any]:
@@ -44,6 +46,16 @@ async def serve(channel: Channel) -> None:
         return await clients.invoke(name, action, arguments, timeout_s)
 
     await answer_calls(channel, invoke, file.name, timed=TIMED in sys.argv)
+
+
+def _reset_collector() -> None:
+    """Let the next collections come at the same points, whatever the imports have allocated.
+
+    A collection closes the sockets of abandoned clients, which the server sees.  Without this, a simulated run would
+    depend on which modules have cached bytecode.
+    """
+    gc.freeze()
+    gc.collect()  # it finds nothing, but resets the counts and empties the free lists
 
 
 async def main() -> None:
