@@ -37,6 +37,9 @@ def with_claimed_faults(swarm: Campaign, seed: int, subject: Subject) -> Campaig
         return None
     random = stream(seed, "claim", swarm.name)
     short_run = read_campaign(bundled_file(random.choice(random.choice(claims).in_swarms)))
+    has_large_values = any(spec.value_bytes for spec in swarm.workloads)
+    if has_large_values and "small-frames" in map(kind_of, short_run.faults):  # one value might not fit into a frame
+        return None
     factor = swarm.load_s / short_run.load_s * random.uniform(EARLIEST, 1)
     faults = [_drawn_fault(spec, factor, random) for spec in short_run.faults]
     return replace(

@@ -8,7 +8,7 @@ A step that only puts something equal in a part's place calls `_change`.  A step
 calls `_leave_out`, which also replaces the campaign's `shows`.
 
 The steps run once, in the order of `Fitting.__init__`, and each sees the result of those before it.  The types come
-first, because most other steps ask what the workloads are.  The pace comes before each step that sets a time.
+early, because most other steps ask what the workloads are.  The pace comes before each step that sets a time.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from faults.kinds.failover import FailoverSpec
 from faults.kinds.kill import POWER_LOSSES, KillSpec
 from faults.kinds.lag import LagSpec
 from faults.kinds.link import LinkSpec
+from faults.kinds.skew import SkewSpec
 from faults.kinds.slow_disk import SlowDiskSpec
 from faults.kinds.twins import TwinsSpec
 from faults.streams import stream
@@ -49,6 +50,8 @@ RESTART_S = 2.0
 """The time for a real node to start and to take writes again, before its next power loss."""
 OTHER_TYPES = 0.3
 """The share of the seeds in which a campaign for majorities loads one of the subject's other types."""
+MORE_SMALL_WRITES = 2
+"""A swarm's backlog has so many times the writes, if they cannot be large."""
 ROUNDS_TO_RECOVER = 10
 COST_CHECKS = ("work", "footprint", "ticks")
 ROSTER_CHECKS = ("quorum", "partition", "accountability")
@@ -63,6 +66,7 @@ class Fitting:
         self.notes: list[str] = []
         self._subject = subject
         self._capabilities = capabilities
+        self._fit_backlog(seed)
         if subject.types:
             self._fit_types(seed)
             self._fit_keys()
@@ -71,6 +75,7 @@ class Fitting:
         else:
             self._fit_no_data()
         self._fit_swarm()
+        self._fit_clock_steps()
         self._fit_failover(seed)
         self._fit_pace()
         self._fit_wipes()
@@ -98,6 +103,21 @@ class Fitting:
     def _leave_out(self, note: str, **fields: object) -> None:
         """Make a change after which the campaign claims less."""
         self._change(note, shows=self.campaign.fit.shows or self.campaign.shows, **fields)
+
+    def _fit_backlog(self, seed: int) -> None:
+        """Large values are not the point of a swarm, but only its cheapest way to a large backlog."""
+        subject, written = self._subject, self.campaign.workloads
+        if self.campaign.swarm is None or not any(spec.value_bytes for spec in written):
+            return
+        candidates = [subject.workloads[type] for type in self._candidate_types(seed)]
+        growing = [workload for workload in candidates if workload.grows]
+        if growing and ("long-strings" in subject.takes or all(workload.owned for workload in growing)):
+            return
+        workloads = tuple(
+            replace(spec, value_bytes=None, rate=spec.rate * MORE_SMALL_WRITES) if spec.value_bytes else spec
+            for spec in written
+        )
+        self._change(f"more writes instead of large ones, which {subject.name} does not take", workloads=workloads)
 
     def _fit_types(self, seed: int) -> None:
         """Replace each type that the subject lacks.  The seed draws among its types that have the fewest workloads."""
@@ -212,6 +232,16 @@ class Fitting:
         resets = tuple(kind for kind in swarm.resets or get_args(ResetKind) if kind in self._capabilities)
         swarm = replace(swarm, kinds=kinds, aimed=aimed, upkeep=upkeep, resets=resets)
         self.campaign = replace(self.campaign, swarm=swarm)
+
+    def _fit_clock_steps(self) -> None:
+        """A swarm leaves a clock wrong for good only if the subject claims to cope with wrong clocks."""
+        campaign, subject = self.campaign, self._subject
+        if campaign.swarm is None or subject.claims_skew:
+            return
+        others = tuple(spec for spec in campaign.faults if not _is_optional_step(spec))
+        if others != campaign.faults:
+            note = f"no step of a clock: {not_tolerated(subject, 'skew')}"
+            self._change(note, faults=others, load=_with_fixed_length(campaign))
 
     def _usual_upkeep(self) -> tuple[Upkeep, ...]:
         """Each swarm has it for a program that an adapter runs.  Other subjects have no code of their own for it."""
@@ -459,6 +489,10 @@ class Fitting:
 def _with_fixed_length(campaign: Campaign) -> Load:
     """Return the campaign's load with its length written out.  Else the load would get shorter with each lost fault."""
     return replace(campaign.load, duration_s=campaign.load_s)
+
+
+def _is_optional_step(spec: FaultSpec) -> bool:
+    return isinstance(spec, SkewSpec) and spec.mode == "step" and not spec.required
 
 
 def _needs_writes(spec: FaultSpec) -> bool:

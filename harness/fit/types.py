@@ -12,6 +12,8 @@ REMOVES = 0.3
 """The share of removes if a type with removes stands in for a type without."""
 LARGE_REGISTERS, LARGE_REGISTER_BYTES = 24, 8000
 """These stand in for a set of large values.  They are few, because each is read within the deadline."""
+LARGE_KEY_BYTES = 16_000
+"""If owned keys stand in for a set of large values.  A few of an owner's keys then fill the largest datagram."""
 KEYS_PER_NODE = 12
 """If owned keys stand in for a type.  Some of so many are not written again after a fault, which would hide a loss."""
 TURNS_RATE = 60.0
@@ -31,6 +33,8 @@ def as_type(spec: WorkloadSpec, name: str, workload: Workload, *, load_s: float)
         spec = replace(spec, objects=LARGE_REGISTERS, value_bytes=max(spec.value_bytes, LARGE_REGISTER_BYTES))
     elif name not in WORKLOADS:
         spec = replace(spec, objects=_objects(workload))
+    if spec.value_bytes and workload.owned:
+        spec = replace(spec, value_bytes=max(spec.value_bytes, LARGE_KEY_BYTES))
     if workload.turn:
         spec = replace(spec, clients=None, rate=max(spec.rate, TURNS_RATE))
     is_light = spec.rate <= SESSION_RATE and not (spec.closed or spec.value_bytes)  # a heavy load is a campaign's point

@@ -307,7 +307,7 @@ TABLE = (
     ),
     Row(
         "tolerates `skew`, or offers `clock`",
-        lambda subject: "skew" in subject.tolerates or "clock" in subject.offers or subject.kind.hosted,
+        lambda subject: subject.claims_skew,
         Claim("skew", "wrong wall clocks change no result", ("opening-skew",), Needs(faults=("skew",))),
     ),
     Row(

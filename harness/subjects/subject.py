@@ -233,6 +233,11 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
         """
         return "byzantine" in self.tolerates and why_no_roster(self) is not None
 
+    @property
+    def claims_skew(self) -> bool:
+        """Whether wrong wall clocks must change no result."""
+        return "skew" in self.tolerates or "clock" in self.offers or self.kind.hosted
+
     def may_get(self, capability: str) -> bool:
         """Whether the subject's protocol, or its `tolerates`, lets it expect the faults of this capability."""
         kind = self.kind
