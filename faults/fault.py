@@ -33,6 +33,9 @@ class Nemesis(Protocol):
     def invoke(self, node: int, action: str, value: Any = None, *, object: str = "") -> Awaitable[Any]:
         """Send an operation to a node, and return its result.  Raises OperationFailed."""
 
+    def send(self, node: int, action: str, value: Any = None, *, object: str = "") -> Awaitable[Any]:
+        """Send an operation now, and do not wait.  To await the returned object gives what `invoke` gives."""
+
     def sleep(self, seconds: float) -> Awaitable[None]: ...
 
     def apply(self) -> Awaitable[Proof]:

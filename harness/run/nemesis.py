@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Collection, Coroutine
 from functools import cached_property, partial, wraps
 from inspect import CORO_CREATED, getcoroutinestate, isawaitable
+from itertools import count
 from random import Random
 from typing import Any, TypeVar, cast
 
@@ -42,6 +43,7 @@ from harness.run.operator import OperatorAction
 from harness.run.reactive import ACTORS
 from harness.run.reactive.actor import Actor
 from harness.run.recorder import Recorder, fault_entry
+from harness.run.sent_request import SentRequest
 from harness.run.tasks import Future, sleep, spawn
 from harness.support.errors import NotDone as NotDone
 from harness.support.errors import OperationFailed, Unsupported
@@ -145,6 +147,7 @@ class Injection:
         self._hits: Future[int] = Future()
         self._children: dict[str, Injection] = {}
         self._calls: list[Coroutine[Any, Any, Any]] = []
+        self._sent: dict[str, SentRequest] = {}  # the latest request of each client of `send`
 
     def begin(self) -> Injection:
         spawn(self._begin())
@@ -248,7 +251,11 @@ class Injection:
             raise NotDone(problem, {} if refused else {"fault_lost": f"{self.planned.what}: {problem}"}) from None
 
     async def _end_children(self) -> int:
-        return sum([await ended for ended in [child.end() for child in self._children.values()]])
+        """A request that was sent may wait for the end of a fault, so the faults come first."""
+        hits = sum([await ended for ended in [child.end() for child in self._children.values()]])
+        for request in self._sent.values():
+            await request.ended
+        return hits
 
     def _record(self, stage: Any, proof: Proof, note: str = "", **more: Any) -> None:
         event = FaultEvent(fault=self.planned.id, stage=stage, t=self._backend.now(), evidence=proof, note=note, **more)
@@ -345,12 +352,20 @@ class Injection:
 
     @_call
     async def invoke(self, node: int, action: str, value: Any = None, *, object: str = "") -> Any:
+        return await self._request(f"nemesis/{self.planned.id}", node, action, value, object)
+
+    def send(self, node: int, action: str, value: Any = None, *, object: str = "") -> SentRequest:
+        self._check_limits()
+        names = (f"nemesis/{self.planned.id}/{number}" for number in count())
+        client = next(name for name in names if name not in self._sent or self._sent[name].done)
+        self._calls.append(self._request(client, node, action, value, object))
+        request = self._sent[client] = SentRequest(self._calls[-1])
+        return request
+
+    def _request(self, client: str, node: int, action: str, value: Any, object: str) -> Coroutine[Any, Any, Any]:
         clients = self._faults.clients
         fields = {"node": node, "object": object, "action": action, "value": value, "at_ns": self._backend.now()}
-        operation = planned_operation(
-            self._faults.plan, id=clients.number(), client=f"nemesis/{self.planned.id}", **fields
-        )
-        return await clients.invoke(operation)
+        return clients.invoke(planned_operation(self._faults.plan, id=clients.number(), client=client, **fields))
 
     @_call
     async def sleep(self, seconds: float) -> None:

@@ -115,6 +115,32 @@ def test_without_a_digest_convergence_is_equal_reads(echo):
     assert 'nodes 0, 2, 3 have "hello"; node 1 has "nemesis/' in found.anomalies[0].message
 
 
+def test_a_fault_can_send_requests_that_wait_at_a_paused_node():
+    class Waiting(knhk.Fault):
+        async def start(self, nemesis):
+            pause = await nemesis.inject("pause", nodes=[0])
+            add = nemesis.send(0, "add", 77, object="set")
+            read = nemesis.send(0, "read", object="set")
+            await nemesis.sleep(0.1)
+            await nemesis.lift(pause)
+            await add
+            results.append(77 in await read)
+
+            await nemesis.inject("kill", nodes=[1])
+            nemesis.send(1, "add", 78, object="set")  # nobody awaits this failure
+            with pytest.raises(knhk.OperationFailed):
+                await nemesis.send(1, "read", object="set")
+
+    results = []
+    workloads = [{"type": "gset", "object": "set", "objects": 1}]
+    run = knhk.run(knhk.campaign("x", load={"duration_s": 1}, workloads=workloads, faults=[{"fault": Waiting}]))
+    assert run.verdict.validity == "valid"
+    assert results == [True]
+    add, read, *refused = (op for op in run.evidence.operations if op.process.startswith("nemesis/"))
+    assert add.start_ns == read.start_ns < add.end_ns - 100_000_000
+    assert [op.outcome for op in refused] == ["fail", "fail"]
+
+
 async def endless(nemesis):
     while True:
         await nemesis.sleep(1)
