@@ -207,7 +207,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
         plan = judged_by_data(plan, subject)
     if has_virtual_time(where.backend) and not subject.kind.in_python:
         has_races = any(spec.lockstep for spec in campaign.workloads)
-        scheduling = drawn_scheduling(plan.seed, has_races=has_races, judges_latency=plan.punctual)
+        scheduling = drawn_scheduling(plan.seed, plan.campaign, has_races=has_races, judges_latency=plan.punctual)
         plan = replace(plan, scheduling=scheduling.suited_to(plan.faults))
     return plan
 

@@ -40,15 +40,18 @@ class Scheduling(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
         return msgspec.structs.replace(self, stall_share=0.0, clock_stall_share=0.0)
 
 
-def drawn_scheduling(seed: int, *, has_races: bool, judges_latency: bool) -> Scheduling:
-    """A load whose clients race gets the most stalls before calls.  A budget for latency gets no stalls."""
+def drawn_scheduling(seed: int, campaign: str = "", *, has_races: bool, judges_latency: bool) -> Scheduling:
+    """A load whose clients race gets the most stalls before calls.  A budget for latency gets no stalls.
+
+    The campaign's name counts, because a sweep begins each campaign with the same seed.
+    """
     if judges_latency:
         return Scheduling(rests_idle_loops=True)
     if has_races:
         share = max(STALL_SHARES)
     else:
-        share = stream(seed, "stalls").choice(STALL_SHARES)
-    clock_share = stream(seed, "clock stalls").choice(CLOCK_STALL_SHARES)
+        share = stream(seed, "stalls", campaign).choice(STALL_SHARES)
+    clock_share = stream(seed, "clock stalls", campaign).choice(CLOCK_STALL_SHARES)
     return Scheduling(
         stall_share=share,
         rests_idle_loops=True,

@@ -8,6 +8,7 @@ import pytest
 
 from harness.backends.simulator.lockstep.environment import environment_for
 from harness.backends.simulator.lockstep.kernel import go_code, stuck
+from harness.plan.bundled import bundled
 from harness.plan.scheduling import CLOCK_STALL_SHARES, STALL_SHARES, Scheduling, drawn_scheduling
 from tests.harness.lockstep.kernel.supervised import SECOND, Supervised, needs_virtual_time, python
 
@@ -89,6 +90,12 @@ def test_an_older_plan_has_no_stalls_at_the_clock():
     scheduling = msgspec.json.decode(stored, type=Scheduling)
     assert (scheduling.clock_stall_share, environment_for(scheduling)) == (0, {})
     assert msgspec.json.encode(scheduling) == stored
+
+
+def test_the_first_runs_of_the_campaigns_have_different_stalls():
+    first_runs = [drawn_scheduling(0, name, has_races=False, judges_latency=False) for name in bundled()]
+    assert {run.stall_share for run in first_runs} == set(STALL_SHARES)
+    assert {run.clock_stall_share for run in first_runs} == set(CLOCK_STALL_SHARES)
 
 
 @pytest.mark.parametrize(("share", "stalls"), [(0, range(1)), (0.005, range(12, 40)), (0.05, range(200, 300))])
