@@ -67,6 +67,7 @@ nav:
       - faults-and-backends.md
       - disks-and-clocks.md
       - ambush.md
+      - scenes.md
       - byzantine.md
       - resets.md
       - toxics.md

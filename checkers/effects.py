@@ -90,8 +90,9 @@ EFFECTS = {
     "cut": Effects(network="blocked", may_miss=True),
     "link": Effects(network="degraded", may_miss=True),
     "old-messages": Effects(network="degraded", at_once=True, may_miss=True),
-    # An ambush acts through other faults, and each of these has its own entry.
+    # These two act through other faults, and each of those has its own entry.
     "ambush": Effects(may_miss=True),
+    "scenes": Effects(may_miss=True),
     "toxic": Effects(network="degraded"),
     "reset": Effects(network="degraded", may_miss=True),
     # Its nodes work, but their clients may get no answers.

@@ -186,6 +186,8 @@ LATENCY_MS_MAX = 1e9
 """The greatest latency of a network, eleven days one way.  It keeps computed bounds finite."""
 
 BACKLOG, QUIET = "backlog", "quiet"
+ENDS_LOAD = "ends_load"
+"""The key in the evidence of a fault that has ended the load before its planned time."""
 RECOVERY = "recovery"
 """Ends the name of a process that sends requests after the final reads, to see whether the nodes serve again."""
 

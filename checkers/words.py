@@ -43,3 +43,14 @@ def nodes(numbers: Iterable[int]) -> str:
 def nodes_that(numbers: Collection[int], singular: str, plural: str) -> str:
     """Return the nodes with the right form of a verb: "node 1 has" or "nodes 1, 2 have"."""
     return f"{nodes(numbers)} {singular if len(numbers) == 1 else plural}"
+
+
+def duration(seconds: float) -> str:
+    """Return a time such as "40 ns", "0.25 ms", "504 ms" or "65 s"."""
+    if 0 < seconds < 1e-6:
+        return f"{rounded(seconds * 1e9)} ns"
+    return f"{rounded(seconds * 1000)} ms" if seconds < 1 else f"{rounded(seconds)} s"
+
+
+def rounded(value: float) -> str:
+    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"

@@ -9,7 +9,7 @@ import msgspec
 
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
-from checkers.history import Header, Level
+from checkers.history import ENDS_LOAD, Header, Level
 
 
 class Planned(msgspec.Struct, frozen=True, gc=False):
@@ -48,7 +48,8 @@ class Requests(NamedTuple):
         patience_ns = load.operation_timeout_ns
         twinned = evidence.nodes_under("twins")
         ended = _one_a_request(op for op in evidence.operations if op.node not in twinned)
-        left_out = never_begun(evidence, load, due_by_ns=load.load_ns - patience_ns)
+        end_ns = next((event.t for _, event in evidence.faults if ENDS_LOAD in event.evidence), load.load_ns)
+        left_out = never_begun(evidence, load, due_by_ns=end_ns - patience_ns)
         return cls(ended, _one_a_request(evidence.unfinished), left_out, patience_ns)
 
 

@@ -11,6 +11,8 @@ from faults.kinds.kind import FaultError, LinksFault, LinksSpec, check_one_of, r
 from faults.words import EVERY_LINK, on, phrase
 
 DELAY_MS_MAX = 600_000.0
+HELD_MS = DELAY_MS_MAX
+"""With this latency, a simulated link holds its frames back until the fault ends."""
 RATE_KB_S_MIN, RATE_KB_S_MAX = 1e-6, 1e9
 LATE_MS_MIN, LATE_MS_MAX = 10, 2000
 SHARE_SEEN = 0.5
@@ -165,6 +167,8 @@ class LinkSpec(LinksSpec, frozen=True, tag="link"):
 
 def _in_words(name: str, value: float) -> str:
     """Return a number of a link fault as in "150 ms latency" or "2% late frames"."""
+    if (name, value) == ("latency_ms", HELD_MS):
+        return "messages are held back"
     if name.endswith("_ms"):
         return f"{value:g} ms {NEEDS[name]}"
     return f"at most {value:g} kB/s" if name == "rate_kb_s" else f"{100 * value:g}% {_SHARES.get(name, name)}"

@@ -131,6 +131,9 @@ class Observable(Protocol):
     def listen(self, actions: Collection[Action], listener: Listener) -> None:
         """From now on, call `listener` inside each step of a node with one of these actions."""
 
+    def end_load(self) -> None:
+        """End what the plan has only during the load, such as stalled threads, because the load is over early."""
+
 
 class Backend(Connection, Injector, Protocol):
     """The life cycle of one cluster for one run."""

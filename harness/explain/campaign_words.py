@@ -58,6 +58,8 @@ def _faults(plan: Plan, shape: str | None = None) -> str:
         phrase = kind
         if kind == "ambush":
             phrase = "faults that are timed by the nodes' messages"
+        if kind == "scenes":
+            phrase = "short faults soon after a request, an operator's action or a restart"
         if kind == "partition" and shape:
             phrase += f" ({shape})"
         if count > 1:

@@ -8,10 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from checkers.words import clip, nodes
+from checkers.words import clip, duration, nodes
 from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.disk import SYNC_NS_MAX, sync_ns_max_of
-from harness.explain.figures import duration
 from harness.plan.campaign import Between, Network
 from harness.plan.network import poor_links
 from harness.plan.plan import LATE_NS, Plan, PlannedCluster

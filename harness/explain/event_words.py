@@ -30,9 +30,9 @@ from checkers.service.commands import exit_words, templates_of
 from checkers.service.waits import STOOD_STILL
 from checkers.types import TYPES
 from checkers.values.decisions import DECIDED, FAILED, MISSING
-from checkers.words import clip, counted, nodes, short
-from harness.explain.figures import duration
+from checkers.words import clip, counted, duration, nodes, short
 from harness.explain.maelstrom_words import words_of_run
+from harness.explain.scenes import tells_a_scene
 from harness.plan.plan import WOKE_LATE
 
 LINKS_WIDTH = 100
@@ -199,6 +199,8 @@ class EventWords:
         return with_links(entry.what or entry.fault, () if entry.intermittent else entry.links)
 
     def _fault(self, event: FaultEvent) -> str:
+        if tells_a_scene(event):
+            return event.note
         stage = {"injected": "BEGINS", "observed": "is seen to act", "lifted": "ENDS", "skipped": "was not possible"}
         effects = {said: event.evidence.get(name) for name, said in _EFFECTS.items()}
         nouns = {"frame": "message"} if self.maelstrom else {}

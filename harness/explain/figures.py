@@ -11,7 +11,7 @@ from checkers.cost import ticks
 from checkers.service import latency
 from checkers.values import durability
 from checkers.verdict import CheckResult
-from checkers.words import counted
+from checkers.words import counted, duration, rounded
 from harness.explain.ticks_table import kept_budget
 
 PHRASES = (
@@ -38,17 +38,6 @@ PHRASES = (
 """A phrase applies to each result that has all its figures."""
 
 
-def duration(seconds: float) -> str:
-    """Return a time such as "40 ns", "0.25 ms", "504 ms" or "65 s"."""
-    if 0 < seconds < 1e-6:
-        return f"{_number(seconds * 1e9)} ns"
-    return f"{_number(seconds * 1000)} ms" if seconds < 1 else f"{_number(seconds)} s"
-
-
-def _number(value: float) -> str:
-    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
-
-
 def rule(checker: str) -> str:
     """Return what a bundled checker demands, from the first sentence of its module.  Return "" for a user's."""
     text: str = (CHECKERS[checker].check.__globals__["__doc__"] or "") if checker in CHECKERS else ""
@@ -64,7 +53,7 @@ def measured(result: CheckResult) -> str:
     if result.checker == durability.NAME and "writes" in result.figures:
         return _kept_writes(result.figures["writes"], result.figures.get("excused_by_wipe", 0))
     figures = {
-        name: duration(value / 1000) if name.endswith("_ms") else _number(value)
+        name: duration(value / 1000) if name.endswith("_ms") else rounded(value)
         for name, value in result.figures.items()
         if isinstance(value, int | float) and (name, value) != ("deadline_ms", 0)  # 0 is no deadline
     }

@@ -12,7 +12,7 @@ from checkers.compose import traits_of
 from checkers.names import NodeNames
 from checkers.service.crashes import TASK_FAILED
 from checkers.verdict import Verdict
-from checkers.words import clip, counted, short
+from checkers.words import clip, counted, duration, short
 from faults.kinds.custom import Custom
 from faults.kinds.failover import Failover
 from faults.kinds.kill import Kill
@@ -30,11 +30,11 @@ from harness.backends.simulator.messages import Messages
 from harness.backends.support import kind_named
 from harness.explain.conditions import condition_lines, network_lines
 from harness.explain.event_words import EventWords, request, with_links
-from harness.explain.figures import duration
 from harness.explain.leaders import changes, without_questions
 from harness.explain.lies import told_lies
 from harness.explain.maelstrom_words import MaelstromWords, are_all_shown, lost_steps, message_steps
 from harness.explain.render import causes, failing_anomalies
+from harness.explain.scenes import played_steps
 from harness.explain.steps import Step, step_lines
 from harness.explain.twin_scenes import scene_steps
 from harness.plan.plan import WOKE_LATE, Plan, PlannedOperation
@@ -139,6 +139,7 @@ def _lines_with_numbers(
                 lines_of_lies[event.fault] = line
             if event.fault in aimed:
                 begun[line] = begun[line]._replace(text=_what(replace(aimed[event.fault], what=run.fault(event.fault))))
+    begun |= played_steps(run.evidence, cited, begin_ns=run.begin_ns)
     for lie in told_lies(run.evidence):
         if (injected_at := lines_of_lies.get(lie.fault)) is not None:  # it is a step from the moment when it is told
             begun[lie.line] = begun.pop(injected_at)._replace(at_ns=lie.t - run.begin_ns, text=lie.text, length_ns=0)

@@ -19,6 +19,7 @@ from harness.explain.figures import rule
 from harness.explain.maelstrom_words import LOST, anomaly_text
 from harness.explain.program_log import exception_lines, relevant_lines
 from harness.explain.render import is_repeated
+from harness.explain.scenes import last_scenes
 from harness.explain.schedule import EVENTS_SHOWN, schedule_lines, size, targets
 from harness.explain.steps import clock
 from harness.plan.plan import Plan
@@ -204,6 +205,7 @@ def _around(words: EventWords, cited: list[int]) -> list[int]:
     else:
         shown.update(*(faults[id] for id in _nearest_faults(words, faults, min(cited, default=until))))
         restarts = []  # without its kill, a restart is a riddle
+    shown.update(last_scenes(evidence, cited))
     groups = (
         [one.number for one in evidence.told(*_TURNS) if one.number < until] + restarts,
         [number for number, one in evidence.phases if one.phase in ("heal", "quiesce", "final") and number < until],

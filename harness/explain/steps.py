@@ -10,8 +10,7 @@ from math import inf
 from operator import attrgetter
 from typing import NamedTuple
 
-from checkers.words import clip, counted, nodes
-from harness.explain.figures import duration
+from checkers.words import clip, counted, duration, nodes
 
 STEPS_SHOWN = 15
 REPEATS_MIN = 4

@@ -10,11 +10,13 @@ import msgspec
 from checkers.exposure import exposure
 from checkers.history import FaultEvent, Header, History, Invoke, NodeEvent
 from checkers.verdict import CheckResult, Verdict
-from checkers.words import clip, counted
+from checkers.words import clip, counted, duration
+from faults.kinds.kind import BaseFault
+from faults.kinds.reactive import ReactiveFault
 from faults.planned import PlannedFault
 from harness.backends.support import kind_named
 from harness.explain.conditions import network_conditions
-from harness.explain.figures import count_words, duration, measured
+from harness.explain.figures import count_words, measured
 from harness.explain.maelstrom_words import anomaly_text
 from harness.explain.program_log import exception_lines, exceptions_of
 from harness.explain.render import LOST, LOST_WRITE, failing_anomalies, is_repeated
@@ -79,7 +81,12 @@ def _needs(history: History, events: list[FaultEvent]) -> dict[str, list[str]]:
     """Return the capabilities of each fault.  They tell a power loss from a kill, and latency from loss."""
     planned = msgspec.convert(history.header.plan.get("faults", []), list[PlannedFault])
     injected = {event.fault: str(event.evidence.get("needs", "")).split(",") for event in events if event.entry}
-    return injected | {fault.id: fault.fault.needs() for fault in planned}
+    return injected | {fault.id: _own_needs(fault.fault) for fault in planned}
+
+
+def _own_needs(fault: BaseFault) -> list[str]:
+    """The faults that a reactive fault starts are named by themselves."""
+    return list(fault.capabilities()) if isinstance(fault, ReactiveFault) else fault.needs()
 
 
 def run_record(history: History, verdict: Verdict) -> dict[str, Any]:

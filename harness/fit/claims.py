@@ -17,6 +17,7 @@ from faults.kinds import kind_of
 from faults.kinds.custom import Custom
 from faults.kinds.disk import Disk
 from faults.kinds.kill import POWER_LOSSES, Kill
+from faults.kinds.kind import BaseFault
 from faults.kinds.leave import Leave
 from faults.kinds.reactive import ReactiveSpec
 from faults.kinds.skew import Skew
@@ -180,8 +181,12 @@ def with_stops_under_skew(plan: Plan, subject: Subject) -> Plan:
     """Let the nodes of an adapter stop under a skew, unless the subject's file claims that they cope with one."""
     if not subject.kind.has_adapter or "clock" in subject.offers or "skew" in subject.tolerates:
         return plan
-    may_skew = plan.is_open or any(isinstance(planned.fault, Skew | Custom) for planned in plan.faults)
+    may_skew = plan.is_open or any(_may_skew(planned.fault) for planned in plan.faults)
     return replace(plan, may_stop_under_skew=may_skew)
+
+
+def _may_skew(fault: BaseFault) -> bool:
+    return isinstance(fault, Custom) or any(capability in Skew.capabilities() for capability in fault.needs())
 
 
 def with_server_checks(plan: Plan) -> Plan:

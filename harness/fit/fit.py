@@ -64,6 +64,7 @@ from harness.fit.promises import (
     without_slow_disks,
 )
 from harness.fit.roles import Unfit, in_words, onto_roles
+from harness.fit.scenes import with_fitted_scenes
 from harness.fit.single_node import is_trial, judged_by_data
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport
 from harness.plan.claim import wiped_by
@@ -178,6 +179,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
     can_do = partial(_can_do, plan=plan, where=where)
     plan = with_fitted_ambush(plan, subject, can_do, is_bundled=campaign.fit.enabled)
+    plan = with_fitted_scenes(plan, subject, can_do, is_bundled=campaign.fit.enabled)
     plan = with_command_load(plan, subject, is_bundled=campaign.fit.enabled)
     plan = with_membership(plan, subject, interval_ns=int(campaign.load.digest_interval_ms * MILLISECOND))
     plan = replace(plan, faults=tuple(within_promises(planned, subject) for planned in plan.faults))

@@ -27,6 +27,7 @@ from faults.kinds.failover import FailoverSpec
 from faults.kinds.kill import POWER_LOSSES, KillSpec
 from faults.kinds.lag import LagSpec
 from faults.kinds.link import LinkSpec
+from faults.kinds.scenes import ScenesSpec
 from faults.kinds.skew import SkewSpec
 from faults.kinds.slow_disk import SlowDiskSpec
 from faults.kinds.twins import TwinsSpec
@@ -147,7 +148,9 @@ class Fitting:
         """Return the subject's types that this seed may load.  No preference applies that would leave none."""
         offered = self._subject.workloads
         for_majority = self.campaign.fit.only == "majority"
-        types = [name for name, workload in offered.items() if workload.linearizable == for_majority] or list(offered)
+        types = [name for name, workload in offered.items() if workload.linearizable == for_majority]
+        if not types or any(isinstance(spec, ScenesSpec) for spec in self.campaign.faults):  # scenes suit each type
+            types = list(offered)
         if for_majority and stream(seed, "fit").random() < OTHER_TYPES:
             written = {spec.type for spec in self.campaign.workloads}
             types = [name for name in offered if name not in written] or types
@@ -244,8 +247,13 @@ class Fitting:
             self._change(note, faults=others, load=_with_fixed_length(campaign))
 
     def _usual_upkeep(self) -> tuple[Upkeep, ...]:
-        """Each swarm has it for a program that an adapter runs.  Other subjects have no code of their own for it."""
-        return get_args(Upkeep) if self._subject.kind.has_adapter else ()
+        """Each swarm has it for a program that an adapter runs.  Other subjects have no code of their own for it.
+
+        Where there are scenes, they have the operator's actions.  A swarm could only put a crash right behind one.
+        """
+        if not self._subject.kind.has_adapter:
+            return ()
+        return ("restart",) if "scenes" in self._capabilities else get_args(Upkeep)
 
     def _fit_failover(self, seed: int) -> None:
         """Without a leader, the nodes take turns, so that a few seeds in a row have each node away."""

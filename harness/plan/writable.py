@@ -1,10 +1,27 @@
-"""Says on which objects of a plan an ambush may send operations of its own."""
+"""Says on which objects of a plan a reactive fault may send operations of its own."""
 
 from __future__ import annotations
 
 from checkers.history import ObjectEntry
 from harness.plan.custom import workload_of
 from harness.plan.plan import Plan
+
+
+def usable_at_any_time(plan: Plan) -> list[ObjectEntry]:
+    """Return the objects on which any single write and any single read is possible, and tells something.
+
+    A lock needs its turns, a session its long row of requests, and a queue has no read.  A user's workload is not among
+    them, because its checker may know only the operations of its own load.
+    """
+    objects = []
+    for entry in plan.objects:
+        if entry.imported or not entry.has_code:
+            continue
+        workload = workload_of(entry)
+        has_reads = workload.covering_reads or (workload.reads and (workload.linearizable or workload.a_read))
+        if has_reads and workload.example[0] and not (workload.turn or workload.sessions):
+            objects.append(entry)
+    return objects
 
 
 def writable(plan: Plan) -> list[ObjectEntry]:

@@ -11,8 +11,8 @@ import msgspec
 
 from checkers.evidence.evidence import Evidence
 from checkers.history import SubjectEntry
+from checkers.words import duration
 from harness.backends.registry import has_virtual_time
-from harness.explain.figures import duration
 from harness.report.html import Markup, table, tag
 from harness.run.latencies import WINDOWS, small_histogram, waits_by_window
 

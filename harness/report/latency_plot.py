@@ -12,7 +12,7 @@ from checkers.evidence.spans import FOREVER, Span, without
 from checkers.service.latency_budget import LatencyBudget
 from checkers.service.waits import all_waits, calm_times
 from checkers.verdict import Anomaly
-from harness.explain.figures import duration
+from checkers.words import duration
 from harness.plan.limits import SECOND
 from harness.report.html import Markup, joined, tag
 from harness.run.latencies import options_of

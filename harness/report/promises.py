@@ -22,10 +22,9 @@ from typing import NamedTuple
 
 import msgspec
 
-from checkers.words import counted
+from checkers.words import counted, duration
 from harness.backends.registry import has_virtual_time
 from harness.dev.bench.ticks import CommitCost
-from harness.explain.figures import duration
 from harness.explain.ticks_table import times
 from harness.nightly.night_facts import why_ticks_are_missed
 from harness.nightly.record import Status as Status

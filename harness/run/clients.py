@@ -406,6 +406,9 @@ class Clients:
     def busy(self) -> bool:
         return any(client.busy for client in self._clients.values())
 
+    def is_busy(self, name: str) -> bool:
+        return name in self._clients and self._clients[name].busy
+
     def named(self, name: str) -> Client:
         if name not in self._clients:
             self._clients[name] = self._new(

@@ -75,6 +75,7 @@ class Faults:
             obstacles_to,
         )
         self.healed_at: int | None = None
+        self.load_is_over: Future[None] = Future()
         self.removed: set[int] = set()
         """The nodes that are no members now."""
         self._injected: list[Injection] = []
@@ -100,6 +101,11 @@ class Faults:
         injection = Injection(planned, self)
         self._injected.append(injection)
         return injection.begin()
+
+    def end_load(self) -> None:
+        """For reactive faults, which only a simulator has."""
+        cast(Observable, self.backend).end_load()
+        self.load_is_over.set()
 
     async def heal(self) -> None:
         """End all faults, and wait until that is confirmed."""

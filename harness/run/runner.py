@@ -23,7 +23,7 @@ from harness.run.nemesis import FaultObstacles, Faults
 from harness.run.observer import Observer
 from harness.run.recorder import Recorder
 from harness.run.recovery import Recovery
-from harness.run.tasks import Future, spawn, until
+from harness.run.tasks import Future, spawn
 
 
 class Runner:
@@ -109,7 +109,8 @@ class Runner:
         self.faults.schedule()
         self.clients.schedule(self.plan.operations, real_time=not has_virtual_time(self.backend.name))
         self._show_progress()
-        await until(self.backend, self.plan.load_ns)
+        self.backend.call_at(self.plan.load_ns, self.faults.load_is_over.set)
+        await self.faults.load_is_over
 
     def _last_events(self) -> Future[None]:
         recorded: Future[None] = Future()

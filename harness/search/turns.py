@@ -40,6 +40,7 @@ from faults.kinds.kill import KillSpec
 from faults.kinds.lag import LagSpec
 from faults.kinds.liar import LiarSpec
 from faults.kinds.pause import PauseSpec
+from faults.kinds.scenes import ScenesSpec
 from faults.kinds.twins import TwinsSpec
 from harness.backends.registry import has_virtual_time
 from harness.fit.pace import factor_for
@@ -65,6 +66,8 @@ LIES_WEIGHT = 2.0
 """Twins can do only some of what a liar can."""
 AMBUSH_WEIGHT = 2.0
 """Its bugs need hundreds of leaders.  A subject in Python has a hundred each second, but a server only a few."""
+SCENES_WEIGHT = 3.0
+"""For a server.  Its runs are few, and its bugs need many draws to be right together."""
 NARROW_WEIGHT = 0.3
 """Of a swarm with little to draw, or with little to gain from further runs."""
 OPENING_SEEDS = 3
@@ -255,6 +258,8 @@ def _weight(progress: CampaignProgress) -> float:
     if any(map(_draws_lies, campaign.faults)):
         return LIES_WEIGHT
     specs = {type(spec) for spec in campaign.faults}
+    if ScenesSpec in specs:
+        return SCENES_WEIGHT if kind.has_adapter and not kind.in_python else 1.0
     if CrashPointsSpec in specs:
         return 1.0 if kind.has_adapter else NARROW_WEIGHT  # a journal has only one site
     if AmbushSpec in specs and campaign.fit.only == "majority":

@@ -13,7 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from checkers.exposure.lies import LIED
-from checkers.history import FaultEvent, History, Invoke, NodeEvent
+from checkers.history import ENDS_LOAD, FaultEvent, History, Invoke, NodeEvent
 from faults.kinds.liar import Liar
 from faults.kinds.lie import Lie
 from faults.kinds.reactive import ReactiveFault
@@ -22,6 +22,7 @@ from harness.plan.plan import Plan, PlannedOperation
 from harness.run.log import load_begins
 from harness.run.nemesis import AS_PLANNED
 from harness.run.reactive.ambush.requests import CLIENT
+from harness.run.reactive.scenes.requests import CLIENTS
 
 
 def is_reactive(plan: Plan) -> bool:
@@ -30,10 +31,22 @@ def is_reactive(plan: Plan) -> bool:
 
 def frozen(plan: Plan, history: History) -> Plan:
     """`history` is that of a simulated run of `plan`."""
+    plan = _with_true_load(plan, history)
     others = [planned for planned in plan.faults if not isinstance(planned.fault, ReactiveFault)]
     operations = sorted([*plan.operations, *_operations(plan, history)], key=attrgetter("at_ns", "id"))
     faults = [planned for planned in (*others, *_faults(plan, history)) if not isinstance(planned.fault, Liar)]
     return replace(plan, faults=(*faults, *_lies(plan, history)), operations=tuple(operations))
+
+
+def _with_true_load(plan: Plan, history: History) -> Plan:
+    """Return the plan with the load that the run has had.  Scenes may have ended it early."""
+    ends = (event.t for event in history.events if isinstance(event, FaultEvent) and ENDS_LOAD in event.evidence)
+    if (end_ns := next(ends, None)) is None:
+        return plan
+    load_ns = end_ns - load_begins(history)
+    operations = tuple(op for op in plan.operations if op.at_ns < load_ns)
+    faults = (planned for planned in plan.faults if not isinstance(planned.start, At) or planned.start.at_ns < load_ns)
+    return replace(plan, load_ns=load_ns, operations=operations, faults=tuple(faults))
 
 
 def _lies(plan: Plan, history: History) -> list[PlannedFault]:
@@ -59,13 +72,16 @@ def _lies(plan: Plan, history: History) -> list[PlannedFault]:
 def _faults(plan: Plan, history: History) -> Iterator[PlannedFault]:
     events = [event for event in history.events if isinstance(event, FaultEvent)]
     lifted_at = {event.fault: event.begun or event.t for event in events if event.stage == "lifted"}
+    # The duration of a fault begins when it is in force.  That takes a while for SIGTERM and for an operator's action.
+    in_force_at = {event.fault: event.t for event in reversed(events) if event.stage == "observed"}
     load_end_ns = load_begins(history) + plan.load_ns
     for event in events:
         if AS_PLANNED not in event.evidence or event.t >= load_end_ns:
             continue
         planned = msgspec.json.decode(str(event.evidence[AS_PLANNED]), type=PlannedFault)
         end_ns = lifted_at.get(event.fault, load_end_ns)
-        yield replace(planned, duration_ns=max(1, end_ns - event.t) if end_ns < load_end_ns else None)
+        duration_ns = max(1, end_ns - in_force_at.get(event.fault, event.t))
+        yield replace(planned, duration_ns=duration_ns if end_ns < load_end_ns else None)
 
 
 def _operations(plan: Plan, history: History) -> Iterator[PlannedOperation]:
@@ -73,7 +89,7 @@ def _operations(plan: Plan, history: History) -> Iterator[PlannedOperation]:
     planned_ids = {op.id for op in plan.operations}
     load_start_ns = load_begins(history)
     for event in history.events:
-        if isinstance(event, Invoke) and event.process.startswith(CLIENT) and event.op not in planned_ids:
+        if isinstance(event, Invoke) and event.process.startswith((CLIENT, *CLIENTS)) and event.op not in planned_ids:
             client, at_ns = event.process.rpartition(".")[0], event.t - load_start_ns
             type = types[event.object]
             yield PlannedOperation(event.op, at_ns, client, event.node, event.object, type, event.action, event.value)

@@ -50,6 +50,7 @@ from harness.shrink.parts import without_parts
 from harness.shrink.same_load import without_each_fault
 from harness.shrink.simpler import LOAD_NS_MIN as LOAD_NS_MIN
 from harness.shrink.smaller_ambush import has_ambush, with_smaller_ambush
+from harness.shrink.smaller_script import has_scenes, with_smaller_script
 from harness.shrink.target import (
     Target,
     checker_of,
@@ -74,7 +75,7 @@ STUCK = 8
 LONG_PLAN = 200
 """With more steps, time is always compressed early, although that can turn the failure into another one."""
 SCRIPT_SHARE = 0.6
-"""Of the time, for the script of an ambush."""
+"""Of the time, for the script of an ambush or of scenes."""
 ASK_EVERY_NS = 10 * MILLISECOND
 
 
@@ -130,14 +131,9 @@ class Shrinker:
         self.finished = True
 
     def _freeze(self) -> Iterator[int]:
-        """Replace the reactive faults by what they do.  Before that, an ambush gets a smaller script."""
+        """Replace the reactive faults by what they do.  Before that, their scripts get smaller."""
         until = processor_time() + SCRIPT_SHARE * (self._until - processor_time())
-        passes = (
-            with_smaller_ambush(lambda: self.plan, needs_wait=not self._traits.at_any_time)
-            if has_ambush(self.plan)
-            else ()
-        )
-        for candidate in passes:
+        for candidate in self._smaller_scripts():
             if processor_time() > until:
                 break
             if candidate != self.plan and self._shows(candidate):
@@ -146,6 +142,12 @@ class Shrinker:
         fixed = frozen(self.plan, self._run.history)
         if self._shows(fixed):
             self.plan = fixed
+
+    def _smaller_scripts(self) -> Iterator[Plan]:
+        if has_ambush(self.plan):
+            yield from with_smaller_ambush(lambda: self.plan, needs_wait=not self._traits.at_any_time)
+        if has_scenes(self.plan):
+            yield from with_smaller_script(lambda: self.plan, self._run, self.target)
 
     def _begin_with_anomaly(self) -> bool:
         """Put back what the anomaly needs of the whole plan's checks.  Return False if even that plan does not show it.

@@ -31,7 +31,7 @@ from harness.explain.leaders import without_questions
 from harness.explain.maelstrom_words import anomaly_text, are_all_shown, has_losses, words_of_workload
 from harness.explain.program_log import relevant_lines
 from harness.explain.render import failing_anomalies
-from harness.explain.schedule import final_lines, schedule_lines, size, targets
+from harness.explain.schedule import EVENTS_SHOWN, final_lines, schedule_lines, size, targets
 from harness.explain.summary import summary_lines
 from harness.fit.fit import SIMULATOR, Where, fault_kinds
 from harness.fit.obstacles import plan_obstacles
@@ -46,6 +46,7 @@ from harness.shrink.draft import SMALLEST as SMALLEST
 from harness.shrink.draft import draft_beside, publish
 from harness.shrink.real_shrink import RealShrinker
 from harness.shrink.shrink import BUDGET_S, Shrinker
+from harness.shrink.smaller_script import has_scenes
 from harness.shrink.target import leading_anomaly
 from harness.support.errors import BadInput
 from harness.support.places import in_checkout
@@ -297,7 +298,20 @@ def found_lines(found: Smallest) -> list[str]:
     lines += relevant_lines(found.outcome.history, anomaly)
     if words.maelstrom and found.path and messages and not has_losses(messages):
         lines += where_messages_are(found.path, messages, is_maelstrom=True)
+    if found.path and size(plan) > EVENTS_SHOWN and (scenes := _scene_lines(found.path.parent)):
+        lines += ["the scenes of the run before it was shrunk:", *scenes]
     return [*lines, *replay_lines(found.path)]
+
+
+def _scene_lines(run: Path) -> list[str]:
+    """Return the schedule of a stored run with what each of its scenes did; nothing if it has none."""
+    with suppress(BadInput):
+        plan = read_plan(run / PLAN)
+        if has_scenes(plan) and (stored := _stored_run(plan, run)):
+            anomalies = (anomaly for result in stored.verdict.results for anomaly in result.anomalies)
+            cited = min((anomaly.events for anomaly in anomalies if anomaly.events), key=max, default=[])
+            return schedule_lines(plan, EventWords(stored.history), cited=cited)
+    return []
 
 
 def where_messages_are(run: Path, messages: Messages | None, *, is_maelstrom: bool) -> list[str]:
@@ -321,7 +335,8 @@ def unshrunk_lines(plan: Plan, run: Path | None, where: Where | None = None) -> 
             if failing_anomalies(read_verdict(run)):
                 repeat.insert(0, f"    to shrink it: {knhk('shrink', run)} --for 5m")
     maelstrom = words_of_workload(where.subject.maelstrom_workload) if where is not None else None
-    return ["the whole schedule, not shrunk:", *schedule_lines(plan, maelstrom=maelstrom), *repeat]
+    scenes = _scene_lines(run) if run and has_scenes(plan) else []
+    return ["the whole schedule, not shrunk:", *(scenes or schedule_lines(plan, maelstrom=maelstrom)), *repeat]
 
 
 def smallest_size(run: Path | str | None) -> float:

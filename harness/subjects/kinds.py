@@ -124,7 +124,7 @@ MAELSTROM = SubjectKind(
     large_campaigns=False,
     faults=(
         "cut", "latency", "jitter", "loss", "reorder", "late", "pause", "pause-thread", "ambush", "old-messages",
-        "burst",
+        "scenes", "burst",
     ),
     on_request={
         "duplicates": ("duplicate",),

@@ -224,6 +224,9 @@ class SimulatorBackend:
     def listen(self, actions: Collection[Action], listener: Listener) -> None:
         self.steps.listen(actions, listener)
 
+    def end_load(self) -> None:
+        """Only a program in its own process has conditions that end with the load."""
+
     def _watch_hosts(self) -> None:
         for host in self.hosts:
             if self.steps.watches(host.number):

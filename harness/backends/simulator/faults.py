@@ -61,7 +61,7 @@ CAPABILITIES = (
     "late", "pause", "kill-keep", "kill-lose-unsynced", "kill-torn", "kill-wipe",
     "skew-offset", "skew-step", "skew-strobe", "trigger", "member", "crash-points",
     "join", "leave", "restore", "upgrade", "disk-full", "disk-io", "disk-sync", "slow-disk", "stranger", "twins",
-    "small-frames", "pause-holder", "lag", "ambush", "old-messages", "lie", "reset", "lost-reply",
+    "small-frames", "pause-holder", "lag", "ambush", "scenes", "old-messages", "lie", "reset", "lost-reply",
     *(f"byzantine-{strategy}" for strategy in STRATEGIES),
 )  # fmt: skip
 """The capabilities of the simulator.

@@ -12,12 +12,15 @@ from typing import Any
 from faults.kinds.ambush import Ambush
 from faults.kinds.crash_points import CrashPoints
 from faults.kinds.reactive import ReactiveFault
+from faults.kinds.scenes import Scenes
 from harness.run.reactive.actor import Actor, ReactiveNemesis, RunParts
 from harness.run.reactive.ambush import Ambusher
 from harness.run.reactive.crash_points.crasher import Crasher
+from harness.run.reactive.scenes import Director
 
 ACTORS: dict[type[ReactiveFault], Callable[[Any, ReactiveNemesis, RunParts], Actor]] = {
     Ambush: Ambusher,
     CrashPoints: Crasher,
+    Scenes: Director,
 }
 """For each kind of fault, what makes its actor from the fault, its nemesis, and the parts of the run."""

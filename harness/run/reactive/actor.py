@@ -20,6 +20,9 @@ from harness.run.clients import Clients
 from harness.run.recorder import Recorder
 from harness.run.tasks import Future
 
+SCENE = "scene"
+"""The key under which the event that tells a scene has its number."""
+
 
 class RunParts(Protocol):
     """What all faults of a run share."""
@@ -29,11 +32,16 @@ class RunParts(Protocol):
     recorder: Recorder
     clients: Clients
 
+    def end_load(self) -> None:
+        """Go on to the heal now, before the plan's time for the load is over."""
+
 
 class Strike(Protocol):
     """An ordinary fault that an actor has started."""
 
     planned: PlannedFault
+    started: Future[str | None]
+    """Comes when the fault is in force, or with the reason why it cannot be."""
 
     def end(self) -> Future[int]:
         """End the fault, if it has not ended.  Return the number of its effects."""
@@ -42,6 +50,7 @@ class Strike(Protocol):
 class ReactiveNemesis(Protocol):
     """What one reactive fault can do to the cluster."""
 
+    planned: PlannedFault
     nodes: range
 
     @property

@@ -60,3 +60,19 @@ class HastyCourier(Courier):
     """It loses an add if its power fails between the confirmation and the sync."""
 
     confirms_early = True
+
+
+class IdleCourier(Courier):
+    """After a restart, it sends nothing until its next add.  So any later write to it hides the bug."""
+
+    def __init__(self, config, records):
+        super().__init__(config, records)
+        self.is_idle = bool(records)
+
+    def timer(self, now, name):
+        effects = list(super().timer(now, name))
+        return effects[-1:] if self.is_idle else effects
+
+    def submit(self, now, request):
+        self.is_idle &= request.action != "add"
+        return super().submit(now, request)

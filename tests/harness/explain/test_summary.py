@@ -12,11 +12,11 @@ from msgspec.structs import replace
 from checkers.compose import check
 from checkers.history import FIRST_LINE, FaultEntry, FaultEvent, History, NodeEvent, read_history
 from checkers.verdict import Anomaly, Verdict, result
+from checkers.words import duration
 from faults.kinds.kill import Kill
 from harness.cli import commands
 from harness.cli.parser import main
 from harness.explain.event_words import EventWords
-from harness.explain.figures import duration
 from harness.explain.schedule import final_lines, folded
 from harness.explain.steps import STEPS_SHOWN, Step, step_lines
 from harness.explain.summary import run_record, summary_lines

@@ -7,10 +7,12 @@ import pytest
 
 import knhk
 from harness.diagnose.check_subject.adapter import check_adapter
+from harness.explain.render import failing_anomalies
 from harness.fit.fit import Where
 from harness.subjects.subject import read_subject
 from tests.harness.lockstep.odd_subject import log_of
 from tests.harness.lockstep.test_server_runs import anomalies_of, pytestmark  # noqa: F401
+from tests.harness.scenes.plans import first_failure
 
 SERVER = """
 import json, os, signal, socket, sys
@@ -126,3 +128,13 @@ def test_check_subject_tries_each_action(tmp_path, capsys, action, exit_code, sa
     subject = read_subject(subject_in(tmp_path, "correct", [action]))
     assert check_adapter(Where("sim", subject), tmp_path / "store", nodes=1) == exit_code
     assert said in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("way", ["compacts-badly", "ends-badly"])
+def test_drawn_scenes_find_a_bad_action_and_a_bad_end(tmp_path, way):
+    failure = first_failure(read_subject(subject_in(tmp_path, way)), range(8))
+    assert "durability/lost-write" in failing_anomalies(failure.verdict)
+
+
+def test_drawn_scenes_pass_the_correct_server(tmp_path):
+    assert first_failure(read_subject(subject_in(tmp_path, "correct")), range(2)) is None

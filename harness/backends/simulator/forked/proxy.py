@@ -219,6 +219,9 @@ class ForkedBackend:
     def listen(self, actions: Collection[Action], listener: Listener) -> None:
         self._listeners.add(self._ask("listen", actions, then=listener))
 
+    def end_load(self) -> None:
+        self._commands.append(_Command("end_load"))
+
     def invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         self._ask("invoke", node, ask, then=done)
 

@@ -208,6 +208,9 @@ class Remote:
     def listen(self, actions: Collection[Action], listener: Listener) -> None:
         self._backend.listen(actions, partial(self._call_back, listener))
 
+    def end_load(self) -> None:
+        self._backend.set_quick_disks(self.plan.quick_set_up)
+
     def call_at(self, at: int, call: Callable[[], None]) -> None:
         self._loop.schedule(at + (self._origin or 0), partial(self._call_back, call))
 

@@ -47,6 +47,11 @@ class LockstepRemote(Remote):
         if plan.scheduling and not plan.is_open:  # stalls would slow the recovery, which has a deadline
             self._loop.at(self._loop.now + plan.load_ns, self._set_scheduling, plan.scheduling.without_stalls())
 
+    def end_load(self) -> None:
+        super().end_load()
+        if scheduling := self.plan.scheduling:
+            self._set_scheduling(scheduling.without_stalls())
+
     def _set_scheduling(self, scheduling: Scheduling) -> None:
         for host in self._hosts:
             host.set_scheduling(scheduling)

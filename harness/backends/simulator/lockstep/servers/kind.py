@@ -14,7 +14,7 @@ from harness.subjects.subject import Subject
 
 CAPABILITIES = (
     "cut", "filter", "disconnect", "latency", "jitter", "loss", "duplicate", "reorder", "rate", "late", "small-frames",
-    "ambush", "old-messages", "reset", "lost-reply",
+    "ambush", "scenes", "old-messages", "reset", "lost-reply",
     "pause", "pause-holder", "kill-keep", "kill-lose-unsynced", "kill-torn", "kill-wipe", *DAMAGE,
     "disk-full", "disk-io", "disk-sync", "slow-disk", "crash-points",
     "skew-offset", "skew-step", "skew-strobe", "join", "leave", "restart", "lag", "twins", "pause-thread",

@@ -1,0 +1,226 @@
+"""The script of the fault `scenes`: what a scene is, and how the seed draws one.
+
+A scene has six parts: the state before, an event, a delay, a victim, a fault with its length, and the end of that
+fault.  Each part is drawn on its own.  So no scene is made for one known bug, and a long sweep keeps drawing new ones.
+
+A scene names no node and no time, so it keeps its meaning when another scene is deleted.  A node is a *place*: 0 is the
+leader, and 1, 2 and so on are the other nodes.  Times are in *rounds*.  A round is about one election.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from random import Random
+from typing import Annotated, Literal, NamedTuple, TypeVar
+
+from msgspec import Meta, Struct
+
+T = TypeVar("T")
+Rounds = Annotated[float, Meta(ge=0, le=100)]
+Place = Annotated[int, Meta(ge=0)]
+Absence = Literal["", "partition", "kill"]
+Event = Literal["read", "write", "action-begins", "action-ends", "restart", "heal"]
+Awaited = Literal["message", "file"]
+Victim = Literal["node", "leader", "another", "others", "all"]
+Harm = Literal[
+    "pause", "thread", "kill", "power-loss", "restart", "partition", "reset", "lost-reply", "skew", "operator",
+]  # fmt: skip
+End = Literal["at-once", "inward-first", "outward-first", "any-order"]
+
+NEEDS: dict[Harm, str] = {
+    "pause": "pause",
+    "thread": "pause-thread",
+    "kill": "kill-keep",
+    "power-loss": "kill-lose-unsynced",
+    "restart": "restart",
+    "partition": "cut",
+    "reset": "reset",
+    "lost-reply": "lost-reply",
+    "skew": "skew-offset",
+    "operator": "operator",
+}
+"""The capability that each fault needs."""
+CAUSED_BY: dict[Event, Harm] = {
+    "action-begins": "operator",
+    "action-ends": "operator",
+    "restart": "kill",
+    "heal": "partition",
+}
+"""The events that need a fault."""
+RETURNS: tuple[Event, ...] = ("restart", "heal")
+"""The events in which an absent node comes back."""
+HOLD = "latency"
+"""The capability with which links hold their messages back."""
+CRASH_POINTS = "crash-points"
+"""The capability with which a scene can wait for a call on a file."""
+
+HARMS: dict[Harm, float] = {
+    "pause": 3,
+    "thread": 1,
+    "kill": 2,
+    "power-loss": 2,
+    "restart": 1,
+    "partition": 2,
+    "reset": 0.7,
+    "lost-reply": 0.3,
+    "skew": 0.5,
+    "operator": 0.5,
+}
+EVENTS: dict[Event, float] = {"read": 2, "write": 2, "action-begins": 1, "action-ends": 2, "restart": 1, "heal": 1}
+VICTIMS: dict[Victim, float] = {"node": 3, "leader": 3, "another": 1, "others": 1, "all": 1}
+ENDS: dict[End, float] = {"at-once": 4, "inward-first": 2, "outward-first": 1, "any-order": 1}
+"""The weights of the choices."""
+
+MOMENT, MESSAGE, REQUEST, ELECTIONS = 0.00001, 0.001, 0.1, 3.0
+"""In rounds: some microseconds, about the way of one message, about a slow request, and several elections."""
+HARMS_KEPT = 0.7
+"""A run leaves out each other fault.  So a few faults come many times in a row, and some runs lose no node's memory."""
+LOADED_RUNS = 1 / 3
+"""The other runs have almost no load, and so play more scenes in the same processor time."""
+RATE_MIN, RATE_MAX = 4, 40
+BURST_MIN, BURST_MAX = 2, 128
+STEPS_MAX = 16
+
+
+class Scene(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
+    """The fields are in the order in which they act.  `seed` draws the details, such as the direction of a cut."""
+
+    seed: int
+    rate: Annotated[float, Meta(ge=0, le=1000)] = 0.0
+    """So many further requests come in each round of the scene."""
+    holds: bool = False
+    """Whether its partitions hold the messages back until they end, and do not lose them."""
+
+    # The state before
+    absence: Absence = ""
+    absent: Place = 0
+    wait: Rounds = 0.0
+    writes: Annotated[int, Meta(ge=0, le=10_000)] = 0
+    """A burst.  An absent node is far behind after it."""
+    deletes: bool = False
+
+    # The event.  The node of a restart or a heal is away during the state before.
+    event: Event
+    node: Place = 0
+    action: str = ""
+
+    # The delay: a time, or else until the victims have taken so many `steps`
+    delay: Rounds = 0.0
+    steps: Annotated[int, Meta(ge=0)] = 0
+    awaited: Awaited = "message"
+
+    # The fault
+    victim: Victim
+    fault: Harm
+    fault_action: str = ""
+    length: Rounds
+    writes_meanwhile: bool = False
+    """Whether the other nodes get a write before the fault ends."""
+
+    # The end.  Unless it comes at once, the victims' links return one by one, with a `gap` between them.
+    end: End = "at-once"
+    gap: Rounds = 0.0
+
+    def needs(self) -> set[str]:
+        harms = (self.fault, self.absence or None, CAUSED_BY.get(self.event))
+        needed = {NEEDS[harm] for harm in harms if harm is not None}
+        if self.holds or self.end != "at-once":
+            needed.add(HOLD)
+        if self.awaited == "file":
+            needed.add(CRASH_POINTS)
+        return needed
+
+
+class Means(NamedTuple):
+    """What the scenes of a subject may use: `capabilities`, the `actions` of its operator, and deletes."""
+
+    capabilities: frozenset[str]
+    actions: tuple[str, ...] = ()
+    deletes: bool = False
+
+    def allow(self, harm: Harm) -> bool:
+        return NEEDS[harm] in self.capabilities
+
+
+def draw_scenes(random: Random, count: int, means: Means) -> tuple[Scene, ...]:
+    """Return no scenes if `means` allow no fault."""
+    possible = {harm: weight for harm, weight in HARMS.items() if means.allow(harm)}
+    if not possible:
+        return ()
+    harms = {harm: weight for harm, weight in possible.items() if random.random() < HARMS_KEPT} or possible
+    rate = log_uniform(random, RATE_MIN, RATE_MAX) if random.random() < LOADED_RUNS else 0.0
+    return tuple(_draw_scene(random, means, harms, rate) for _ in range(count))
+
+
+def _draw_scene(random: Random, means: Means, harms: Mapping[Harm, float], rate: float) -> Scene:
+    event = _weighted(random, _possible_events(means))
+    harm = _weighted(random, harms)
+    absence = _draw_absence(random, means, event)
+    node_is_away = bool(absence) or event in RETURNS
+    has_burst = random.random() < (0.4 if node_is_away else 0.1)
+    waits_for_steps = random.random() < 0.4
+    waits_for_file = waits_for_steps and CRASH_POINTS in means.capabilities and random.random() < 0.4
+    end = _weighted(random, ENDS) if HOLD in means.capabilities else "at-once"
+    return Scene(
+        seed=random.getrandbits(32),
+        rate=rate,
+        holds=HOLD in means.capabilities and random.random() < 0.3,
+        absence=absence,
+        absent=_draw_place(random) if absence else 0,
+        wait=_draw_length(random, long=0.3 if node_is_away else 0.0),
+        writes=round(log_uniform(random, BURST_MIN, BURST_MAX)) if has_burst else 0,
+        deletes=means.deletes and random.random() < 0.5,
+        event=event,
+        node=_draw_place(random),
+        action=random.choice(means.actions) if event.startswith("action") else "",
+        delay=0.0 if waits_for_steps else _draw_delay(random),
+        steps=int(log_uniform(random, 1, STEPS_MAX)) if waits_for_steps else 0,
+        awaited="file" if waits_for_file else "message",
+        victim=_weighted(random, VICTIMS),
+        fault=harm,
+        fault_action=random.choice(means.actions) if harm == "operator" else "",
+        length=_draw_length(random, long=0.4),
+        writes_meanwhile=random.random() < 0.7,
+        end=end,
+        gap=0.0 if end == "at-once" else log_uniform(random, MESSAGE, 3 * REQUEST),
+    )
+
+
+def _possible_events(means: Means) -> dict[Event, float]:
+    impossible = [event for event, harm in CAUSED_BY.items() if not means.allow(harm)]
+    return {event: weight for event, weight in EVENTS.items() if event not in impossible}
+
+
+def _draw_absence(random: Random, means: Means, event: Event) -> Absence:
+    """Beside the node of a restart or a heal, a second absent node mostly stops a cluster.  So that is rarer."""
+    chance = 0.15 if event in RETURNS else 0.35
+    absence: Literal["partition", "kill"] = "partition" if random.random() < 0.6 else "kill"
+    return absence if random.random() < chance and means.allow(absence) else ""
+
+
+def _draw_place(random: Random) -> int:
+    """Twelve places are spread evenly over two, three or four other nodes."""
+    return 0 if random.random() < 0.4 else random.randint(1, 12)
+
+
+def _draw_delay(random: Random) -> float:
+    """Most of what an event sets off is over soon, so most delays are short."""
+    if random.random() < 0.5:
+        return log_uniform(random, MESSAGE, REQUEST)
+    return log_uniform(random, MOMENT, ELECTIONS)
+
+
+def _draw_length(random: Random, *, long: float) -> float:
+    """The share `long` outlasts an election.  Of a single range from microseconds on, only a tenth would."""
+    if random.random() < long:
+        return log_uniform(random, 1, ELECTIONS)
+    return log_uniform(random, MOMENT, 1)
+
+
+def log_uniform(random: Random, low: float, high: float) -> float:
+    """Each order of magnitude is equally likely.  Three digits keep a plan easy to read."""
+    return float(f"{low * (high / low) ** random.random():.3g}")
+
+
+def _weighted(random: Random, weights: Mapping[T, float]) -> T:
+    return random.choices(list(weights), list(weights.values()))[0]

@@ -1,0 +1,65 @@
+"""Draws the scenes of a plan from what its subject must tolerate, in bundled campaigns and in a user's."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import ceil
+
+from msgspec.structs import replace
+
+from faults.kinds.scenes import Scenes
+from faults.planned import PlannedFault
+from faults.roles import POWER_LOSS, exposed
+from faults.scene_script import CRASH_POINTS, HOLD, NEEDS, Means, draw_scenes
+from faults.streams import stream
+from harness.plan.custom import workload_of
+from harness.plan.plan import Plan
+from harness.plan.writable import usable_at_any_time
+from harness.subjects.subject import Subject
+
+SCENES_A_ROUND, SCENES_MAX = 1, 10_000
+"""A scene takes about two rounds, so the time mostly ends before the script."""
+USED = (*NEEDS.values(), HOLD, CRASH_POINTS)
+ROLE_WORDS = {NEEDS[harm]: harm for harm in NEEDS} | {NEEDS["thread"]: "pause", HOLD: "partition"}
+"""For each capability, the word that allows it in a role's `faults`."""
+
+
+def with_fitted_scenes(plan: Plan, subject: Subject, can_do: Callable[[str], bool], *, is_bundled: bool) -> Plan:
+    """A bundled campaign leaves its objects to the scenes, because a planned write could hide what a scene has lost."""
+    if not any(isinstance(planned.fault, Scenes) for planned in plan.faults):
+        return plan
+    capabilities = [name for name in USED if can_do(name) and _suits(name, plan, subject)]
+    means = Means(frozenset(capabilities), subject.operator_actions, _may_delete(plan, subject))
+    plan = replace(plan, faults=tuple(_redrawn(planned, means, plan) for planned in plan.faults))
+    if not any(map(means.allow, NEEDS)):
+        return replace(plan, unsuited=plan.unsuited or "no role has a fault of the scenes in faults")
+    if not is_bundled:
+        return plan
+    taken = {entry.name for entry in usable_at_any_time(plan)}
+    return replace(plan, operations=tuple(op for op in plan.operations if op.object not in taken))
+
+
+def _redrawn(planned: PlannedFault, means: Means, plan: Plan) -> PlannedFault:
+    scenes = planned.fault
+    if not isinstance(scenes, Scenes):
+        return planned
+    rounds = (planned.duration_ns or plan.load_ns) / scenes.round_ns
+    count = min(ceil(SCENES_A_ROUND * rounds), SCENES_MAX)
+    script = draw_scenes(stream(plan.seed, "scenes", planned.id), count, means)
+    return replace(planned, fault=replace(scenes, script=script))
+
+
+def _suits(capability: str, plan: Plan, subject: Subject) -> bool:
+    word = ROLE_WORDS.get(capability)
+    if word == POWER_LOSS and not subject.claims_durability:
+        return False
+    if word in ("partition", "reset") and plan.cluster.nodes == 1:
+        return False
+    return word is None or not plan.roles or bool(exposed(plan.roles, word))
+
+
+def _may_delete(plan: Plan, subject: Subject) -> bool:
+    with_removes = [workload for workload in map(workload_of, usable_at_any_time(plan)) if workload.removes]
+    if any(workload.owned for workload in with_removes) and not subject.owned_keys.deletes:
+        return False
+    return bool(with_removes) and all(workload.removes_with(subject.offers) for workload in with_removes)

@@ -1,0 +1,62 @@
+"""Plays scenes: short faults, one after the other, each with a check behind it.
+
+A bug of a mature server needs a state, an event, and a fault soon after that event.  Faults by the clock seldom have
+all three.  A scene brings them about, and `faults.scene_script` draws each part on its own.
+
+    play.py       plays one scene, from the state before to the end of its fault
+    cast.py       says who leads, and which nodes a scene means
+    harms.py      makes the ordinary faults of a scene
+    requests.py   sends reads and writes of the subject's own types
+    service.py    the check between two scenes
+    stage.py      gives each act its own moment, and waits for a time or for a node's step
+
+Each scene begins with an acknowledged write, and ends with a read on each node.  No write comes between its fault's end
+and these reads, because a write can hide a loss.  If the nodes do not serve again, or stay different, the load ends at
+once.  A later restart could otherwise mend them, and the checkers would find a healthy cluster after the heal.
+
+Each act is an ordinary fault or operation.  So `harness.shrink.frozen` can replace the scenes by fixed steps.
+"""
+
+from __future__ import annotations
+
+from faults.fault import Proof
+from faults.kinds.scenes import Scenes
+from harness.run.reactive.actor import ReactiveNemesis, RunParts
+from harness.run.reactive.scenes.cast import Cast
+from harness.run.reactive.scenes.play import Play
+from harness.run.reactive.scenes.requests import Requests
+from harness.run.reactive.scenes.service import Service
+from harness.run.reactive.scenes.stage import Stage
+from harness.run.tasks import spawn
+
+
+class Director:
+    def __init__(self, scenes: Scenes, nemesis: ReactiveNemesis, run: RunParts) -> None:
+        self._script = scenes.script
+        self._stage = Stage(scenes, nemesis, run)
+        self._cast = Cast(self._stage)
+        self._requests = Requests(self._stage)
+        self._service = Service(self._stage, self._requests)
+        self._played = 0
+
+    async def start(self, nemesis: ReactiveNemesis) -> Proof:
+        self._stage.begin()
+        spawn(self._play_all())
+        return {}
+
+    async def stop(self, nemesis: ReactiveNemesis) -> Proof:
+        self._stage.is_over = True
+        return {"scenes": self._played}
+
+    async def _play_all(self) -> None:
+        stage, service = self._stage, self._service
+        await service.get_to_know()
+        for number, scene in enumerate(self._script):
+            if not await service.takes_a_write():
+                await stage.end_load("no node takes a write")
+            await Play(scene, number, stage, self._cast, self._requests).play()
+            self._played += 1
+            if problem := await service.read_each_node():
+                await stage.end_load(problem)
+        if not stage.has_other_steps:
+            await stage.end_load("all scenes are played")
