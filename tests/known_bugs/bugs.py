@@ -35,8 +35,8 @@ class Failure(NamedTuple):
         for _, event in evidence.faults:
             if event.stage == "injected":
                 faults.update(kinds.get(event.fault, ()))
-            if disk := event.evidence.get("disk"):  # a kill at a crash point is not in the plan
-                faults.add(kind_named(f"kill-{disk}"))
+                if needs := event.evidence.get("needs"):  # a fault that another one has started is not in the plan
+                    faults.update(map(kind_named, str(needs).split(",")))
         return cls(
             anomalies=frozenset(failing_anomalies(read_verdict(run))),
             faults=frozenset(faults),
