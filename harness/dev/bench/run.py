@@ -209,6 +209,7 @@ BENCHES: dict[str, Callable[[], Iterable[str]]] = {
     "asyncio": _later("harness.dev.bench.event_loop"),
     "runs": _later("harness.dev.bench.runs"),
     "virtual_time": _later("harness.dev.bench.virtual_time"),
+    "server_costs": _later("harness.dev.bench.server_costs"),
     "set_full": bench_set_full,
     "checking": _later("harness.dev.bench.checking"),
     "linearizable": _later("harness.dev.bench.linearizable"),

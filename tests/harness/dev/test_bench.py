@@ -1,7 +1,7 @@
 """The bench for checkers measures what it says: its histories are valid, and a wrong value in them is found."""
 
 from harness.backends.simulator.forked import proxy
-from harness.dev.bench import checking, discovery, growth, large, runs
+from harness.dev.bench import checking, discovery, growth, large, runs, server_costs
 
 
 def test_a_history_of_the_bench_is_valid_until_one_value_is_wrong(tmp_path, monkeypatch):
@@ -37,3 +37,17 @@ def test_the_bench_of_runs_counts_the_simulator_processes_and_names_each_tool():
     counted, told = runs.processor_s(), proxy.processor_time()
     runs.ours(range(1, 13))
     assert runs.processor_s() - counted > 0.5 * (proxy.processor_time() - told)  # the harness alone has a fifth
+
+
+def test_the_bench_of_server_costs_names_each_part_with_its_held_calls():
+    lines = list(server_costs.bench(operations=6, restarts=1))
+    if len(lines) == 1:  # it says what this machine lacks
+        return
+    start, idle_second, operation, restart = lines
+    assert "the start" in start and "epoll_pwait" in idle_second and "an operation" in operation and "futex" in restart
+
+
+def test_a_cost_is_shown_without_the_idle_seconds():
+    idle_second = server_costs.Cost(1, 0.5, 0.25, {"read": 10})
+    phase = server_costs.Cost(2, 3, 2, {"read": 30, "write": 4})
+    assert phase.minus(idle_second.times(2)) == (0, 2, 1.5, {"read": 10, "write": 4})

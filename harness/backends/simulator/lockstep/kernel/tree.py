@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import select
 import signal
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable
 from contextlib import suppress
 from random import Random
@@ -27,6 +27,9 @@ from harness.backends.simulator.lockstep.kernel.watchdog import LOOK_EVERY_MS, W
 CLONE_VFORK, CLONE_THREAD = 0x4000, 0x10000
 THREADS_MAX, PROCESSES_MAX = 2000, 128
 LAST_CALLS_MAX, ABSENT_CALLS_MAX = 50, 100
+
+HELD_CALLS: Counter[int] = Counter()
+"""The answered calls of all programs of this process, by their numbers.  `knhk bench server_costs` shows them."""
 
 
 class Killed(Exception):
@@ -190,6 +193,7 @@ class Tree:
         thread.on_wall_clock = False
         thread.masked_signals = 0
         thread.process.held_calls += 1
+        HELD_CALLS[thread.number] += 1
         self.last_calls.append((thread.tid, thread.number, thread.arguments, answer))
         self.scheduler.show_time_in(thread.process.memory)
         self.listener.answer(notice, answer)
