@@ -89,6 +89,8 @@ def write(tree: Tree, thread: Thread) -> int:
     if not _may_block(thread, descriptor):
         return KERNEL
     has_room = descriptor.is_writable() or _has_room_left(descriptor)
+    if has_room and thread.number == Call.WRITE and thread.arguments[2] <= select.PIPE_BUF:  # as for a line of a log
+        return KERNEL
     if has_room or descriptor.kind == Kind.PIPE:  # the last page of a pipe may have room, too
         buffers = _buffers(thread)
         size = sum(length for _, length in buffers)

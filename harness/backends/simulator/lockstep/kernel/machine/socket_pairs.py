@@ -22,9 +22,8 @@ from __future__ import annotations
 import os
 import select
 import socket
-from contextlib import suppress
 
-from harness.backends.simulator.lockstep.kernel.machine.socket_table import LOW_WATER
+from harness.backends.simulator.lockstep.kernel.machine.socket_table import LOW_WATER, NO_SIGNAL
 from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
 from harness.backends.simulator.tcpip.inet import InetEndpoint, Option
 from harness.backends.simulator.tcpip.stack import Stack
@@ -135,8 +134,10 @@ class Pair:
             self._show_end()
 
     def _ring(self) -> None:
-        with suppress(BlockingIOError, ConnectionError):  # hundreds of bells are unread, or the pair is shut down
-            self._bells += self._ours.send(BYTE, socket.MSG_NOSIGNAL)
+        try:
+            self._bells += self._ours.send(BYTE, NO_SIGNAL)
+        except (BlockingIOError, ConnectionError):  # hundreds of bells are unread, or the pair is shut down
+            return
 
     def _show_end(self) -> None:
         self.is_spent = True

@@ -29,7 +29,12 @@ class Wires:
 
     def collect(self) -> None:
         """Take what the program has written, from the oldest descriptor to the newest."""
-        if changes := self._epoll.poll(0):
+        changes = self._epoll.poll(0, len(self._readers) + 1)  # by default, Python allocates room for 1,023
+        if len(changes) == 1:  # the usual change, kept short
+            descriptor, events = changes[0]
+            _, read = self._readers[descriptor]
+            read(events)
+        elif changes:
             for _, read, events in sorted((*self._readers[descriptor], events) for descriptor, events in changes):
                 read(events)
 
