@@ -64,7 +64,6 @@ class OnLostReplies(Handler):
         resets = 0
         try:
             for node in fault.nodes:
-                await self._nft(node, f"flush chain ip {_table(name)} replies\n")  # so the count is final
                 listed = json.loads(await self._nft(node, f"list counters table ip {_table(name)}\n"))["nftables"]
                 resets += sum(entry["counter"]["packets"] for entry in listed if "counter" in entry)
         finally:
