@@ -80,7 +80,7 @@ nightly: $(INSTALLED)-test ## search for failures for a time, and compare with e
 examples: $(INSTALLED)-parallel ## fetch unmodified servers, and check their verdicts (ARGS="etcd serf --seed 2")
 	@$(VENV_PYTHON) docs/examples/run_servers.py $(ARGS)
 
-known-bugs: $(INSTALLED)-parallel ## sweep faulty and repaired versions of real servers, for up to two hours (ARGS="etcd-13766 --tries 1")
+known-bugs: $(INSTALLED)-parallel ## sweep faulty and repaired versions of real servers, for up to four hours (ARGS="etcd-13766 --tries 1")
 	@$(VENV_PYTHON) tests/known_bugs $(ARGS)
 
 suites: $(INSTALLED)-run ## run tests of CPython and Go on Linux and in virtual time, and compare them (ARGS="go-net -k Timeout")

@@ -29,9 +29,7 @@ def _etcd(version: str, program: Path) -> None:
     if version == FROM_DEBIAN:
         _etcd_from_debian(version, program)
     elif version.startswith("3.4."):
-        prefix = program.parent / "conda"
-        call("micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "-c", "conda-forge", f"etcd={version}")
-        program.symlink_to("conda/bin/etcd")
+        _from_conda_forge(version, program)
     else:
         _build(HERE / "etcd/main.go", [f"go.etcd.io/etcd/server/v3 v{version}"], program)
 
@@ -46,6 +44,14 @@ def _etcd_from_debian(version: str, program: Path) -> None:
         shutil.move(Path(folder, "usr/bin/etcd"), program)
 
 
+def _etcd_embedded(version: str, program: Path) -> None:
+    """Its adapter starts it as `etcd`.  It has a folder of its own, because it takes none of etcd's flags."""
+    link = program.with_name("etcd")
+    link.unlink(missing_ok=True)  # a failed build leaves the link behind
+    link.symlink_to(program.name)
+    _build(HERE / "etcd-watch/main.go", [f"go.etcd.io/etcd/server/v3 v{version}"], program)
+
+
 def _nats_server(version: str, program: Path) -> None:
     call("go", "install", f"github.com/nats-io/nats-server/v2@v{version}", GOBIN=str(program.parent), CGO_ENABLED="0")
 
@@ -53,6 +59,18 @@ def _nats_server(version: str, program: Path) -> None:
 def _raft_store(version: str, program: Path) -> None:
     """The version is that of the library."""
     _build(HERE / "raft-store/main.go", [f"github.com/hashicorp/raft v{version}", BOLT_STORE], program)
+
+
+def _raft_kv(version: str, program: Path) -> None:
+    """The version is that of the library."""
+    _build(HERE / "raft-kv/main.go", [f"github.com/hashicorp/raft v{version}", BOLT_STORE], program)
+
+
+def _from_conda_forge(version: str, program: Path) -> None:
+    """The package must have the name of the program."""
+    prefix, package = program.parent / "conda", f"{program.name}={version}"
+    call("micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "-c", "conda-forge", package)
+    program.symlink_to(f"conda/bin/{program.name}")
 
 
 def _build(source: Path, modules: list[str], program: Path) -> None:
@@ -63,4 +81,11 @@ def _build(source: Path, modules: list[str], program: Path) -> None:
         call("go", "build", "-mod=mod", "-o", program, cwd=folder, CGO_ENABLED="0")
 
 
-INSTALLERS = {"etcd": _etcd, "nats-server": _nats_server, "raft-store": _raft_store}
+INSTALLERS = {
+    "etcd": _etcd,
+    "etcd-embedded": _etcd_embedded,
+    "nats-server": _nats_server,
+    "raft-kv": _raft_kv,
+    "raft-store": _raft_store,
+    "redis-server": _from_conda_forge,
+}
