@@ -6,6 +6,7 @@ carries the rare rest: (the run's time, kind, content).  The harness reads the n
 
 from __future__ import annotations
 
+import copyreg
 import io
 import os
 import pickle
@@ -16,6 +17,8 @@ from multiprocessing import Pipe
 from multiprocessing.connection import Connection
 from os import _exit, fstat, pread, write
 from typing import IO, Any, NamedTuple, cast
+
+import msgspec
 
 from harness.backends.simulator.forked.trace import Trace
 from harness.backends.simulator.messages import Messages
@@ -33,6 +36,22 @@ class Last(NamedTuple):
     messages: Messages
 
 
+def _unset() -> msgspec.UnsetType:
+    return msgspec.UNSET
+
+
+_REDUCERS = copyreg.dispatch_table | {msgspec.UnsetType: lambda _: (_unset, ())}
+"""Most answers have a field that is UNSET.  It names no module, so pickle would search all modules for it each time."""
+
+
+def _pickled(event: object) -> bytes:
+    data = io.BytesIO()
+    pickler = pickle.Pickler(data)
+    pickler.dispatch_table = _REDUCERS
+    pickler.dump(event)
+    return data.getvalue()
+
+
 class RunEnd:
     """The end in the run's process.  That process ends when the harness closes its end."""
 
@@ -42,7 +61,7 @@ class RunEnd:
 
     def append(self, event: object) -> None:
         with self._names():
-            data = pickle.dumps(event)
+            data = _pickled(event)
         try:
             while data:
                 data = data[write(self._events, data) :]
