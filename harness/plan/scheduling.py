@@ -30,6 +30,8 @@ class Scheduling(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """A thread stands still at this share of its readings of the clock, until the load ends."""
     go_processors: Annotated[int, msgspec.Meta(ge=1, le=64)] = 1
     """So many goroutines can be under way at once.  This holds from the start of each program."""
+    merges_go_waits: bool = False
+    """Whether Go's runtime waits once where it would wake several times for nothing.  It needs `rests_idle_loops`."""
 
     def suited_to(self, faults: Iterable[PlannedFault]) -> Scheduling:
         if any("pause-thread" in capabilities_needed(planned) for planned in faults):
@@ -46,7 +48,7 @@ def drawn_scheduling(seed: int, campaign: str = "", *, has_races: bool, judges_l
     The campaign's name counts, because a sweep begins each campaign with the same seed.
     """
     if judges_latency:
-        return Scheduling(rests_idle_loops=True)
+        return Scheduling(rests_idle_loops=True, merges_go_waits=True)
     if has_races:
         share = max(STALL_SHARES)
     else:
@@ -57,4 +59,5 @@ def drawn_scheduling(seed: int, campaign: str = "", *, has_races: bool, judges_l
         rests_idle_loops=True,
         clock_stall_share=clock_share,
         go_processors=GO_PROCESSORS if clock_share else 1,
+        merges_go_waits=True,
     )

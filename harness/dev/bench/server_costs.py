@@ -116,7 +116,8 @@ def _go_through_phases(operations: int, restarts: int, remote: Remote) -> None:
 
 
 def measure(where: Where, operations: int, restarts: int) -> dict[str, Cost]:
-    plan = replace(plan_for(CAMPAIGN, 1, where, source="bench"), scheduling=Scheduling(rests_idle_loops=True))
+    without_stalls = Scheduling(rests_idle_loops=True, merges_go_waits=True)
+    plan = replace(plan_for(CAMPAIGN, 1, where, source="bench"), scheduling=without_stalls)
     backend = BACKENDS["sim"].make(plan, where.subject, None)
     assert isinstance(backend, ForkedBackend)
     totals: list[Cost] = []

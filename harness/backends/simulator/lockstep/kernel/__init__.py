@@ -9,6 +9,7 @@
     watchdog.py    ends a thread that makes no held call, and clock_loop.py one that only reads its clock
     stalls.py      lets a thread stand still, briefly or for a whole fault, so that races show
     idle_loop.py   lets a loop that polls rest, and go_monitor.py does so for Go's runtime
+    go_waits.py    makes one wait out of several short ones of Go's runtime
     go_code.py     takes the cycle counter and a busy loop out of Go's runtime
 
 To hold another call, move its name to a held row of `decisions/by_call.py`, and add a function with `@handles` to a

@@ -4,10 +4,15 @@ The monitor is a thread that looks after goroutines which block in a call or run
 then naps for 20 µs, finds nothing to do, and waits to be woken again.  That is a third of a Go server's held calls.
 
 A nap may always last longer than asked.  So it ends on time only when the monitor may have work.
+
+Beside a thread that is busy or stands still, the monitor has two jobs.  It takes the processor from a goroutine in a
+system call, when it sees that call for the second time.  And it preempts a goroutine after 10 ms.  So with
+`counts_looks`, only two naps end on time for each such call, and the others last BUSY_NAP_NS.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import partial
 
 from harness.backends.simulator.lockstep.kernel.abi import MICROSECOND, MILLISECOND, Call
@@ -16,10 +21,12 @@ from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import Scheduler
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
-NAP_NS, LONG_NAP_NS = 20 * MICROSECOND, 100 * MILLISECOND
+NAP_NS, BUSY_NAP_NS, LONG_NAP_NS = 20 * MICROSECOND, 5 * MILLISECOND, 100 * MILLISECOND
 FUTEX, EPOLL_PWAIT = Call.FUTEX, Call.EPOLL_PWAIT
 FUTEX_WAIT_PRIVATE = 128
 """An idle thread of Go waits with this operation.  A condition variable of C uses another."""
+FUTEX_WAKE_PRIVATE = 129
+CALLS_OF_THE_RUNTIME = (EPOLL_PWAIT, Call.SCHED_YIELD, Call.TUXCALL)
 
 
 class GoMonitors:
@@ -28,8 +35,10 @@ class GoMonitors:
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler = scheduler
         self._naps: dict[Thread, tuple[int | None, int]] = {}  # the held call, and when it is due
+        self._counts_looks = False
 
-    def watch(self, handlers: dict[int, Handler]) -> None:
+    def watch(self, handlers: dict[int, Handler], *, counts_looks: bool) -> None:
+        self._counts_looks = counts_looks
         handlers[Call.NANOSLEEP] = partial(self._sleep, handlers[Call.NANOSLEEP])
 
     def _sleep(self, handler: Handler, tree: Tree, thread: Thread) -> int:
@@ -45,9 +54,40 @@ class GoMonitors:
                 del self._naps[monitor]
             elif self._is_idle_beside(monitor):
                 monitor.deadline = due + LONG_NAP_NS
+            elif self._counts_looks and not self._needs_a_look(monitor):
+                self._limit_nap(monitor, due)
             else:
                 monitor.deadline = max(due, self._scheduler.now())
                 del self._naps[monitor]
+
+    def _limit_nap(self, monitor: Thread, due: int) -> None:
+        """BUSY_NAP_NS counts from the beginning of the nap, or from when its process was last idle."""
+        assert monitor.deadline is not None
+        latest = self._scheduler.now() + BUSY_NAP_NS
+        if monitor.deadline == due or monitor.deadline > latest:
+            monitor.deadline = latest
+
+    def _needs_a_look(self, monitor: Thread) -> bool:
+        """Return whether a goroutine's call may still have its processor.  If so, count the look that follows."""
+        unseen = [caller for caller in self._callers_beside(monitor) if caller.looks != (caller.notice, caller.notice)]
+        if not unseen:
+            return False
+        for caller in unseen:
+            caller.looks = (caller.looks[-1], caller.notice)
+        monitor.yields = 0  # short sleeps in a row grow longer, but the second look must come soon
+        return True
+
+    def _callers_beside(self, monitor: Thread) -> Iterator[Thread]:
+        """Yield each thread whose held call may be a goroutine's.  The runtime's own calls lose no processor."""
+        for thread in monitor.process.threads:
+            if thread.number == FUTEX:
+                is_of_runtime = thread.arguments[1] in (FUTEX_WAIT_PRIVATE, FUTEX_WAKE_PRIVATE)
+            elif thread.number == Call.NANOSLEEP:
+                is_of_runtime = thread in self._scheduler.waiting and thread.sleep_ns <= NAP_NS
+            else:
+                is_of_runtime = thread.number in CALLS_OF_THE_RUNTIME
+            if not is_of_runtime:
+                yield thread
 
     def _is_idle_beside(self, monitor: Thread) -> bool:
         waiting = self._scheduler.waiting

@@ -150,6 +150,7 @@ class Thread:
         "futex",
         "interrupted",
         "is_in_sync",
+        "looks",
         "masked_signals",
         "notice",
         "number",
@@ -179,5 +180,6 @@ class Thread:
         self.masked_signals = 0  # by the mask of its call, which the kernel does not know while the call is held
         self.futex: Hashable = None
         self.sleep_ns = 0  # what its last sleep for a duration has asked for
+        self.looks: tuple[int | None, int | None] = (None, None)  # its last two notices that Go's monitor has seen
         self.written = 0  # by a write that had to wait in its middle
         self.yields = 0  # since it last waited for something, or opened a file

@@ -21,6 +21,7 @@ from harness.backends.simulator.lockstep.kernel.calls.gate import all_handlers
 from harness.backends.simulator.lockstep.kernel.calls.signals import deliver_signals, send_signal
 from harness.backends.simulator.lockstep.kernel.filter import make_filter
 from harness.backends.simulator.lockstep.kernel.go_monitor import GoMonitors
+from harness.backends.simulator.lockstep.kernel.go_waits import merge_go_waits
 from harness.backends.simulator.lockstep.kernel.idle_loop import IdleLoop
 from harness.backends.simulator.lockstep.kernel.path_search import PathSearch
 from harness.backends.simulator.lockstep.kernel.process import Thread
@@ -186,7 +187,9 @@ class Program:
         if scheduling.rests_idle_loops and self._idle_loop is None:
             self._idle_loop = IdleLoop(self._scheduler, lambda: self.held_calls)
             self._idle_loop.watch(self._handlers)
-            self._go_monitors.watch(self._handlers)
+            self._go_monitors.watch(self._handlers, counts_looks=scheduling.merges_go_waits)
+            if scheduling.merges_go_waits:
+                merge_go_waits(self._handlers)
 
     def set_wall_offset(self, offset_ns: int) -> None:
         if not self._is_dead:
