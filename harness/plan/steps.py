@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from faults.kinds import FaultSpec, fault_table
 from faults.kinds.kind import FaultError
+from faults.kinds.reactive import ReactiveFault
 from faults.planned import At, PlannedFault
 from faults.schedule import compile_faults
 from faults.streams import stream
@@ -41,6 +42,8 @@ def planned_fault(table: dict[str, Any], plan: Plan, *, id: str, at_ns: int) -> 
         )
     except FaultError as error:
         raise BadInput(source, error.place.partition(".")[2], error.message) from None
+    hint = "follows the nodes' steps, which are watched from the beginning: use a [[faults]] table"
+    require(not isinstance(fault.fault, ReactiveFault), source, "", hint)
     fault = replace(fault, id=id, start=At(at_ns))
     check_faults_fit(replace(plan, faults=(*plan.faults, fault)), source)
     return fault

@@ -19,6 +19,7 @@ from harness.run.execution import execute
 from harness.shrink.frozen import frozen, is_reactive
 from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import REFERENCE, read_subject
+from harness.support.errors import BadInput
 from harness.support.places import ROOT
 from tests.harness.ambush.rafts import raft
 from tests.harness.ambush.test_traps import courier
@@ -123,6 +124,12 @@ def test_a_campaign_of_a_user_can_have_scenes(tmp_path):
     run = knhk.run(campaign, store=tmp_path)
     assert run.verdict.validity == "valid"
     assert len(notes_of(run)) > 4
+
+
+@pytest.mark.parametrize("kind", ["scenes", "ambush", "crash-points"])
+def test_a_script_is_told_that_such_a_fault_needs_a_table(kind):
+    with pytest.raises(BadInput, match=r"use a \[\[faults\]\] table"), knhk.Cluster() as cluster:
+        cluster.fault(kind)
 
 
 @pytest.mark.parametrize("seed", range(3))
