@@ -205,7 +205,7 @@ def _around(words: EventWords, cited: list[int]) -> list[int]:
     else:
         shown.update(*(faults[id] for id in _nearest_faults(words, faults, min(cited, default=until))))
         restarts = []  # without its kill, a restart is a riddle
-    shown.update(last_scenes(evidence, cited))
+    shown.update(last_scenes(evidence, cited, count=2))
     groups = (
         [one.number for one in evidence.told(*_TURNS) if one.number < until] + restarts,
         [number for number, one in evidence.phases if one.phase in ("heal", "quiesce", "final") and number < until],

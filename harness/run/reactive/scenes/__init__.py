@@ -41,22 +41,26 @@ class Director:
 
     async def start(self, nemesis: ReactiveNemesis) -> Proof:
         self._stage.begin()
-        spawn(self._play_all())
+        spawn(self._direct())
         return {}
 
     async def stop(self, nemesis: ReactiveNemesis) -> Proof:
         self._stage.is_over = True
         return {"scenes": self._played}
 
-    async def _play_all(self) -> None:
+    async def _direct(self) -> None:
+        if reason := await self._play_all():
+            await self._stage.end_load(reason)
+
+    async def _play_all(self) -> str:
+        """Return why the load must end now, or "" if it goes on."""
         stage, service = self._stage, self._service
         await service.get_to_know()
         for number, scene in enumerate(self._script):
             if not await service.takes_a_write():
-                await stage.end_load("no node takes a write")
+                return "no node takes a write"
             await Play(scene, number, stage, self._cast, self._requests).play()
             self._played += 1
             if problem := await service.read_each_node():
-                await stage.end_load(problem)
-        if not stage.has_other_steps:
-            await stage.end_load("all scenes are played")
+                return problem
+        return "" if stage.has_other_steps else "all scenes are played"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Awaitable, Collection
-from typing import NamedTuple, NoReturn, TypeVar
+from typing import NamedTuple, TypeVar
 
 from checkers.history import ENDS_LOAD
 from faults.fault import Proof
@@ -131,13 +131,11 @@ class Stage:
     def note(self, text: str, facts: Proof) -> None:
         self.run.recorder.fault(self._nemesis.planned.id, "observed", self.now(), facts, text)
 
-    async def end_load(self, why: str) -> NoReturn:
+    async def end_load(self, why: str) -> None:
         await self.moment()
         self.is_over = True
         self.note(f"the load ends here: {why}", {ENDS_LOAD: 1})
         self.run.end_load()
-        await Future[None]()
-        raise AssertionError("nobody ends that wait")
 
     @property
     def has_other_steps(self) -> bool:
