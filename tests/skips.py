@@ -10,6 +10,7 @@ EXPECTED = (
     "names no folder with public histories",
     "chromium is not installed",
     "loro has no wheels for this Python",
+    "etcd [.0-9]+ is not on PATH",  # the stage `servers` fetches it, and then runs that test
 )
 WITHOUT_ROOT = ("needs root|only root",)
 
