@@ -14,6 +14,8 @@ from checkers.compose import traits_of
 from checkers.service import recovery
 from checkers.traits import Traits
 from checkers.verdict import Anomaly, Verdict
+from faults.kinds.leave import Leave
+from faults.planned import At
 from harness.explain.leaders import without_questions
 from harness.explain.render import causes, failing_anomalies
 from harness.plan.campaign import Expect
@@ -58,9 +60,29 @@ class Target(NamedTuple):
             check_plan(candidate, "")
         except BadInput:
             return False
+        if _seed_leaves_sooner(candidate, best):
+            return False
         budget = self.cause.budget if self.cause else ""
         has_less_load = len(candidate.operations) < len(best.operations)
         return not (budget in SHARES_OF_THE_LOAD and candidate.faults and has_less_load)
+
+
+def _seed_leaves_sooner(candidate: Plan, best: Plan) -> bool:
+    """Correct nodes stay apart, too, if their seed leaves before they have met."""
+    starts_ns = _leaves_of_seeds(best)
+    return any(at_ns < starts_ns.get(fault_id, 0) for fault_id, at_ns in _leaves_of_seeds(candidate).items())
+
+
+def _leaves_of_seeds(plan: Plan) -> dict[str, int]:
+    """Return the time of each fault that lets a seed leave, by the fault's id."""
+    seeds = set(plan.cluster.seeds)
+    return {
+        planned.id: planned.start.at_ns
+        for planned in plan.faults
+        if isinstance(planned.fault, Leave)
+        and isinstance(planned.start, At)
+        and seeds.intersection(planned.fault.nodes)
+    }
 
 
 def checker_of(name: str) -> str:
