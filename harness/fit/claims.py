@@ -15,6 +15,7 @@ from checkers.service import invariants
 from faults.descriptions import redescribed
 from faults.kinds import kind_of
 from faults.kinds.custom import Custom
+from faults.kinds.cut import Cut
 from faults.kinds.disk import Disk
 from faults.kinds.kill import POWER_LOSSES, Kill
 from faults.kinds.kind import BaseFault
@@ -66,12 +67,26 @@ def why_no_majority_stays(plan: Plan, subject: Subject) -> str:
     if not subject.needs_majority:
         return ""
     leaving = set(nodes_under(Leave, plan.faults))
-    groups = [role.nodes for role in plan.roles] or [tuple(range(plan.cluster.nodes))]
-    for nodes in groups:
+    for nodes in _nodes_by_role(plan):
         gone = len(leaving.intersection(nodes))
         if gone and 2 * gone >= len(nodes):
             return f"{subject.name} needs a majority, and {gone} of {len(nodes)} nodes would leave for good"
     return ""
+
+
+def splits_every_majority(plan: Plan) -> bool:
+    """Whether a partition of the plan leaves no node in touch with a majority of its role, as equal halves do."""
+    cuts = [set(planned.fault.links) for planned in plan.faults if isinstance(planned.fault, Cut)]
+    return any(not _keeps_majority(nodes, cut) for cut in cuts for nodes in _nodes_by_role(plan))
+
+
+def _keeps_majority(nodes: tuple[int, ...], cut: set[tuple[int, int]]) -> bool:
+    in_touch = (sum(cut.isdisjoint({(node, peer), (peer, node)}) for peer in nodes) for node in nodes)
+    return any(2 * count > len(nodes) for count in in_touch)
+
+
+def _nodes_by_role(plan: Plan) -> list[tuple[int, ...]]:
+    return [role.nodes for role in plan.roles] or [tuple(range(plan.cluster.nodes))]
 
 
 def with_drawn_faults(plan: Plan, campaign: Campaign, subject: Subject) -> Plan:

@@ -13,6 +13,7 @@ from typing import Literal, NamedTuple
 from checkers.service.errors import frequent_errors
 from checkers.verdict import CheckResult, Verdict
 from harness.fit import single_node
+from harness.fit.claims import splits_every_majority
 from harness.plan.campaign import Campaign
 from harness.run.execution import TRIES, Result
 from harness.subjects.subject import Subject
@@ -115,10 +116,16 @@ def _too_few_answers(attempt: Attempt) -> str | None:
 
 
 def _may_leave_no_quorum(attempt: Attempt) -> bool:
-    """The fixed faults of bundled campaigns leave a majority time to serve, but 3f + 1 nodes need more than that."""
+    """Most fixed faults of bundled campaigns leave a majority time to serve.  3f + 1 nodes need more than that.
+
+    After a partition without a majority, split votes can fill the time until the next fault.
+    """
+    subject, plan = attempt.subject, attempt.result.plan
     if attempt.campaign.is_swarm:
         return True
-    return attempt.subject.has_byzantine_quorums and attempt.campaign.fit.enabled and bool(attempt.result.plan.faults)
+    if not attempt.campaign.fit.enabled or not plan.faults:
+        return False
+    return subject.has_byzantine_quorums or (subject.needs_majority and splits_every_majority(plan))
 
 
 def _is_idle(verdict: Verdict) -> bool:
@@ -185,8 +192,9 @@ _RULES = (
     ),
     Rule(
         "too-few-answers",
-        "a run is unknown only because too few operations succeeded: a swarm's, or a bundled one of 3f + 1 nodes",
-        "Drawn faults may leave a correct subject no time to serve.",
+        "a run is unknown only because too few operations succeeded: a swarm's, a bundled one of 3f + 1 nodes, or a "
+        "bundled one whose partition takes a majority that the subject needs",
+        "Such faults may leave a correct subject no time to serve.",
         "leave out the seed",
         Half(grace=3),
         _too_few_answers,

@@ -37,10 +37,10 @@ faults = [
 NO_QUORUM = """
 name = "no-quorum"
 shows = "No side can serve."
-cluster = { nodes = 4 }
+cluster = { nodes = NODES }
 load = { duration_s = 1 }
 workloads = [{ type = "register", rate = 10, clients = 10 }]
-faults = [{ fault = "partition", groups = [[0, 1], [2, 3]] }]
+faults = [{ fault = "partition", groups = GROUPS }]
 fit = { enabled = true }
 """
 
@@ -117,11 +117,19 @@ def test_the_shrinker_keeps_enough_nodes_for_the_liar(home):
     assert without_last_node(replace(plan, operations=())) is None
 
 
-@pytest.mark.parametrize(("tolerates", "is_left_out"), [(["byzantine"], True), ([], False)])
-def test_bundled_partitions_may_leave_a_byzantine_quorum_no_time_to_serve(home, tolerates, is_left_out):
+@pytest.mark.parametrize(
+    ("tolerates", "groups", "is_left_out"),
+    [
+        (["byzantine"], [[0, 1, 2, 3], [4, 5, 6]], True),
+        ([], [[0, 1, 2, 3], [4, 5, 6]], False),  # a majority stays, and should have served
+        ([], [[0, 1], [2, 3]], True),
+    ],
+)
+def test_bundled_partitions_may_leave_a_quorum_no_time_to_serve(home, tolerates, groups, is_left_out):
     where = qbft(home, tolerates=tolerates)
-    result = run(plan_of(NO_QUORUM, where), where)
-    rule, _ = rule_for(Attempt(parse_campaign(NO_QUORUM.encode(), source=""), where.subject, result)) or (None, "")
+    campaign = NO_QUORUM.replace("NODES", str(sum(map(len, groups)))).replace("GROUPS", str(groups))
+    result = run(plan_of(campaign, where), where)
+    rule, _ = rule_for(Attempt(parse_campaign(campaign.encode(), source=""), where.subject, result)) or (None, "")
     assert result.verdict.validity == "unknown" and (rule is RULES["too-few-answers"]) == is_left_out
 
 
