@@ -7,6 +7,9 @@ exclude_docs: |
   /*.py
   __pycache__/
   node_modules/
+  target/
+  /examples/dbft/dbft-kv
+  /examples/dragonboat/dbkv
   /examples/memberlist/memberlist-gset
 
 theme:
