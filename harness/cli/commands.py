@@ -3,23 +3,29 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from checkers.history import FIRST_LINE, History
 from checkers.verdict import Verdict
 from checkers.words import counted
 from harness.backends.registry import has_virtual_time
+from harness.cli.one_run import (
+    exit_code,
+    is_of_probe,
+    is_skipped,
+    print_result,
+    print_verdict,
+    record_result,
+    run_in_store,
+)
+from harness.cli.replay_command import replay as replay
 from harness.explain import probes
 from harness.explain.maelstrom_words import claim_text, words_of_run
-from harness.explain.program_log import exception_lines
-from harness.explain.render import failing_anomalies, fitted_lines, outcome_line, verdict_lines
+from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size
-from harness.explain.summary import run_record, summary_lines, tested_lines
-from harness.explain.ticks_table import print_ticks
+from harness.explain.summary import run_record
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.campaign import read_campaign
@@ -32,14 +38,13 @@ from harness.run.store import (
     HISTORY,
     PLAN,
     VERDICT,
-    RunDirectory,
     find,
     passed_since,
     presented_failure,
     read_messages,
     read_verdict,
 )
-from harness.run.where import MAY_DIFFER, NOT_FIXED, is_replayable, predates_corrections, read_replay
+from harness.run.where import read_replay
 from harness.search.judge import Imports, expected, judge, judge_all, stored_history
 from harness.shrink.smallest import (
     AT_ONCE_S,
@@ -57,116 +62,27 @@ from harness.shrink.smallest import (
     unshrunk_lines,
     where_messages_are,
 )
-from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput
+from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput
 from harness.support.output import json_output, record, say
-from harness.support.progress import share_of
 
 
 def run(path: Path, *, seed: int, where: Where, store: Path, verbose: bool = False) -> int:
     """Run a campaign, store the run, and print the verdict."""
     path = find_project().campaign_file(path)
     plan = plan_for(read_campaign(path), seed, where, source=path.name)
-    return _execute(plan, where=where, store=store, verbose=verbose)
-
-
-def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path, verbose: bool = False) -> int:
-    """Run a stored plan again.  Backend and subject are those of the stored run, unless the options name others."""
-    plan, where, instead = read_replay(path, backend=backend, subject=subject)
-    if instead is not None:
-        say(instead)
-    if predates_corrections(plan, where):
-        say(MAY_DIFFER)
-    run = find(path, PLAN).parent
-    if _is_of_probe(run):
-        say(probes.NOTE)
-        store = probes.store_of_probes(store)  # anywhere else, the new run would count as a failure
-    earlier: list[str] = []
-    with suppress(BadInput):  # a plan can be replayed without its verdict
-        earlier = failing_anomalies(read_verdict(run))
-    return _execute(plan, where=where, store=store, verbose=verbose, earlier=earlier)
-
-
-def _is_of_probe(run: Path) -> bool:
-    """Whether `run` is a probe of `check-subject`, or the smallest schedule of a probe."""
-    run = run.resolve()
-    return probes.is_probe(run.parent if run.name == SMALLEST else run)
-
-
-def _comparison(earlier: Sequence[str], outcome: Result, where: Where) -> list[str]:
-    """Say whether a replay has shown one of the `earlier` anomalies, and what it proves if it has not."""
-    if not earlier or outcome.verdict.validity == "unknown":
-        return []
-    if not set(earlier).isdisjoint(failing_anomalies(outcome.verdict)):
-        return ["the failure of the stored run was reproduced"]
-    line = "the failure of the stored run was not reproduced"
-    if not has_virtual_time(where.backend):
-        line += ". That proves no repair, because real nodes differ from run to run: replay it several times, and sweep"
-    return [line]
-
-
-def _execute(plan: Plan, *, where: Where, store: Path, verbose: bool, earlier: Sequence[str] = ()) -> int:
-    """`earlier` are the anomalies of the stored run that this one repeats."""
-    needed = plan_obstacles(plan, where.backend, where.subject)
-    if needed:
-        say(f"skipped: {'; '.join(needed)}")
-        record(
-            {
-                "campaign": plan.campaign,
-                "seed": plan.seed,
-                "validity": "unknown",
-                "as_expected": False,
-                "lacking": needed,
-            }
-        )
+    if is_skipped(plan, where):
         return EXIT_UNKNOWN
-    directory = RunDirectory.in_store(store, plan.campaign, plan.seed)
-    with share_of(plan.campaign) as tell:
-        outcome = execute(plan, backend=where.backend, subject=where.subject, directory=directory, progress=tell)
-    say(outcome_line(outcome))
-    _print_verdict(outcome.history, outcome.verdict, verbose=verbose)
-    not_fixed = []
-    if predates_corrections(plan, where):
-        not_fixed = [name for name in earlier if name not in failing_anomalies(outcome.verdict)]
-    for line in (*_comparison(earlier, outcome, where), *(f"{name} {NOT_FIXED}" for name in not_fixed)):
-        say(line)
-    if outcome.trace_hash is not None:
-        say(f"trace hash: {outcome.trace_hash}")
-    if outcome.drift is not None:
-        say(outcome.drift.line())
-    say(f"run: {directory.path}")
-    if outcome.unstored is not None:
-        say(f"not stored: {outcome.unstored}", file=sys.stderr)
-    found = None if outcome.as_expected else _explain_failure(outcome, where, directory.path)
-    smallest = found and {
-        "anomaly": found.target,
-        "steps": size(found.outcome.plan),
-        "finished": found.finished,
-        "run": found.path,
-    }
-    more: dict[str, object] = {"as_expected": outcome.as_expected, "trace_hash": outcome.trace_hash}
-    more["fitted"] = plan.fitted
-    more |= {"not_fixed": not_fixed} if not_fixed else {}
-    record({**run_record(outcome.history, outcome.verdict), **more, "run": directory.path, "smallest": smallest})
-    return _exit_code(outcome)
+    outcome = run_in_store(plan, where, store)
+    print_result(outcome, verbose=verbose)
+    record_result(outcome, None if outcome.as_expected else _explain_failure(outcome, where))
+    return exit_code(outcome)
 
 
-def _print_verdict(history: History, verdict: Verdict, *, verbose: bool, all_figures: bool = False) -> None:
-    if verbose or all_figures:
-        head, *counters = verdict_lines(verdict, all_figures=all_figures)
-        fitted = fitted_lines(history.header.plan.get("fitted", ()))
-        say(*fitted, head, *tested_lines(history, verdict), *counters, *exception_lines(history))
-    else:
-        say(*summary_lines(history, verdict))
-    print_ticks(verdict)
-
-
-def _explain_failure(outcome: Result, where: Where, run: Path) -> Smallest | None:
-    if is_replayable(run):
-        say(f"more: {knhk('show', run)}")
+def _explain_failure(outcome: Result, where: Where) -> Smallest | None:
     say("")
     anomalies = failing_anomalies(outcome.verdict)
-    found = find_smallest(outcome.plan, anomalies, where=where, beside=run, budget_s=AT_ONCE_S)
-    say(*(found_lines(found) if found else unshrunk_lines(outcome.plan, run, where)))
+    found = find_smallest(outcome.plan, anomalies, where=where, beside=outcome.path, budget_s=AT_ONCE_S)
+    say(*(found_lines(found) if found else unshrunk_lines(outcome.plan, outcome.path, where)))
     return found
 
 
@@ -187,7 +103,7 @@ def shrink(path: Path, *, budget_s: float, as_json: bool = False) -> int:
         with json_output():
             record(found)
         return EXIT_VALID
-    if _is_of_probe(stored.parent):
+    if is_of_probe(stored.parent):
         say(probes.NOTE)
     if _passes_now(plan, anomalies, where):
         say("the run does not fail any more. The search for a similar one that fails goes on; Ctrl-C ends it")
@@ -227,12 +143,6 @@ def _why_not_shrunk(plan: Plan, anomalies: Sequence[str], where: Where) -> list[
     ]
 
 
-def _exit_code(outcome: Result) -> int:
-    if outcome.as_expected:
-        return EXIT_VALID if outcome.unstored is None else EXIT_BAD_INPUT
-    return EXIT_UNKNOWN if outcome.verdict.validity == "unknown" else EXIT_INVALID
-
-
 def check(
     path: Path, *, names: Sequence[str], all_figures: bool, imports: Imports = "project", verbose: bool = False
 ) -> int:
@@ -241,9 +151,9 @@ def check(
         return _check_all(path, names, imports, verbose)
     file = find(path, HISTORY)
     history, verdict = _judged(file, names, imports)
-    if _is_of_probe(file.parent):
+    if is_of_probe(file.parent):
         say(probes.NOTE)
-    _print_verdict(history, verdict, verbose=verbose, all_figures=all_figures)
+    print_verdict(history, verdict, verbose=verbose, all_figures=all_figures)
     as_expected = verdict.validity == "valid" if names else meets(expected(history), verdict)
     record({**run_record(history, verdict), "as_expected": as_expected, "run": path})
     if names:  # the expected verdict is that of all checkers together
@@ -309,7 +219,7 @@ def show(path: Path, *, event: int | None) -> int:
     header = history.header
     record({**run_record(history, verdict), "run": shown.parent})
     say(f"{header.campaign} seed {header.seed}: {verdict.validity}")
-    if _is_of_probe(shown.parent):
+    if is_of_probe(shown.parent):
         say(probes.NOTE)
     try:
         messages = read_messages(shown.parent)
@@ -350,7 +260,7 @@ def keep(path: Path, bug: str) -> int:
     from harness.search import corpus
 
     run = run_to_keep(path)
-    if _is_of_probe(run) and probes.fails_on_purpose(read_plan(run / PLAN), read_verdict(run)):
+    if is_of_probe(run) and probes.fails_on_purpose(read_plan(run / PLAN), read_verdict(run)):
         problem = "is a probe of check-subject that wipes all disks on purpose, so its lost data is no bug to keep"
         raise BadInput(str(run), "", problem)
     file = corpus.keep(run, bug)
