@@ -41,6 +41,11 @@ def from_go(program: str, package: str) -> None:
     call("go", "install", package, GOBIN=str(BIN), CGO_ENABLED="0")
 
 
+def from_maven(project: Path) -> None:
+    """Compile the project, whose pom.xml also copies the jars that it needs."""
+    call("mvn", "--batch-mode", "--quiet", "compile", cwd=str(project))
+
+
 def require_engine() -> None:
     try:
         call("docker", "version")

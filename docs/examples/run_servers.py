@@ -51,6 +51,7 @@ class Example(msgspec.Struct, forbid_unknown_fields=True):
     script: str = ""
     debian: dict[str, str] = {}
     go: dict[str, str] = {}
+    maven: bool = False
     pypi: list[str] = []
     pypi_no_deps: list[str] = []
     images: list[str] = []
@@ -60,7 +61,8 @@ class Example(msgspec.Struct, forbid_unknown_fields=True):
 EXAMPLES = msgspec.toml.decode((HERE / "servers.toml").read_bytes(), type=dict[str, Example])
 
 
-def install(example: Example) -> None:
+def install(name: str) -> None:
+    example = EXAMPLES[name]
     if sys.version_info < example.python:
         raise fetch.Unavailable("needs Python {}.{}, and this is {}.{}".format(*example.python, *sys.version_info))
     for source, programs in ((fetch.from_debian, example.debian), (fetch.from_go, example.go)):
@@ -68,6 +70,8 @@ def install(example: Example) -> None:
             if not shutil.which(program, path=search_path()):
                 print(f"fetching {package}", flush=True)
                 source(program, package)
+    if example.maven:
+        fetch.from_maven(HERE / name)
     for requirement in example.pypi:
         fetch.from_pypi(requirement)
     for requirement in example.pypi_no_deps:
@@ -136,7 +140,7 @@ def run_script(name: str, script: str) -> tuple[str, str]:
 
 def outcomes(name: str, arguments: argparse.Namespace) -> Iterator[tuple[str, str]]:
     try:
-        install(EXAMPLES[name])
+        install(name)
     except (fetch.Unavailable, SubprocessError) as error:
         yield SKIPPED if isinstance(error, fetch.Unavailable) else FAILED, f"{name}: {error}"
         return
