@@ -128,7 +128,7 @@ def test_after_a_repair_the_smallest_schedule_stays(shrunk, tmp_path, capsys):
 def test_a_replay_says_whether_it_reproduced_the_failure(shrunk, tmp_path, monkeypatch, capsys, repaired, real):
     if repaired:
         (tmp_path / "adapter.py").write_text(ADAPTER.replace("next(self.ids)", "__import__('uuid').uuid4().hex"))
-    monkeypatch.setattr("harness.cli.commands.has_virtual_time", lambda backend: not real)
+    monkeypatch.setattr("harness.cli.replay_command.has_virtual_time", lambda backend: not real)
     main(["replay", str(shrunk.path / "smallest"), "--store", str(tmp_path / "again")])
     output = capsys.readouterr().out
     assert ("was not reproduced" if repaired else "was reproduced") in output
