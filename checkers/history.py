@@ -125,6 +125,9 @@ accepted.
                     `paths` are the newest. disk_idle: the node went on writing them, and left its disk alone
         files-emptied  {paths, files, replaced}: a power loss has taken the content of so many files.
                     replaced: each is known to have replaced an older content, by a rename or a truncation to 0
+        disk-undone {fault, names, files, more_names, more_files}: what that power loss has undone. names is [{change,
+                    path, source, replaced}]. files is [{path, size_before, size_after, writes, written_bytes, offset,
+                    is_torn, failed_pages}]. A key is missing if its value is empty, 0 or false
         disk-idle   {}: the node never wrote to its disk after the set-up, but another node did
         exited      {error, starting}: a service has ended, and its restart policy starts it again. starting: the
                     service had not been ready yet

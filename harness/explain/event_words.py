@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable
+from contextlib import suppress
 from itertools import permutations, product
 from typing import Any
+
+import msgspec
 
 from checkers.client_errors import TIME_OUT
 from checkers.evidence.emptied_files import FILES_EMPTIED
@@ -31,8 +34,10 @@ from checkers.service.waits import STOOD_STILL
 from checkers.types import TYPES
 from checkers.values.decisions import DECIDED, FAILED, MISSING
 from checkers.words import clip, counted, duration, nodes, short
+from harness.backends.undone import UNDONE, Undone
 from harness.explain.maelstrom_words import words_of_run
 from harness.explain.scenes import tells_a_scene
+from harness.explain.undone_words import in_brief, on_nodes
 from harness.plan.plan import WOKE_LATE
 
 LINKS_WIDTH = 100
@@ -118,6 +123,11 @@ class EventWords:
         self._agents = {one.agent: one.index for one in history.header.nodes}
         self._reads = {one.invoke.op: one for one in self.operations.values() if one.invoke.action == "read"}
         self.begin_ns = next((one.t for _, one in self.evidence.phases if one.phase == "load"), 0)
+        self._undone: dict[str, dict[int, Undone]] = {}  # by the fault and the node
+        for told in self.evidence.told(UNDONE):
+            with suppress(msgspec.ValidationError):
+                undone = msgspec.convert(told.data, Undone)
+                self._undone.setdefault(undone.fault, {})[told.node] = undone
 
     def event(self, line: int) -> Event:
         """Return the event in line `line` of history.jsonl."""
@@ -198,11 +208,17 @@ class EventWords:
         entry = self._faults[id]
         return with_links(entry.what or entry.fault, () if entry.intermittent else entry.links)
 
+    def undone(self, id: str) -> str:
+        """Return which writes and changes of names a power loss has undone; empty for any other fault."""
+        return on_nodes(self._undone.get(id, {}))
+
     def _fault(self, event: FaultEvent) -> str:
         if tells_a_scene(event):
             return event.note
         stage = {"injected": "BEGINS", "observed": "is seen to act", "lifted": "ENDS", "skipped": "was not possible"}
         effects = {said: event.evidence.get(name) for name, said in _EFFECTS.items()}
+        if event.fault in self._undone:  # its beginning names what is lost
+            del effects[_EFFECTS["records_lost"]]
         nouns = {"frame": "message"} if self.maelstrom else {}
         counts = ", ".join(
             f"{counted(count, nouns.get(noun, noun))} {verb}"
@@ -214,7 +230,10 @@ class EventWords:
             counts = f"it took effect {counted(hits, 'time')}"
         if event.stage == "lifted" and event.fault in self.lasting:
             counts = "the clock stays wrong"
-        return f"fault {self.fault(event.fault)} {stage[event.stage]}{f' ({counts})' if counts else ''}"
+        sentence = f"fault {self.fault(event.fault)} {stage[event.stage]}{f' ({counts})' if counts else ''}"
+        if event.stage == "injected" and event.fault in self._undone:
+            sentence += f": {self.undone(event.fault)}"
+        return sentence
 
     def _node(self, event: NodeEvent) -> str:
         try:
@@ -236,6 +255,8 @@ class EventWords:
             return "lets its event loop wake late for the first time"
         if name == FILES_EMPTIED:
             return f"loses the unsynced content of {clip(', '.join(data['paths']), 160)}"
+        if name == UNDONE:
+            return f"loses its power, which undoes {in_brief(msgspec.convert(data, Undone))}"
         if name == "starved":
             cause = "; the run alone needs them all" if data.get("own") else ""
             busy = duration(data["for_ns"] / 1e9)

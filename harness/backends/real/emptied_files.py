@@ -1,10 +1,15 @@
-"""Finds the files that a real power loss has emptied.  `checkers.evidence.emptied_files` says why that matters."""
+"""Finds what a real power loss has undone, from the names and sizes of the files before and after it.
+
+It cannot see a lost write that has left the size alone.  `checkers.evidence.emptied_files` says why an emptied file
+matters.
+"""
 
 from __future__ import annotations
 
 import stat
 from pathlib import Path
 
+from harness.backends.undone import LostContent, LostName, Undone, path_text
 from harness.support import confined
 
 
@@ -16,8 +21,15 @@ def sizes_in(directory: Path | None) -> dict[str, int]:
         entries = confined.entries(directory)
     except OSError:
         return {}
-    return {str(path): status.st_size for path, status in entries.items() if stat.S_ISREG(status.st_mode)}
+    return {path_text(path): status.st_size for path, status in entries.items() if stat.S_ISREG(status.st_mode)}
 
 
 def emptied(before: dict[str, int], after: dict[str, int]) -> list[str]:
     return [path for path, size in after.items() if size == 0 and before.get(path)]
+
+
+def undone_between(before: dict[str, int], after: dict[str, int]) -> Undone:
+    gone = [LostName("appear", path) for path in before if path not in after]
+    back = [LostName("vanish", path) for path in after if path not in before]
+    resized = [LostContent(path, before[path], size) for path, size in after.items() if before.get(path, size) != size]
+    return Undone([*back, *gone], resized)

@@ -44,13 +44,14 @@ from harness.backends.real.answers import NoAnswer
 from harness.backends.real.churn import OnJoins, OnLeaves, OnRestarts, OnStrangers, OnUpgrades
 from harness.backends.real.contract import ContractControl
 from harness.backends.real.disk_faults import OnDisks, OnRestores, OnSlowDisks
-from harness.backends.real.emptied_files import emptied, sizes_in
+from harness.backends.real.emptied_files import emptied, sizes_in, undone_between
 from harness.backends.real.frame_limit import OnSmallFrames
 from harness.backends.real.handler import Handler, Means, seen_on
 from harness.backends.real.lags import OnLags
 from harness.backends.real.proof import CountedProof, LinkProof, ObservedProof
 from harness.backends.real.twins import OnTwins
 from harness.backends.real.wiring import Relay
+from harness.backends.undone import UNDONE
 from harness.support.errors import HostError
 
 
@@ -203,7 +204,7 @@ class OnKills(Handler):
             if fault.disk == "lose-unsynced":
                 await self.network.silence(node)
             await self.states.kill(name, node, wipe=fault.disk == "wipe")
-            if fault.disk == "lose-unsynced" and self.states.dead(node) and await self._lose_power(node):
+            if fault.disk == "lose-unsynced" and self.states.dead(node) and await self._lose_power(name, node):
                 hit.append(node)
             if fault.disk in DAMAGES and self.states.dead(node):
                 changes[node] = await self.machines.damage(node, fault.disk, name)
@@ -214,12 +215,14 @@ class OnKills(Handler):
         await self.states.each(fault.nodes, kill)
         return {"killed": len(fault.nodes), **proof_of(changes)}
 
-    async def _lose_power(self, node: int) -> bool:
+    async def _lose_power(self, fault: str, node: int) -> bool:
         before = await asyncio.to_thread(sizes_in, self.machines.data_directories().get(node))
         has_lost = await self.machines.lose_power(node)
         after = await asyncio.to_thread(sizes_in, self.machines.data_directories().get(node))
         if paths := emptied(before, after):
             self.run.tell(node, FILES_EMPTIED, emptied_files(paths, were_replaced=False))
+        if undone := undone_between(before, after):
+            self.run.tell(node, UNDONE, undone.event(fault))
         return has_lost
 
     async def lift(self, name: str, fault: Kill) -> Proof:

@@ -15,14 +15,17 @@ from __future__ import annotations
 import errno
 import os
 from collections import Counter
+from collections.abc import Sequence
 from copy import deepcopy
 from pathlib import Path
 from random import Random
+from typing import NamedTuple
 from zlib import crc32
 
 import msgspec
 
 from faults.streams import stream
+from harness.backends.undone import Undone
 from harness.plan.plan import Plan
 from knhk_mesh.effects import Record
 
@@ -32,6 +35,15 @@ FAST_DISKS = 0.35
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Record).decode
+
+
+class Lost(NamedTuple):
+    """What a crash has taken: so many records of a journal, or so many changes of files and of their names."""
+
+    changes: int = 0
+    undone: Undone = Undone()
+    replacements: Sequence[str] = ()
+    """The files that had replaced an older content without a sync, and have lost the new one."""
 
 
 def sync_ns_max_of(plan: Plan, node: int) -> int:
@@ -56,8 +68,6 @@ class Disk:
         self._last_sync = 0
         self._written = False
         self.torn_found = 0
-        self.lost_replacements: list[str] = []
-        """The files that have replaced an older content without a sync, and have lost the new one in the last crash."""
         self.errors: dict[str, str] = {}  # disk fault in force -> "full", "io" or "sync"
         self.failures: Counter[str] = Counter()  # by fault
         self.delays_ns: dict[str, int] = {}  # by fault in force
@@ -144,8 +154,8 @@ class Disk:
         """Note that the first `mark` records are safe, because their sync has completed."""
         self._synced = max(self._synced, min(mark, len(self._blocks)))
 
-    def crash(self, fate: str) -> int:
-        """Lose what `fate` says: "keep", "lose-unsynced", "torn" or "wipe".  Return how many records were lost."""
+    def crash(self, fate: str) -> Lost:
+        """Lose what `fate` says: "keep", "lose-unsynced", "torn" or "wipe"."""
         before = len(self._blocks)
         if fate == "wipe":
             self._blocks.clear()
@@ -156,7 +166,7 @@ class Disk:
             torn = self._blocks[last]
             self._blocks[last:] = [torn[: 1 + int(self._random.random() * (len(torn) - 1))]]
         self._synced = len(self._blocks)
-        return before - len(self._blocks) + (fate == "torn" and before > 0 and self._is_torn())
+        return Lost(before - len(self._blocks) + (fate == "torn" and before > 0 and self._is_torn()))
 
     def read(self) -> list[Record]:
         """Return the records up to the first torn one.

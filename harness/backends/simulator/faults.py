@@ -52,6 +52,7 @@ from harness.backends.simulator.network import Edge, SimulatedNetwork
 from harness.backends.simulator.strangers import Strangers
 from harness.backends.simulator.twins import SimulatedTwins
 from harness.backends.skew_stops import RESTART_NS, SkewStops
+from harness.backends.undone import UNDONE
 from harness.plan.plan import Plan
 
 STROBE_FLIPS_MAX = 100_000
@@ -220,8 +221,10 @@ class SimulatedFaults(Lifecycle):
             changes = {node: self._damage(fault, kill.disk, node) for node in kill.nodes if self._hosts[node].killed}
             self._remarks[fault] = proof_of(changes)
             alive = [node for node in changes if changes[node]]
-        self._counted[fault] = {node: lost[node] for node in alive}
+        self._counted[fault] = {node: lost[node].changes for node in alive}
         for node in kill.nodes:
+            if undone := lost[node].undone:
+                self._hosts[node].tell(UNDONE, undone.event(fault))
             self._holders.setdefault(node, set()).add(fault)
 
     def _damage(self, fault: str, how: str, node: int) -> str:

@@ -20,7 +20,7 @@ from checkers.evidence.emptied_files import FILES_EMPTIED, emptied_files
 from faults.resets import Resets
 from faults.streams import stream
 from harness.backends.backend import Answer, NodeObserver, Op
-from harness.backends.simulator.disk import Disk
+from harness.backends.simulator.disk import Disk, Lost
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.message_kinds import Content
 from harness.backends.simulator.storm import Work
@@ -231,8 +231,8 @@ class Host:
         """Name the work that waits in the node itself."""
         return ()
 
-    def kill(self, fate: str, *, spares_disk: bool = False) -> int:
-        """End the node's process at once.  Its disk loses what `fate` says.  Return how many records were lost.
+    def kill(self, fate: str, *, spares_disk: bool = False) -> Lost:
+        """End the node's process at once.  Its disk loses what `fate` says.
 
         With `spares_disk`, a power loss takes nothing from the disk.
         A node that has crashed by itself does not count as killed.
@@ -249,9 +249,8 @@ class Host:
         for done in broken.values():
             done(None)
         lost = self.disk.crash("keep" if spares_disk else fate)
-        if self.disk.lost_replacements:
-            self.tell(FILES_EMPTIED, emptied_files(self.disk.lost_replacements, were_replaced=True))
-            self.disk.lost_replacements = []
+        if lost.replacements:
+            self.tell(FILES_EMPTIED, emptied_files(list(lost.replacements), were_replaced=True))
         return lost
 
     def _ask(self, call: Callable[..., list[Effect]], *arguments: Any) -> list[Effect]:

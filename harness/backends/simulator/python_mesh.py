@@ -16,6 +16,7 @@ from typing import Any
 from checkers.values.decisions import DECIDED
 from harness import node as own
 from harness.backends.backend import Answer, Op
+from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.host import WALL_START_NS, Host, MakeNode, Mesh
 from harness.backends.simulator.reference_mesh import FOREIGN_NETWORK, NETWORK
 from harness.backends.simulator.voices import PythonVoice, Tap, Voice
@@ -129,7 +130,7 @@ class PythonHost(Host):
             self.after_step(self)
         return effects
 
-    def kill(self, fate: str, *, spares_disk: bool = False) -> int:
+    def kill(self, fate: str, *, spares_disk: bool = False) -> Lost:
         """A forked node may crash before the next question.  A crash can also leave it unable to answer."""
         if self.shows_decisions and self.node is not None and "problem" not in (shown := self.node.checked.decisions()):
             self.tell(DECIDED, shown)

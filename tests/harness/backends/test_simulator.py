@@ -107,7 +107,7 @@ def test_a_disk_keeps_what_its_fate_leaves(fate, kept):
     _, mark = disk.write(0, tuple(records[:2]))
     disk.synced(mark)
     disk.write(10, tuple(records[2:]))
-    assert disk.crash(fate) == 3 - kept
+    assert disk.crash(fate).changes == 3 - kept
     assert disk.read() == records[:kept]
 
 
@@ -118,7 +118,7 @@ def test_a_torn_write_is_found_by_reading_and_cut_off(seed):
     _, mark = disk.write(0, tuple(records[:2]))
     disk.synced(mark)
     disk.write(10, tuple(records[2:]))
-    assert disk.crash("torn") >= 1
+    assert disk.crash("torn").changes >= 1
     left = disk.read()
     assert disk.torn_found == 1
     assert 2 <= len(left) < 6 and left == records[: len(left)]

@@ -33,7 +33,7 @@ from harness.backends.simulator.aio.node import AsyncioNode, Machine
 from harness.backends.simulator.aio.uptime import Uptime
 from harness.backends.simulator.aio.voice import SocketTap
 from harness.backends.simulator.aio.wakeups import BusySlots
-from harness.backends.simulator.disk import SYNC_NS_MAX
+from harness.backends.simulator.disk import SYNC_NS_MAX, Lost
 from harness.backends.simulator.host import WAITING_MAX, WALL_START_NS, Host, MakeNode, Mesh, SansIO
 from harness.backends.simulator.listing_order import listing_order_of
 from harness.backends.simulator.loop import Loop
@@ -185,7 +185,7 @@ class AsyncioHost(Host):
 
         self.simulator.at(life.now, tell_ready)  # the life may be ahead of the simulator
 
-    def kill(self, fate: str, *, spares_disk: bool = False) -> int:
+    def kill(self, fate: str, *, spares_disk: bool = False) -> Lost:
         self._has_power = fate == "keep"
         if not self._has_power:
             self.uptime.runs = False

@@ -8,6 +8,7 @@ from typing import Any, Protocol
 
 from harness.backends.backend import Answer, Op
 from harness.backends.simulator.backend import SimulatorBackend
+from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.host import WALL_START_NS, Host, MakeNode, Mesh, Transmit
 from harness.backends.simulator.lockstep.kernel.account import Account, joined
 from harness.backends.simulator.lockstep.kernel.stalls import ThreadStop
@@ -88,7 +89,7 @@ class LockstepHost(Host):
         if program is not None:
             program.kill()
 
-    def kill(self, fate: str, *, spares_disk: bool = False) -> int:
+    def kill(self, fate: str, *, spares_disk: bool = False) -> Lost:
         self.end_programs()
         return super().kill(fate, spares_disk=spares_disk)
 

@@ -29,8 +29,8 @@ class FailedPages:
         self.has_gone_on = False
         """Whether the program has changed or synced the file since the failure."""
 
-    def __bool__(self) -> bool:
-        return bool(self._on_disk)
+    def __len__(self) -> int:
+        return len(self._on_disk)
 
     def clear(self) -> None:
         self._on_disk.clear()

@@ -20,7 +20,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from enum import Enum, auto
+from enum import Enum
 from io import FileIO
 from itertools import takewhile
 from pathlib import Path
@@ -37,11 +37,11 @@ COMMIT_NS = 30 * 10**9
 class Naming(Enum):
     """What a call does with a name."""
 
-    CREATE = auto()
-    LINK = auto()
-    REMOVE = auto()
-    RENAME = auto()
-    SWAP = auto()
+    CREATE = "create"
+    LINK = "link"
+    REMOVE = "remove"
+    RENAME = "rename"
+    SWAP = "swap"
 
 
 class Removed(NamedTuple):
@@ -173,14 +173,14 @@ class Names:
         self._old_bytes = 0
         self._attempt = None
 
-    def lose(self, now: int, files: Callable[[], list[tuple[Path, Unsynced]]], *, keeps_some: bool = True) -> int:
-        """Undo the last few changes, and return their number.  `files` lists the regular files of the disk."""
+    def lose(self, now: int, files: Callable[[], list[tuple[Path, Unsynced]]], *, keeps_some: bool) -> list[NameChange]:
+        """Undo the last few changes, and return them, the oldest first.  `files` lists the disk's regular files."""
         self.forget_safe(now)
-        lost = len(self._changes)
+        lost = list(self._changes)
         if keeps_some:
-            lost = self._random.randint(0, lost)
-        for _ in range(lost):
-            change = self._changes.pop()
+            kept = len(lost) - self._random.randint(0, len(lost))
+            del lost[:kept]
+        for change in reversed(lost):
             with suppress(OSError):  # native code has changed the name since
                 self._undo(change, files)
         self.clear()

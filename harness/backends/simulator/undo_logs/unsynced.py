@@ -16,13 +16,13 @@ from __future__ import annotations
 import os
 import posix  # has the functions of `os` without the patches
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import takewhile
 from math import inf
 from random import Random
 from typing import NamedTuple
 
-from harness.backends.simulator.undo_logs.changes import Change, Kind, page_end, page_start
+from harness.backends.simulator.undo_logs.changes import PAGE_BYTES, Change, Kind, page_end, page_start
 from harness.backends.simulator.undo_logs.failed_pages import DROPPED_FROM_CACHE, FailedPages
 
 CHANGES_MAX, OLD_BYTES_MAX = 100_000, 64 << 20
@@ -33,6 +33,11 @@ class Loss(NamedTuple):
     changes: int
     of_replacement: bool = False
     """Whether the file has replaced an older content, by a rename or by a truncation to 0, and lacks the new one."""
+    writes: Sequence[range] = ()
+    """The offsets of the bytes that each write has lost."""
+    is_torn: bool = False
+    undoes_resize: bool = False
+    """Whether a new size or a new place of blocks is lost."""
 
 
 class Unsynced:
@@ -201,7 +206,27 @@ class Unsynced:
             if change.saved_ahead_at <= now:
                 change.redo(descriptor)
         was_renamed = any(change.precedes_replacement for change in lost)
-        return Loss(len(lost), was_renamed or _is_left_truncated(changes, first_lost, now))
+        return Loss(
+            len(lost),
+            of_replacement=was_renamed or _is_left_truncated(changes, first_lost, now),
+            writes=_lost_writes(lost, kept_bytes, now),
+            is_torn=kept_bytes > 0,
+            undoes_resize=any(one.kind in (Kind.RESIZE, Kind.REMAP) and one.saved_ahead_at > now for one in lost),
+        )
+
+
+def _lost_writes(lost: list[Change], kept_bytes: int, now: int) -> list[range]:
+    """A write is not lost if all its pages were saved alone afterwards."""
+    saved_pages: set[int] = set()
+    writes = []
+    for change in reversed(lost):
+        pages = range(page_start(change.offset), change.end, PAGE_BYTES)
+        if change.kind is Kind.SAVED_PAGES and change.saved_ahead_at <= now:
+            saved_pages.update(pages)
+        elif change.kind is Kind.WRITE and not saved_pages.issuperset(pages):
+            start = change.offset + kept_bytes if change is lost[0] else change.offset
+            writes.append(range(start, change.end))
+    return writes
 
 
 def _kept_of(torn: Change, tear: Random, sector_bytes: int) -> int:

@@ -13,8 +13,7 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
@@ -24,9 +23,10 @@ from harness.backends.damage import damage
 from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.disk.handles import Handles
-from harness.backends.simulator.disk import SYNC_NS_MAX, Disk
+from harness.backends.simulator.disk import SYNC_NS_MAX, Disk, Lost
 from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.undo_logs.file_names import Names, Naming
+from harness.backends.simulator.undo_logs.power_loss import Logs, lose_power, writable
 from harness.backends.simulator.undo_logs.unsynced import Unsynced
 from harness.plan.plan import Plan
 from harness.support import confined
@@ -112,7 +112,7 @@ class Files(Disk):
         self._files()  # this notices the writes of native code
         return self.native
 
-    def crash(self, fate: str) -> int:
+    def crash(self, fate: str) -> Lost:
         self.cwd = str(self.path)
         if self.watch is not None:
             self.watch.stopped(wiped=fate == "wipe")
@@ -123,13 +123,14 @@ class Files(Disk):
             entries = [] if fate == "wipe" else self.copy()
             self.handles.close()
             self._fill(entries)
-            return 0
+            return Lost()
         self.handles.close()
         self._drop_failed_pages()
         if fate == "keep":
-            return 0
+            return Lost()
         tear = self._random if fate == "torn" else None
-        return self._lose(tear)
+        logs = Logs(self.path, self.names, self._files)
+        return lose_power(logs, self._power_ends_at(), keeps_some_names=True, tear=tear)
 
     def _drop_failed_pages(self) -> None:
         dropped = [unsynced for unsynced in self.inodes.values() if unsynced.end_program()]
@@ -137,24 +138,12 @@ class Files(Disk):
             return
         for path, unsynced in self._files():
             if unsynced in dropped:
-                with _writable(path) as number:
+                with writable(path) as number:
                     unsynced.failed_pages.drop(number)
                     os.utime(number, ns=(unsynced.modified, unsynced.modified))
 
-    def _lose(self, tear: Random | None) -> int:
-        """Undo what is not safe, and return the number of lost changes."""
-        now = max(self.now(), self._powered_until, self.step_at)
-        lost = self.names.lose(now, self._files)
-        for path, unsynced in self._files():
-            unsynced.forget_safe(now)
-            if not unsynced.changes and not unsynced.failed_pages:
-                continue
-            with _writable(path) as number:
-                loss = unsynced.lose(number, now, tear)
-            lost += loss.changes
-            if loss.of_replacement and path.is_relative_to(self.path):
-                self.lost_replacements.append(str(path.relative_to(self.path)))
-        return lost
+    def _power_ends_at(self) -> int:
+        return max(self.now(), self._powered_until, self.step_at)
 
     def directory(self) -> Path:
         return self.path
@@ -211,12 +200,3 @@ class Files(Disk):
                 path.chmod(mode)
                 os.utime(path, ns=(modified, modified))
                 self.inodes[path.stat().st_ino] = Unsynced(modified)
-
-
-@contextmanager
-def _writable(path: Path) -> Iterator[int]:
-    mode = path.stat().st_mode
-    path.chmod(0o600)  # the program may have made it read-only
-    with path.open("r+b") as file:
-        path.chmod(mode)
-        yield file.fileno()

@@ -24,6 +24,7 @@ from typing import Any, cast
 from faults.kinds.twins import Twins
 from harness.backends.backend import Answer, Op
 from harness.backends.simulator.backend import SimulatorBackend
+from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.host import Host, MakeNode
 from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
 from harness.backends.simulator.lockstep.maelstrom import labels
@@ -210,12 +211,12 @@ class MaelstromHost(LockstepHost):
         if self.life is not None:
             self.tell(COUNTS, self.life.shell.take_counts())
 
-    def kill(self, fate: str, *, spares_disk: bool = False) -> int:
-        records_lost = super().kill(fate, spares_disk=spares_disk)
+    def kill(self, fate: str, *, spares_disk: bool = False) -> Lost:
+        lost = super().kill(fate, spares_disk=spares_disk)
         if self.life is not None:
             self.life.pipes.close()
         self.life = None
-        return records_lost
+        return lost
 
 
 class MaelstromMesh(LockstepMesh):

@@ -24,7 +24,7 @@ from random import Random
 from faults.kinds.kill import POWER_LOSSES
 from harness.backends.damage import damage
 from harness.backends.disk_watch import DiskWatch
-from harness.backends.simulator.disk import Disk
+from harness.backends.simulator.disk import Disk, Lost
 from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, opened
 from harness.backends.simulator.lockstep.servers.mapped import MappedFile
 from harness.backends.simulator.lockstep.servers.sparse import read_sparse
@@ -32,6 +32,7 @@ from harness.backends.simulator.lockstep.servers.twin_disk import copy_directory
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.undo_logs.changes import Change, Kind, is_in_hole
 from harness.backends.simulator.undo_logs.file_names import Names, Naming
+from harness.backends.simulator.undo_logs.power_loss import Logs, lose_power
 from harness.backends.simulator.undo_logs.unsynced import OLD_BYTES_MAX, Unsynced
 from harness.plan.plan import Plan
 from harness.support import confined
@@ -253,8 +254,7 @@ class Directory(Disk):
     def written(self) -> bool:
         return self.watch.written()
 
-    def crash(self, fate: str) -> int:
-        """Return the number of lost changes."""
+    def crash(self, fate: str) -> Lost:
         for inode in list(self._mapped):  # the maps have ended with their processes
             self._log_mapped_writes(inode)
             self._mapped.pop(inode).close()
@@ -265,7 +265,7 @@ class Directory(Disk):
             confined.remove(self.path)
             self.path.mkdir(mode=0o700)
         if fate not in POWER_LOSSES:
-            return 0
+            return Lost()
         self.watch.before_power_loss()
         return self._lose(self._random if fate == "torn" else None)
 
@@ -278,18 +278,9 @@ class Directory(Disk):
                 with opened(str(path), os.O_WRONLY) as writable:
                     record.failed_pages.drop(writable)
 
-    def _lose(self, tear: Random | None) -> int:
-        now = self._loop.now
-        lost = self._names.lose(now, self._files, keeps_some=tear is not None)
-        for path, record in self._files():
-            record.forget_safe(now)
-            if not record.changes and not record.failed_pages:
-                continue
-            with opened(str(path), os.O_RDWR) as writable:
-                loss = record.lose(writable, now, tear, sector_bytes=SECTOR_BYTES)
-            lost += loss.changes
-            if loss.of_replacement:
-                self.lost_replacements.append(str(path.relative_to(self.path)))
+    def _lose(self, tear: Random | None) -> Lost:
+        logs = Logs(self.path, self._names, self._files)
+        lost = lose_power(logs, self._loop.now, keeps_some_names=tear is not None, tear=tear, sector_bytes=SECTOR_BYTES)
         self._flush()
         self._records.clear()
         return lost

@@ -30,6 +30,7 @@ from harness.backends import adapter_calls
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S, ATTEMPT_SECONDS, HARNESS, NOT_RUNNING, Call
 from harness.backends.backend import Answer, Op
 from harness.backends.lookups import find_program, identity_of
+from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.file_sites import site_name
 from harness.backends.simulator.host import Host, MakeNode, SansIO
 from harness.backends.simulator.listing_order import listing_order_of
@@ -149,7 +150,7 @@ class ServerHost(LockstepHost):
     def _found(self, commands: list[list[str]]) -> list[list[str]]:
         return [[find_program(program, self._subject.directory), *words] for program, *words in commands]
 
-    def kill(self, fate: str, *, spares_disk: bool = False) -> int:
+    def kill(self, fate: str, *, spares_disk: bool = False) -> Lost:
         if fate in POWER_LOSSES:
             self._interface.has_power = False  # so no peer learns that the connections close
         server, self._server = self._server, None

@@ -1,0 +1,67 @@
+"""Says which changes of names and which writes a power loss has undone."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from checkers.words import clip, counted, nodes
+from harness.backends.undone import LostContent, LostName, Undone
+
+NAMES_SHOWN, FILES_SHOWN, DISKS_SHOWN = 3, 2, 3
+"""In one sentence."""
+PATH_SHOWN = 70
+_CHANGES = {
+    "create": "the creation of {path}",
+    "link": "the link {path}",
+    "remove": "the removal of {path}",
+    "rename": "the rename of {source} to {path}",
+    "swap": "the swap of {source} and {path}",
+    "appear": "the new name {path}",
+    "vanish": "the removal or rename of {path}",
+}
+
+
+def on_nodes(undone: Mapping[int, Undone]) -> str:
+    """Return what one power loss has done to the disks of these nodes; empty if there are none."""
+    alike: dict[str, list[int]] = {}
+    for node, of_node in undone.items():
+        alike.setdefault(in_brief(of_node), []).append(node)
+    groups = list(alike.items())
+    clauses = [f"on {nodes(members)} it undoes {text}" for text, members in groups[:DISKS_SHOWN]]
+    if others := [node for _, members in groups[DISKS_SHOWN:] for node in members]:
+        clauses.append(f"it undoes more on {nodes(others)}")
+    return "; ".join(clauses)
+
+
+def in_brief(undone: Undone) -> str:
+    """Complete "a power loss undoes"."""
+    parts = [name_words(name) for name in undone.names[:NAMES_SHOWN]]
+    if more := len(undone.names[NAMES_SHOWN:]) + undone.more_names:
+        parts.append(f"{counted(more, 'more change')} of names")
+    parts += [content_words(file) for file in undone.files[:FILES_SHOWN]]
+    if more := len(undone.files[FILES_SHOWN:]) + undone.more_files:
+        parts.append(f"changes of {counted(more, 'more file')}")
+    if len(parts) <= 1:
+        return "".join(parts)
+    return f"{', '.join(parts[:-1])} and {parts[-1]}"
+
+
+def name_words(name: LostName) -> str:
+    words = _CHANGES[name.change].format(path=clip(name.path, PATH_SHOWN), source=clip(name.source, PATH_SHOWN))
+    return f"{words} (the older file is back)" if name.replaced else words
+
+
+def content_words(file: LostContent) -> str:
+    path = clip(file.path, PATH_SHOWN)
+    what = f"changes of {path}"
+    details = []
+    if file.writes:
+        what = f"{counted(file.writes, 'write')} to {path}"
+        details.append(f"{counted(file.written_bytes, 'byte')} from offset {file.offset:,}")
+    if file.is_torn:
+        details.append("a part of the first write stays")
+    if file.failed_pages:
+        details.append(f"{counted(file.failed_pages, 'page')} of a failed sync")
+    if file.size_after != file.size_before:
+        details.append(f"its size goes from {file.size_before:,} to {file.size_after:,}")
+    return f"{what} ({'; '.join(details)})" if details else what
