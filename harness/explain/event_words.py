@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable
-from contextlib import suppress
 from itertools import permutations, product
 from typing import Any
 
@@ -37,7 +36,7 @@ from checkers.words import clip, counted, duration, nodes, short
 from harness.backends.undone import UNDONE, Undone
 from harness.explain.maelstrom_words import words_of_run
 from harness.explain.scenes import tells_a_scene
-from harness.explain.undone_words import in_brief, on_nodes
+from harness.explain.undone_words import in_brief, on_nodes, undone_by_fault
 from harness.plan.plan import WOKE_LATE
 
 LINKS_WIDTH = 100
@@ -123,11 +122,7 @@ class EventWords:
         self._agents = {one.agent: one.index for one in history.header.nodes}
         self._reads = {one.invoke.op: one for one in self.operations.values() if one.invoke.action == "read"}
         self.begin_ns = next((one.t for _, one in self.evidence.phases if one.phase == "load"), 0)
-        self._undone: dict[str, dict[int, Undone]] = {}  # by the fault and the node
-        for told in self.evidence.told(UNDONE):
-            with suppress(msgspec.ValidationError):
-                undone = msgspec.convert(told.data, Undone)
-                self._undone.setdefault(undone.fault, {})[told.node] = undone
+        self._undone = undone_by_fault(self.evidence)
 
     def event(self, line: int) -> Event:
         """Return the event in line `line` of history.jsonl."""

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 
+import msgspec
+
+from checkers.evidence.evidence import Evidence
 from checkers.words import clip, counted, nodes
-from harness.backends.undone import LostContent, LostName, Undone
+from harness.backends.undone import UNDONE, LostContent, LostName, Undone
 
 NAMES_SHOWN, FILES_SHOWN, DISKS_SHOWN = 3, 2, 3
 """In one sentence."""
@@ -19,6 +23,16 @@ _CHANGES = {
     "appear": "the new name {path}",
     "vanish": "the removal or rename of {path}",
 }
+
+
+def undone_by_fault(evidence: Evidence) -> dict[str, dict[int, Undone]]:
+    """Return what each power loss has undone, by the id of the fault and by the node."""
+    found: dict[str, dict[int, Undone]] = {}
+    for told in evidence.told(UNDONE):
+        with suppress(msgspec.ValidationError):
+            undone = msgspec.convert(told.data, Undone)
+            found.setdefault(undone.fault, {})[told.node] = undone
+    return found
 
 
 def on_nodes(undone: Mapping[int, Undone]) -> str:
