@@ -139,6 +139,8 @@ def _lines_with_numbers(
                 lines_of_lies[event.fault] = line
             if event.fault in aimed:
                 begun[line] = begun[line]._replace(text=_what(replace(aimed[event.fault], what=run.fault(event.fault))))
+            if undone := run.undone(event.fault):
+                begun[line] = begun[line]._replace(text=f"{begun[line].text}: {undone}")
     begun |= played_steps(run.evidence, cited, begin_ns=run.begin_ns)
     for lie in told_lies(run.evidence):
         if (injected_at := lines_of_lies.get(lie.fault)) is not None:  # it is a step from the moment when it is told

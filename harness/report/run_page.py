@@ -18,6 +18,7 @@ from harness.explain.program_log import exceptions_of, relevant_lines, traceback
 from harness.explain.render import LOST, LOST_WRITE, is_repeated
 from harness.explain.summary import hits_on_subject
 from harness.explain.ticks_table import reservation
+from harness.explain.undone_words import on_nodes, undone_by_fault
 from harness.explain.untested import untested
 from harness.report.charts import chart_data
 from harness.report.cycle import finding
@@ -269,6 +270,7 @@ def _faults_and_versions(evidence: Evidence, verdict: Verdict) -> Iterator[Marku
 
 def _proofs(evidence: Evidence, hits: Mapping[str, int]) -> Iterator[list[str]]:
     names = names_in(evidence.header)
+    undone = undone_by_fault(evidence)
     for entry in evidence.header.faults:
         events = [one.event for one in evidence.faults if one.event.fault == entry.id]
         when = ", ".join(f"{one.stage} {one.t / 1e9:.3f} s" for one in events)
@@ -276,6 +278,8 @@ def _proofs(evidence: Evidence, hits: Mapping[str, int]) -> Iterator[list[str]]:
         notes = [names.in_error(one.note) for one in events if one.note and one.note != entry.what]
         if hits.get(entry.id) == 0 and any(one.evidence.get("bites") for one in events):
             seen.insert(0, "no effect on the subject")
+        if entry.id in undone:
+            notes.append(names.in_text(on_nodes(undone[entry.id])))
         yield [names.in_text(entry.what), when or "never", ", ".join([*seen, *notes]) or "not seen"]
 
 
