@@ -1,4 +1,11 @@
-"""Turns what an asyncio program logs and prints into events of its node."""
+"""Turns what a program logs and prints into events of its node.
+
+The first and the last LINES_MAX lines of a node are an event "log" each.  All lines between them are one event,
+MORE_LINES, because an event for each would slow down the run of a talkative program.  `harness.run.log` reads both.
+
+The lines between have a limit.  Beyond it, a line is kept only if it is the first of its kind in its second, because
+what a node says about a fault is rare.  Those lines have a limit, too.
+"""
 
 from __future__ import annotations
 
@@ -10,10 +17,15 @@ from collections.abc import Callable
 from typing import Any
 
 LINES_MAX, CHARACTERS_MAX = 1000, 2000
-"""A node keeps its first and its last LINES_MAX lines."""
+MORE_LINES = "more-lines"
+"""The data has three lists: `levels`, `texts`, and `after_ns`, which counts from the time of the event."""
+MORE_LINES_MAX, MORE_CHARACTERS_MAX = 100_000, 10_000_000
+WITH_RARE_LINES = 1.2
+"""Rare lines are kept until this multiple of the limits."""
 PRINT = "print"
 Tell = Callable[[str, int, dict[str, Any]], None]
 """Records an event by its name, the monotonic time (ns) at which it happened, and its data."""
+_KIND_WITHIN, _DIGITS = 160, b"0123456789abcdef"
 
 
 class Log:
@@ -22,7 +34,8 @@ class Log:
     def __init__(self, tell: Tell) -> None:
         self._tell = tell
         self._lines = 0
-        self._last: deque[tuple[int, dict[str, Any]]] = deque(maxlen=LINES_MAX)
+        self._between = _Between()
+        self._last: deque[tuple[int, dict[str, Any]]] = deque()
         self._unfinished = ""
 
     def tell(self, name: str, at: int, data: dict[str, Any]) -> None:
@@ -43,14 +56,61 @@ class Log:
             data = {"level": level, "text": storable(line)}
             if self._lines <= LINES_MAX:
                 self._tell("log", at, data)
-            else:
-                self._last.append((at, data))
+                continue
+            self._last.append((at, data))
+            if len(self._last) > LINES_MAX:
+                self._between.add(*self._last.popleft())
 
     def close(self) -> None:
-        if (left_out := self._lines - 2 * LINES_MAX) > 0 and self._last:
-            self._tell("log", self._last[0][0], {"level": "harness", "text": f"{left_out} lines are left out"})
+        between, self._between = self._between, _Between()
+        between.tell_to(self._tell)
         while self._last:
             self._tell("log", *self._last.popleft())
+
+
+class _Between:
+    """The lines between the first and the last ones."""
+
+    def __init__(self) -> None:
+        self._times: list[int] = []
+        self._levels: list[str] = []
+        self._texts: list[str] = []
+        self._characters = 0
+        self._second = 0
+        self._kinds_of_second: set[bytes] = set()
+        self._left_out = 0
+        self._left_out_since = 0
+
+    def add(self, at: int, data: dict[str, Any]) -> None:
+        text = data["text"]
+        fullness = max(len(self._texts) / MORE_LINES_MAX, self._characters / MORE_CHARACTERS_MAX)
+        if fullness < 1 or (fullness < WITH_RARE_LINES and self._is_first_of_its_kind(at, text)):
+            self._times.append(at)
+            self._levels.append(data["level"])
+            self._texts.append(text)
+            self._characters += len(text)
+            return
+        if not self._left_out:
+            self._left_out_since = at
+        self._left_out += 1
+
+    def _is_first_of_its_kind(self, at: int, text: str) -> bool:
+        if (second := at // 10**9) != self._second:
+            self._second = second
+            self._kinds_of_second.clear()
+        kind = text[:_KIND_WITHIN].encode().translate(None, _DIGITS)
+        is_first = kind not in self._kinds_of_second
+        self._kinds_of_second.add(kind)
+        return is_first
+
+    def tell_to(self, tell: Tell) -> None:
+        if self._times:
+            first = self._times[0]
+            after_ns = [at - first for at in self._times]
+            tell(MORE_LINES, first, {"after_ns": after_ns, "levels": self._levels, "texts": self._texts})
+        if self._left_out:
+            text = f"{self._left_out} lines are left out from here on, because the log is too long"
+            tell("log", self._left_out_since, {"level": "harness", "text": text})
 
 
 def storable(text: str) -> str:
