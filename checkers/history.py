@@ -22,6 +22,7 @@ accepted.
       subject     {name, file, in_project}: the mesh under test and the file that describes it, absolute and relative to
                   the project; both are "" for the reference mesh; null if not recorded. A Maelstrom program also has
                   `maelstrom`, the name of its workload there
+      programs    [{name, sha256, version, file, on_path, command}]: the builds that the nodes ran, see `ProgramEntry`
       checks      [{name, options}]
       left_out    {name: reason} of the checks that were not possible
       network     {latency_ms, loss} without faults: the greatest one-way latency, including jitter, and the greatest
@@ -351,6 +352,21 @@ class SubjectEntry(msgspec.Struct, frozen=True):
         return self.name, self.in_project or self.file
 
 
+class ProgramEntry(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The build of a program, script, jar, Python package or image that the nodes ran.  No checker reads it.
+
+    `name` is the same for all builds, and `version` is "" if it is not known.  `file` is where the program lay, and
+    `on_path` says that it was looked for on PATH.  A program that a node starts has that `command`, without secrets.
+    """
+
+    name: str
+    sha256: str
+    version: str = ""
+    file: str = ""
+    on_path: bool = False
+    command: tuple[str, ...] = ()
+
+
 class NetworkEntry(msgspec.Struct, frozen=True):
     """The network without faults: its greatest one-way latency, including jitter, and its greatest loss."""
 
@@ -383,6 +399,7 @@ class Header(msgspec.Struct, frozen=True, kw_only=True, tag="header", tag_field=
     seed: int
     backend: str
     subject: SubjectEntry | None = None
+    programs: list[ProgramEntry] = []
     nodes: list[NodeEntry]
     faulty: int = 0
     objects: list[ObjectEntry] = []
