@@ -40,75 +40,67 @@ not_in_nav: |
 nav:
   - Overview: index.md
   - All pages: contents.md
-  - Concepts: concepts.md
-  - Tutorials:
-      - A compose project: tutorial-compose.md
-      - A server: tutorial.md
-      - An asyncio program: tutorial-asyncio.md
-      - A Byzantine protocol: tutorial-byzantine.md
+  - Start here:
+      - tutorial-asyncio.md
+      - tutorial.md
+      - tutorial-compose.md
+      - shrinking.md
+      - ci.md
   - Daily use:
       - install.md
       - project.md
-      - choosing.md
+      - subject.md
       - claims.md
       - unknown.md
-      - shrinking.md
+      - sweeps.md
       - nightly.md
+      - concepts.md
   - Your kind of system:
+      - servers.md
       - compose.md
       - test-commands.md
-      - servers.md
       - images.md
-      - runner.md
       - asyncio.md
       - maelstrom.md
       - virtual-time.md
       - own-mesh.md
       - node-contract.md
-  - Faults:
-      - campaigns.md
-      - faults-and-backends.md
-      - disks-and-clocks.md
-      - ambush.md
-      - scenes.md
-      - byzantine.md
-      - resets.md
-      - toxics.md
   - What to check:
       - actions.md
       - linearizability.md
       - transactions.md
-      - queues.md
-      - latency.md
-      - causal-stores.md
       - causal.md
+      - queues.md
       - owned-keys.md
+      - latency.md
       - crdt-laws.md
-      - crdt-programs.md
       - invariants.md
       - extending.md
-  - Reference:
-      - commands.md
-      - options.md
-      - subject.md
-      - bundled-campaigns.md
-      - checkers.md
-      - checker-reference.md
-      - anomalies.md
-      - api.md
-      - limits.md
+  - Faults:
+      - campaigns.md
+      - disks-and-clocks.md
+      - resets.md
+      - byzantine.md
+      - tutorial-byzantine.md
   - Results:
       - findings.md
       - performance.md
       - comparison.md
   - The reference mesh:
+      - reference-mesh.md
+      - mesh-library.md
       - specification/README.md
       - specification/decisions.md
       - specification/byzantine.md
       - specification/checks.md
-      - discovery.md
-      - mesh-library.md
   - Development:
       - repository/ARCHITECTURE.md
       - repository/CONTRIBUTING.md
       - repository/CHANGELOG.md
+  - Reference:
+      - api.md
+      - limits.md
+      - commands.md
+      - checkers.md
+      - bundled-campaigns.md
+      - faults-and-backends.md

@@ -1,4 +1,4 @@
-"""Writes the parts of the manual that repeat the code: claims, rules, campaigns, checkers, options and faults.
+"""Writes the parts of the manual that repeat the code, such as the claims, checkers, options and faults.
 
 A part stands between the lines `<!-- reference: NAME -->` and `<!-- end of reference -->`.  It is committed, so that
 the pages are whole on GitHub, too.  `make reference` renews all parts, and a test fails while one is stale.
@@ -115,7 +115,7 @@ def _campaign_row(path: Path) -> tuple[str, str, str]:
     kinds = {table["fault"] for table in _tables(campaign) if isinstance(table.get("fault"), str)}
     faults = sorted({"`partition`" if kind == "cut" else f"`{kind}`" for kind in kinds})
     if any("swarm" in table for table in _tables(campaign)):
-        faults.insert(0, "[a swarm](campaigns.md#swarms)")
+        faults.insert(0, "[a swarm](sweeps.md#swarms)")
     return f"[`{path.stem}`]({_link(path)})", shows, ", ".join(faults) or "none"
 
 
@@ -134,10 +134,10 @@ def checkers() -> Iterator[str]:
     for name, checker in sorted(CHECKERS.items()):
         module = inspect.getmodule(checker.check)
         assert module is not None
-        yield f"## `{name}`\n"
+        yield f"### `{name}`\n"
         yield _markdown(inspect.getdoc(module) or "") + "\n"
         if checker.anomalies:
-            yield f"[Anomalies](anomalies.md): {_names(checker.anomalies)}.\n"
+            yield f"[Anomalies](#anomalies): {_names(checker.anomalies)}.\n"
         if checker.offers:
             yield f"The subject must [offer](subject.md#offers) `{checker.offers}`.\n"
         yield from _checker_options(checker)
@@ -208,6 +208,13 @@ def _toml(value: Any) -> str:
     if isinstance(value, dict) and value:
         return "{ " + ", ".join(f"{key} = {_toml(item)}" for key, item in value.items()) + " }"
     return json.dumps(value)
+
+
+def nightly_workflow() -> Iterator[str]:
+    """Yield the workflow that `knhk init` writes into a project with the default store."""
+    template = (ROOT / "harness/templates/nightly.yml").read_text(encoding="utf-8")
+    workflow = template.replace("@SOURCE@", "git+https://HOST/REPOSITORY@COMMIT").replace("@NIGHTS@", "store/nights")
+    yield f"```yaml\n{workflow}```\n"
 
 
 def commands() -> Iterator[str]:
@@ -303,6 +310,7 @@ PARTS: dict[str, Callable[[], Iterator[str]]] = {
     "checkers": checkers,
     "claims": claims,
     "commands": commands,
+    "nightly workflow": nightly_workflow,
     "rules": rules,
     "faults of unmodified programs": partial(faults, fault_tables.UNMODIFIED),
     "faults of classes, commands and the mesh": partial(faults, fault_tables.WRITTEN_FOR_THE_HARNESS),

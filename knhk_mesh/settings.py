@@ -98,7 +98,7 @@ class PeerTable(_Table, frozen=True):
 
 
 class DiscoveryTable(_Table, frozen=True):
-    """[discovery]: this node's admission, and how it finds its peers.  docs/discovery.md explains the keys."""
+    """[discovery]: this node's admission, and how it finds its peers.  docs/node-contract.md has the keys."""
 
     authority: Hex32
     admission: Hex64

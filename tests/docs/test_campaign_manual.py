@@ -14,11 +14,12 @@ from harness.plan.compiler import compile_campaign
 
 MANUAL = (Path(__file__).parents[2] / "docs" / "campaigns.md").read_text()
 TRANSACTIONS = (Path(__file__).parents[2] / "docs" / "transactions.md").read_text()
+MESH = (Path(__file__).parents[2] / "docs" / "reference-mesh.md").read_text()
 FIELDS = [
     page.partition(heading)[2].split("```toml\n")[1].split("```")[0]
     for page, heading in [
         (MANUAL, "## Fields"),
-        (MANUAL, "## Keys of the reference mesh"),
+        (MESH, "## Keys of a campaign"),
         (TRANSACTIONS, "## As a workload"),
     ]
 ]
@@ -51,7 +52,7 @@ def test_every_field_is_shown_with_its_default_unless_its_comment_says_otherwise
 
 
 def test_each_situation_has_a_row():
-    section = MANUAL.partition("### Situations")[2].partition("\n#")[0]
+    section = MESH.partition("## Situations")[2].partition("\n#")[0]
     assert re.findall(r"^\| `(.*?)`", section, re.M) == list(SITUATIONS)
 
 

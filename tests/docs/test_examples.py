@@ -79,7 +79,16 @@ def test_commands_have_options_campaigns_and_files_that_exist(page):
             assert find_project().campaign_file(campaign).is_file(), line
 
 
-@pytest.mark.parametrize("sample", [*blocks("checkers.md", "toml"), *blocks("campaigns.md", "toml")])
+CAMPAIGN_PARTS = [
+    *blocks("checkers.md", "toml"),
+    *blocks("campaigns.md", "toml"),
+    *blocks("sweeps.md", "toml"),
+    *blocks("reference-mesh.md", "toml"),
+    *(sample for sample in blocks("byzantine.md", "toml") if sample.startswith("faults")),
+]
+
+
+@pytest.mark.parametrize("sample", CAMPAIGN_PARTS)
 def test_a_part_of_a_campaign_compiles(sample):
     campaign = parse_campaign(tomli_w.dumps(LEAST | tomllib.loads(sample)).encode(), source="docs")
     assert plan_for(campaign, 0, SIMULATOR, source="docs").operations
@@ -89,7 +98,7 @@ def test_the_samples_of_subjects_and_settings_are_read(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("campaigns").mkdir()
     Path("adapter.py").write_text(blocks("servers.md", "python")[0])
-    ports, toxic = blocks("toxics.md", "toml")
+    _, ports, toxic = blocks("resets.md", "toml")
     for sample in (*blocks("images.md", "toml"), *blocks("owned-keys.md", "toml"), ports):
         table = tomllib.loads(blocks("servers.md", "toml")[0]) | tomllib.loads(sample)
         Path("subject.toml").write_text(tomli_w.dumps(table))

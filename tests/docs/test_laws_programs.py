@@ -1,4 +1,4 @@
-"""What docs/crdt-programs.md shows is true, and so are the findings in Yjs, Automerge and Loro."""
+"""What docs/crdt-laws.md shows of programs is true, and so are the findings in Yjs, Automerge and Loro."""
 
 import re
 import runpy
@@ -15,7 +15,7 @@ from tests.waiting import PATIENCE_S
 
 DOCS = Path(__file__).parents[2] / "docs"
 EXAMPLES = DOCS / "examples" / "crdt-laws"
-PAGE = (DOCS / "crdt-programs.md").read_text()
+PAGE = (DOCS / "crdt-laws.md").read_text().partition("## A type in another language")[2]
 AROUND_THE_BUGS = {"yjs": " --retry", "automerge": " --reread", "loro": " --new-id"}
 
 

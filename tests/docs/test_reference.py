@@ -48,7 +48,7 @@ def test_each_bundled_campaign_has_a_row_that_links_to_its_file():
 
 
 def test_each_checker_has_its_anomalies_and_options():
-    described = sections(committed("checker-reference.md"))
+    described = sections(committed("checkers.md"))
     assert described.keys() == CHECKERS.keys()
     for name, checker in CHECKERS.items():
         assert all(f"`{anomaly}`" in described[name] for anomaly in checker.anomalies), name
@@ -63,13 +63,13 @@ def test_a_new_option_needs_no_edit_of_a_page(monkeypatch):
         late_max: Share = 0.25
 
     monkeypatch.setitem(CHECKERS, "new", Checker("new", CHECKERS["crashes"].check, options=NewOptions))
-    described = sections(fill(committed("checker-reference.md")))["new"]
+    described = sections(fill(committed("checkers.md")))["new"]
     assert "| `late_max` | number from 0 up to 1 | `0.25` |" in described
     assert r"`late_max` is for answers that take &lt;1 s \* n." in described
 
 
 def test_each_option_of_each_command_has_a_row_with_a_meaning():
-    described = sections(committed("options.md"))
+    described = sections(committed("commands.md"))
     commands = next(action.choices for action in build_parser()._actions if action.dest == "command")
     assert described.keys() == {f"knhk {name}" for name in commands}
     for name, parser in commands.items():

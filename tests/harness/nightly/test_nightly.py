@@ -182,7 +182,7 @@ def test_a_night_that_would_find_nothing_is_red(nightly, tmp_path, capsys):
 
 
 def test_the_workflow_to_copy_uses_options_that_exist():
-    text = (ROOT / "docs" / "nightly.md").read_text()
+    text = (ROOT / "docs" / "ci.md").read_text().partition("To publish the report")[2]
     ours = yaml.safe_load((ROOT / ".github" / "workflows" / "nightly.yml").read_text())
     template = (ROOT / "harness" / "templates" / "nightly.yml").read_text()
     copied = yaml.safe_load(template + re.search(r"```yaml\n(.*?)```", text, re.S)[1])["jobs"]
