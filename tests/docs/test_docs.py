@@ -45,10 +45,16 @@ def row_names(text):
     return sorted(name for first, *_ in rows(text) for name in re.findall(r"`(.*?)`", first))
 
 
-def test_each_anomaly_has_one_row_with_a_meaning_and_a_cause():
+def test_each_anomaly_has_one_row_with_its_causes():
     text = (ROOT / "docs" / "checkers.md").read_text().partition("## Anomalies\n")[2].partition("\n## ")[0]
     assert row_names(text) == sorted(f"{name}/{anomaly}" for name in CHECKERS for anomaly in CHECKERS[name].anomalies)
-    assert all(meaning and cause for _, meaning, cause in rows(text))
+    assert all(all(cells) for cells in rows(text))
+
+
+def test_an_anomaly_without_a_meaning_in_its_row_has_a_definition():
+    text = (ROOT / "docs" / "checkers.md").read_text()
+    names = row_names(text.partition("### Under the node contract")[2].partition("\n## ")[0])
+    assert names and [name for name in names if f"\n- `{name.partition('/')[2]}`: " not in text] == []
 
 
 def test_each_key_of_a_subject_has_one_row():
