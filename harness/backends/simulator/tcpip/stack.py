@@ -16,6 +16,7 @@ takes no time and is never split, and a connection keeps its port after its sock
 from __future__ import annotations
 
 import errno
+import re
 import socket
 from collections import Counter, deque
 from collections.abc import Callable
@@ -25,7 +26,6 @@ from random import Random
 from typing import Protocol
 
 from faults.resets import EPHEMERAL, Resets
-from harness.backends.simulator.messages import text_label
 from harness.backends.simulator.storm import KIB_BITS
 from harness.backends.simulator.tcpip.addresses import (
     ANY,
@@ -58,6 +58,7 @@ from harness.backends.simulator.tcpip.frames import (
     refusal_of,
     resets_for,
 )
+from harness.backends.simulator.tcpip.payloads import is_size, payload_label
 from harness.backends.simulator.tcpip.ports import Bound, Ports, PortUse, receiver
 from harness.backends.simulator.tcpip.tcp import FIN_WAIT_NS, NEVER, SEGMENT_BYTES, Connection, ConnectionKey, Timers
 from harness.subjects.adapter.adapter import Host
@@ -361,8 +362,14 @@ def label(frame: bytes) -> str:
     if not payload:
         return kind
     if frame[0] != DATA:
-        return f"{kind} {text_label(payload)}".rstrip()
+        return f"{kind} {payload_label(payload)}".rstrip()
     _, source, target = UDP.unpack_from(frame)  # a segment begins like a datagram
     is_reply = target in EPHEMERAL
     server_port = f"from {source}" if is_reply else f"to {target}"
-    return f"TCP {server_port}: {text_label(payload)}"
+    return f"TCP {server_port}: {payload_label(payload)}"
+
+
+def shows_content(words: str) -> bool:
+    """Whether a `label` has the beginning of its data.  A record of messages keeps only the labels."""
+    found = re.match(r"(?:TCP (?:to|from) \d+:|UDP(?: to all)?) (.*)", words)
+    return found is not None and not is_size(found[1])
