@@ -12,7 +12,9 @@ _EXCEPTION = re.compile(r"\b([A-Z]\w*)(?:: |\(|$)")
 _BUILT_IN = re.compile(r"\b[A-Z]\w*(?:Error|Exception)\b")
 _PLACE = re.compile(r"\(([^():]+:\d+)(?: in ([\w<>]+))?\)$")
 _SOURCE = re.compile(r"\b[\w-]+\.(?:py|go|rs|c|cc|cpp|java|js|ts|exs?|erl):\d+")
-_VALUE = re.compile(r"""\bb?'[^']*'|'[^']*'|b?"[^"]*"|[\[{].*[\]}]|\S*[\d/]\S*|\b[a-f]{6,}\b""")
+_VALUE = re.compile(r"""\bb?'[^']*'|'[^']*'|b?"[^"]*"|\S*[\d/]\S*|\b[a-f]{6,}\b""")
+_BRACKETS = re.compile(r"[\[{][^\[\]{}]*[\]}]")
+_FIELD = re.compile(r""" [\w.-]+=(?:"[^"]*"|\S*)""")
 _WRONG_VALUE = re.compile(r"((?:returned|is|Answer:) the \w+) .*")
 _HANG = re.compile(r"(.*) (?:hangs: no wait|did not return to the event loop) in [\d.]+ s of processor time")
 
@@ -40,4 +42,8 @@ def cause(error: str) -> str:
 
 
 def _without_values(text: str) -> str:
-    return " ".join(_VALUE.sub(" ", text).split()).rstrip(":")
+    """The words between two lists stay, because a level such as "[FTL]" looks like a list."""
+    count = 1
+    while count:
+        text, count = _BRACKETS.subn(" ", text)
+    return " ".join(_VALUE.sub(" ", _FIELD.sub(" ", text)).split()).rstrip(":")

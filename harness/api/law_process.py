@@ -20,8 +20,8 @@ from pathlib import Path
 
 import psutil
 
-from harness.subjects.maelstrom.failures import LAST_WORDS_MAX, telling_line
 from harness.subjects.maelstrom.messages import shown
+from harness.support.last_words import OUTPUT_MAX, last_words
 
 GUARD = ("/bin/sh", "-c", "read line; kill -s KILL 0")
 LINE_MAX = 16 * 2**20
@@ -98,7 +98,7 @@ class LineProcess:
 
     def last_words(self) -> str:
         """Return the line of standard error that most likely says what went wrong."""
-        return telling_line(self._stderr_tail.decode(errors="replace"))
+        return last_words(self._stderr_tail.decode(errors="replace"))
 
     def end(self, *, gently: bool) -> None:
         """End the program and all its children.  A second call does nothing."""
@@ -158,7 +158,7 @@ class LineProcess:
         chunk = self._stderr.read(CHUNK)
         if not chunk:
             self._poll.unregister(self._stderr)
-        self._stderr_tail = (self._stderr_tail + chunk)[-4 * LAST_WORDS_MAX :]
+        self._stderr_tail = (self._stderr_tail + chunk)[-OUTPUT_MAX:]
 
     def _close_input(self) -> None:
         """Close standard input.  Then take the program's output until it has ended, for at most ENDING_S."""

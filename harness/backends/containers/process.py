@@ -72,6 +72,7 @@ class NodeContainers(Process):
     ) -> None:
         self.containers = list(containers)
         self.log = containers[0].log
+        self._begin_output()
         self.pid = 0  # no process of a container is ours to see
         self.life = next(_lives)
         self.restarts = 0
@@ -92,6 +93,8 @@ class NodeContainers(Process):
 
     def _start(self, container: Container, by: Callable[[], None] | None = None) -> None:
         self._before_start()
+        if container.log == self.log:
+            self._begin_output()
         container.start(partial(self._ended, container), by=by)
         self.started_at = time.monotonic()
 

@@ -23,8 +23,8 @@ from docker.types import IPAMConfig, IPAMPool, LogConfig
 from harness.backends.docker.addresses import Subnet, random_subnet
 from harness.backends.docker.engine import engine_errors, reason
 from harness.backends.docker.leftovers import RUN, own_labels, remove_owned
-from harness.backends.local.processes import LOG_BYTES_TOLD
 from harness.support.errors import HostError
+from harness.support.last_words import last_words as headline
 
 USER_ID = 10001
 USER = f"{USER_ID}:{USER_ID}"
@@ -33,6 +33,7 @@ PIDS_MAX = 256
 SERVER_PIDS_MAX = 8192
 ONE_CORE = 1_000_000_000
 KINDS = ("mesh", "control")
+LOG_LINES_READ = 2000
 PART = "knhk.part"
 
 
@@ -216,9 +217,9 @@ def _owned_by_the_node(entry: tarfile.TarInfo) -> tarfile.TarInfo:
 
 
 def last_words(container: Any) -> str:
-    """Return the last line of a container's log, for error messages."""
+    """Return the line of a container's log that says why it has ended, for error messages."""
     try:
-        lines = container.logs(tail=20).decode(errors="replace").strip().splitlines()
+        output = container.logs(tail=LOG_LINES_READ).decode(errors="replace")
     except (DockerException, OSError):
-        lines = []
-    return str(lines[-1].strip())[-LOG_BYTES_TOLD:] if lines else "it said nothing"
+        output = ""
+    return headline(output) or "it said nothing"

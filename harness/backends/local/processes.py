@@ -25,7 +25,8 @@ from typing import Literal
 
 import psutil
 
-from harness.support.errors import HostError
+from harness.support.errors import HostError, NotReady
+from harness.support.last_words import OUTPUT_MAX, last_words
 
 OWNER = "KNHK_HARNESS_OWNER"
 STARTED_FIELD = 19  # of /proc/PID/stat, counted after the command: the start time in clock ticks
@@ -150,6 +151,7 @@ class Process:
         stdout: int | None = None,
     ) -> None:
         self.log = log
+        self._begin_output()
         self._mark = f"{PROCESS}={os.getpid()}-{next(_numbers)}"
         name, _, value = self._mark.partition("=")
         with log.open("ab") as output:
@@ -221,20 +223,34 @@ class Process:
         with suppress(OSError):
             if self.log.stat().st_size > LOG_BYTES_MAX:
                 os.truncate(self.log, 0)
+                self._output_begins = 0
 
     def last_words(self) -> str:
-        """Return the last line of the log, for error messages."""
-        lines = self.log_tail()
-        return lines[-1].strip() if lines else "it said nothing"
+        """Return the line of the log that says why the child has ended, for error messages."""
+        return last_words(self._output(OUTPUT_MAX)) or "it said nothing"
 
     def log_tail(self) -> list[str]:
+        return self._output(LOG_BYTES_TOLD).strip().splitlines()[-LOG_LINES_TOLD:]
+
+    def failed_start(self, name: str, code: int) -> NotReady:
+        """Return the error for a child that has ended before it was ready."""
+        return NotReady(f"{name} ended while starting (exit {code}): {self.last_words()}", self.log_tail())
+
+    def _begin_output(self) -> None:
+        """Call this before a start.  The log has the output of earlier starts, too."""
+        try:
+            self._output_begins = self.log.stat().st_size
+        except OSError:
+            self._output_begins = 0
+
+    def _output(self, bytes_max: int) -> str:
+        """Return the end of what the last start has written to the log."""
         try:
             with self.log.open("rb") as file:
-                file.seek(max(0, self.log.stat().st_size - LOG_BYTES_TOLD))
-                lines = file.read().decode(errors="replace").strip().splitlines()
+                file.seek(max(self._output_begins, self.log.stat().st_size - bytes_max))
+                return file.read(bytes_max).decode(errors="replace")
         except OSError:
-            lines = []
-        return lines[-LOG_LINES_TOLD:]
+            return ""
 
 
 def marked(mark: str) -> list[int]:

@@ -254,7 +254,7 @@ class MaelstromControl(NodeControl):
         self._events.append((node, name, at, data))
 
     def _read_log(self, node: int) -> None:
-        if text := self._lives[node].program.new_errors():
+        if text := self._lives[node].program.errors.new_text():
             self._logs[node].write(PRINT, text, time.monotonic_ns())
 
     def take_events(self) -> list[Event]:

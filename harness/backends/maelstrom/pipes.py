@@ -8,26 +8,14 @@ import os
 import sys
 import termios
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from pathlib import Path
 
+from harness.backends.local.growing_log import GrowingLog
 from harness.backends.local.processes import Process
-from harness.subjects.maelstrom.failures import LAST_WORDS_MAX, telling_line
 
 READ_BYTES = 1 << 16
 """Of one program in one turn of the event loop.  So a program that prints without end holds up no other."""
 LOOK_EVERY_S = 0.01
-ERROR_BYTES = 1 << 18
-"""If standard error has grown by more than this since the last look, only its end is taken."""
-
-
-class _Process(Process):
-    def last_words(self) -> str:
-        with suppress(OSError), self.log.open("rb") as log:
-            log.seek(max(0, self.log.stat().st_size - LAST_WORDS_MAX))
-            if words := telling_line(log.read(LAST_WORDS_MAX).decode(errors="replace")):
-                return words
-        return super().last_words()
 
 
 class PipedProgram:
@@ -42,12 +30,11 @@ class PipedProgram:
         self._unread = bytearray()
         self._takes_input = True
         self._written = 0
-        self._log = log.open("a+b", buffering=0)
-        self._log_offset = self._log.tell()
+        self.errors = GrowingLog(log, log.stat().st_size if log.exists() else 0)
         their_input, self._input = os.pipe()
         self._output, their_output = os.pipe()
         try:
-            self.process = _Process(command, log=log, directory=directory, stdin=their_input, stdout=their_output)
+            self.process = Process(command, log=log, directory=directory, stdin=their_input, stdout=their_output)
         except OSError:
             self.close()
             raise
@@ -120,22 +107,9 @@ class PipedProgram:
     def stop_reading(self) -> None:
         self._loop.remove_reader(self._output)
 
-    def new_errors(self) -> str:
-        """Return what the program has written to standard error since the last call."""
-        size = os.fstat(self._log.fileno()).st_size
-        if size < self._log_offset:  # `Process.trim_log` has emptied the file
-            self._log_offset = 0
-        begin = max(self._log_offset, size - ERROR_BYTES)
-        text = os.pread(self._log.fileno(), size - begin, begin).decode(errors="replace")
-        if begin > self._log_offset:
-            text = f"\n({begin - self._log_offset} bytes are left out)\n{text}"
-        self._log_offset = size
-        return text
-
     def close(self) -> None:
         """Call this once, after the process was killed.  The end of its input would let it end by itself."""
         self.stop_reading()
         self._stop_writing()
         os.close(self._input)
         os.close(self._output)
-        self._log.close()

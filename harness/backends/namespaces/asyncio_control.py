@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from functools import partial
 from pathlib import Path
-from typing import Any
 
 from checkers.client_errors import NOT_STARTED
 from harness.backends.adapter_calls import ATTEMPT_SECONDS, HARNESS
@@ -16,7 +14,6 @@ from harness.backends.namespaces.client import ClientProcess
 from harness.backends.namespaces.control import AdapterControl
 from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.real.configuration import DATA
-from harness.subjects.adapter.log import Log
 from harness.subjects.adapter.node import LAST_REPORTS
 from harness.subjects.subject import Subject
 
@@ -27,18 +24,6 @@ class AsyncioControl(AdapterControl):
     def __init__(self, machines: LocalMachines, network: SwitchNetwork, subject: Subject) -> None:
         super().__init__(machines, network, subject)
         self._starts: dict[int, asyncio.Task[Answer]] = {}
-        self._events: list[tuple[int, str, int, dict[str, Any]]] = []
-        self._logs = [Log(partial(self._note, node)) for node in range(self._nodes)]
-
-    def _note(self, node: int, name: str, at: int, data: dict[str, Any]) -> None:
-        self._events.append((node, name, at, data))
-
-    def take_events(self) -> list[tuple[int, str, int, dict[str, Any]]]:
-        events, self._events = self._events, []
-        return events
-
-    def _is_server(self, instance: int) -> bool:
-        return not self._machines.subjects[instance].kind.in_python
 
     def _make_shared(self, instance: int) -> None:
         """The first node of an asyncio program does it."""
@@ -103,6 +88,4 @@ class AsyncioControl(AdapterControl):
         await asyncio.gather(*(client.call(HARNESS, LAST_REPORTS, [], 1.0, result=False) for client in started))
         for client in self._clients.values():
             client.tell = None  # what a node says about the end of its peers is no part of the run
-        for log in self._logs:
-            log.close()
         await super().stop()

@@ -16,6 +16,7 @@ from faults.kinds.skew import Skew
 from harness.backends import adapter_calls
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S, ATTEMPT_SECONDS, HARNESS, NOT_RUNNING
 from harness.backends.backend import Answer, Op
+from harness.backends.local.growing_log import GrowingLog
 from harness.backends.local.machines import LOG, LocalMachines
 from harness.backends.local.processes import Process
 from harness.backends.lookups import find_program
@@ -31,6 +32,7 @@ from harness.plan.plan import nodes_at_risk
 from harness.subjects.adapter import TIMED, UNWATCHED
 from harness.subjects.adapter.adapter import READY, RECOVER, RECOVER_SECONDS, Host, WrongAdapter, first_to_prepare
 from harness.subjects.adapter.cluster import host_names
+from harness.subjects.adapter.log import PRINT, Log
 from harness.subjects.adapter.recipe import Recipe
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError, NotReady
@@ -71,7 +73,29 @@ class AdapterControl(NodeControl):
         self._make_clock = make_clock or self._clock_here
         self._clocks: dict[int, ServerClock] = {}
         self._setups: dict[int, asyncio.Task[None]] = {}
+        self._events: list[tuple[int, str, int, dict[str, Any]]] = []
+        self._logs = [Log(partial(self._note, node)) for node in range(self._nodes)]
+        self._outputs: dict[int, GrowingLog] = {}
         machines.logs.append(CLIENT_LOG)
+
+    def _note(self, node: int, name: str, at: int, data: dict[str, Any]) -> None:
+        self._events.append((node, name, at, data))
+
+    def _is_server(self, instance: int) -> bool:
+        return not self._machines.subjects[instance].kind.in_python
+
+    def _read_logs(self) -> None:
+        """A line of a server gets the time at which it is read here, which is up to a tenth of a second late."""
+        for node in filter(self._is_server, range(self._nodes)):
+            if (process := self._machines.processes.get(node)) is None:
+                continue
+            if text := self._outputs.setdefault(node, GrowingLog(process.log)).new_text():
+                self._logs[node].write(PRINT, text, time.monotonic_ns())
+
+    def take_events(self) -> list[tuple[int, str, int, dict[str, Any]]]:
+        self._read_logs()
+        events, self._events = self._events, []
+        return events
 
     def agents(self) -> list[str]:
         return host_names(self._nodes, self._machines.plan.roles)
@@ -230,10 +254,11 @@ class AdapterControl(NodeControl):
         until = time.monotonic() + seconds
         while True:
             problem = await attempt()
+            self._read_logs()
             for number, process in self._machines.processes.items():
                 process.trim_log()
                 if (code := process.exit_code()) is not None:
-                    raise NotReady(f"node {number} ended while starting (exit {code})", process.log_tail())
+                    raise process.failed_start(f"node {number}", code)
             if problem is None:
                 return
             if time.monotonic() > until and not self._may_need_longer(node):
@@ -301,6 +326,9 @@ class AdapterControl(NodeControl):
 
     async def stop(self) -> None:
         """Kill the servers: a cluster that stops all at once can wait long for its own members."""
+        self._read_logs()
+        for log in self._logs:
+            log.close()
         clients, self._clients = self._clients.values(), {}
         kills = [self._machines.kill(instance, wipe=False) for instance in self._machines.processes]
         closings = [asyncio.to_thread(clock.close) for clock in self._clocks.values()]

@@ -3,6 +3,7 @@
 import asyncio
 import time
 from contextlib import closing
+from functools import partial
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
@@ -12,6 +13,7 @@ from harness.backends.containers.compose import control, health_monitor, start_o
 from harness.backends.containers.compose.control import ComposeControl
 from harness.backends.containers.compose.health_check import Health, HealthCheck, health_check
 from harness.backends.containers.container import Executed
+from harness.backends.local.processes import Process
 from harness.backends.namespaces import control as adapter_control
 from harness.subjects.compose.project import Container
 from harness.support.errors import NotReady
@@ -102,6 +104,7 @@ class Project:
             exit_code=lambda: self._job_code if number == 2 else None,
             trim_log=list,
             log_tail=list,
+            failed_start=partial(Process.failed_start, SimpleNamespace(last_words=str, log_tail=list)),
         )
         return self.started[number]
 

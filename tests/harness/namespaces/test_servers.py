@@ -82,7 +82,7 @@ def test_an_idle_link_leaves_the_fault_proven(tmp_path):
 @pytest.mark.smoke
 def test_a_node_that_does_not_start_shows_the_end_of_its_log(tmp_path):
     script = "cut -f1,2,3 /proc/net/route; echo bad flag; exit 3"
-    with pytest.raises(BadInput, match=r"ended while starting \(exit 3\)") as raised:
+    with pytest.raises(BadInput, match=r"ended while starting \(exit 3\): bad flag") as raised:
         run(a_server(tmp_path, code=f"command = lambda node: ['sh', '-c', {script!r}]"), nodes=1)
     _, *routes, last = (note.split()[1:] for note in raised.value.__notes__)
     assert last == ["bad", "flag"]

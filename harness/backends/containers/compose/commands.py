@@ -82,7 +82,7 @@ class CommandControl(ComposeControl):
         while not await asyncio.to_thread(self._is_setup_complete):
             for node, process in self._machines.processes.items():
                 if (code := process.exit_code()) is not None:
-                    raise NotReady(f"node {node} ended while starting (exit {code})", process.log_tail())
+                    raise process.failed_start(f"node {node}", code)
             if time.monotonic() > until:
                 raise NotReady(NO_SIGNAL.format(seconds=self._subject.start_s))
             await asyncio.sleep(ATTEMPT_EVERY_S)

@@ -91,7 +91,7 @@ class ComposeControl(AdapterControl):
         while problem := monitor.health.problem():
             process.trim_log()
             if (code := process.exit_code()) is not None:
-                raise NotReady(f"node {node} ended while starting (exit {code})", process.log_tail())
+                raise process.failed_start(f"node {node}", code)
             keeps_ending = process.restarts and time.monotonic() > until
             if monitor.due_at > until or monitor.health.cannot_run or keeps_ending:
                 self._unawaited.add(node)

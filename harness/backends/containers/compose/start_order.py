@@ -64,7 +64,7 @@ class StartOrder:
         while problem := self._why_not(number, condition):
             process.trim_log()
             if (code := process.exit_code()) is not None and self._why_not(number, condition):
-                raise NotReady(f"{name} ended while starting (exit {code})", process.log_tail())
+                raise process.failed_start(name, code)
             if monitor and monitor.health.is_unhealthy and not required:
                 return
             if time.monotonic() > until and not (monitor and monitor.is_starting()):

@@ -24,10 +24,9 @@ from harness.backends.simulator.lockstep.servers.disk import Directory
 from harness.backends.simulator.loop import Loop
 from harness.subjects.adapter.adapter import Host
 from harness.subjects.adapter.log import PRINT, Log
-from harness.subjects.maelstrom.failures import telling_line
+from harness.support.last_words import Output
 
 CHUNK_BYTES = 1 << 16
-TAIL_CHARACTERS = 4096
 
 
 class Machine(NamedTuple):
@@ -60,7 +59,7 @@ class NodeProgram:
         ids: tuple[int, int] | None = None,
     ) -> None:
         self.wires = Wires()
-        self._tail = ""
+        self._printed = Output()
         self._machine = machine
         self._is_dead = False
         self._sockets = Sockets(machine.network.pairs, self.wires, of_server=channel is None)
@@ -100,7 +99,7 @@ class NodeProgram:
 
     @property
     def last_words(self) -> str:
-        return telling_line(self._tail)
+        return self._printed.last_words()
 
     def _collect(self) -> None:
         self._sockets.flush()
@@ -114,7 +113,7 @@ class NodeProgram:
                 text = data.decode(errors="replace")
                 self._machine.log.write(PRINT, text, self._machine.loop.now)
                 self.supervised.note_log(text)
-                self._tail = (self._tail + text)[-TAIL_CHARACTERS:]
+                self._printed.add(text)
 
     def has_input(self) -> bool:
         return self.supervised.has_input
