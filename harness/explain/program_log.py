@@ -1,4 +1,4 @@
-"""The log lines and the unhandled exceptions of an asyncio program, in words."""
+"""The log lines and the unhandled exceptions of the nodes' programs, in words."""
 
 from __future__ import annotations
 
@@ -6,43 +6,26 @@ import re
 from collections.abc import Iterable, Sequence
 from itertools import groupby
 
-from checkers.history import FIRST_LINE, History
+from checkers.history import History
 from checkers.service.crashes import PROGRAM_EVENTS, Unhandled, unhandled
 from checkers.verdict import Anomaly
 from checkers.words import clip, nodes
-from harness.run.log import Line, load_begins, node_events, read_log
+from harness.explain.event_words import EventWords
+from harness.explain.timeline import log_rows, share_of_log
+from harness.run.log import node_events, read_log
 
 LINES_SHOWN, CHARACTERS_SHOWN = 6, 160
 EXCEPTIONS_SHOWN, FRAMES_SHOWN, PLACES_SHOWN = 8, 4, 8
-_WEIGHTS = {"deadlock": 3, "exception": 3, "CRITICAL": 2, "ERROR": 2, "WARNING": 1}
 
 
 def relevant_lines(history: History, anomaly: Anomaly) -> list[str]:
-    """Return a few lines by time: the gravest, then those that are nearest to the anomaly's events.
-
-    Of the lines that differ only in numbers, one comes before the repeats of any other.
-    """
-    log, begin = read_log(history), load_begins(history)
-    if not log:
+    """Return a title and the few lines of the log that most likely explain the anomaly.  `show` has more."""
+    log = read_log(history)
+    rows = log_rows(EventWords(history), log, anomaly.events, LINES_SHOWN, stack_lines=0) if log else []
+    if not rows:
         return []
-    times = {line.number: line.at_ns for line in log}
-    numbers = [number for number in anomaly.events if 0 <= number - FIRST_LINE < len(history.events)][:LINES_SHOWN]
-    cited = [times.get(number, history.events[number - FIRST_LINE].t - begin) for number in numbers] or [log[-1].at_ns]
-
-    def rank(line: Line) -> tuple[bool, int, int]:
-        return line.at_ns > max(cited), -_WEIGHTS.get(line.level, 0), min(abs(line.at_ns - at) for at in cited)
-
-    ranked = sorted(log, key=rank)
-    firsts = {re.sub(r"\w*\d\w*", "", _brief(line)): line.number for line in reversed(ranked)}
-    distinct = set(firsts.values())
-    chosen = sorted(sorted(ranked, key=lambda line: line.number not in distinct)[:LINES_SHOWN])
-    share = f" ({len(chosen)} of {len(log)} lines; all are in log.txt)" if len(chosen) < len(log) else ""
-    return [f"the program's log{share}:", *(f"    {line.head()}{_brief(line)}" for line in chosen)]
-
-
-def _brief(line: Line) -> str:
-    """The last line of a traceback names the exception."""
-    return clip(" ... ".join([line.texts[0], *line.texts[1:][-1:]]), CHARACTERS_SHOWN)
+    lines = (f"    {row.at_ns / 1e9:7.3f} s  {row.text}" for row in rows)
+    return [f"the program's log ({share_of_log(rows, log)}):", *lines]
 
 
 def exceptions_of(history: History) -> list[Unhandled]:

@@ -14,25 +14,21 @@ from checkers.history import FIRST_LINE, Element, History
 from checkers.verdict import Anomaly, CheckResult, Verdict
 from checkers.words import clip, counted, nodes
 from harness.backends.simulator.messages import Messages
+from harness.explain.event_choice import around, fault_lines
 from harness.explain.event_words import ID_SHOWN, EventWords
 from harness.explain.figures import rule
 from harness.explain.maelstrom_words import LOST, anomaly_text
-from harness.explain.program_log import exception_lines, relevant_lines
+from harness.explain.program_log import exception_lines
 from harness.explain.render import is_repeated
-from harness.explain.scenes import last_scenes
 from harness.explain.schedule import EVENTS_SHOWN, schedule_lines, size, targets
-from harness.explain.steps import clock
+from harness.explain.timeline import Row, event_row, event_rows, log_rows, merged, message_rows, row_lines, share_of_log
 from harness.plan.plan import Plan
+from harness.run.log import read_log
 from harness.support.errors import BadInput
 
-LINES_SHOWN = 24
-"""The most events that are shown for one anomaly.  Only the nearest faults may exceed it."""
-FAULTS_SHOWN, STOPS_SHOWN = 7, 3
-"""If not all faults fit, the nearest are shown.  First come the kills and stops that follow the first cited event."""
+LOG_ROWS, MESSAGE_ROWS = 24, 6
 NEIGHBOURS = 5
 SENDERS_SHOWN = 5
-_TURNS = ("crashed", "excused", "expected", "state", "proven", "suspected", "cleared")
-"""The events that change what a node does."""
 
 
 def explanation(
@@ -54,6 +50,7 @@ def explanation(
         yield from _schedule(msgspec.convert(history.header.plan, Plan), words, is_smallest, cited, messages)
     if messages is not None:
         yield _traffic(words, messages)
+    log = read_log(history)
     explained: dict[tuple[int, ...], str] = {}
     for name in targets(list(found), verdict):
         result, anomaly = found[name]
@@ -62,13 +59,17 @@ def explanation(
         yield from ("", f"{anomaly.name}{times}: {clip(anomaly_text(history.header, anomaly.message), 2000)}")
         if demanded := rule(result.checker):
             yield f"  the rule of {result.checker}: {demanded}."
-        same = explained.setdefault(tuple(_around(words, anomaly.events)), anomaly.name)
-        if same == anomaly.name or not anomaly.events:
+        same = explained.setdefault(tuple(around(words, anomaly.events)), anomaly.name)
+        if len(explained) == 1 and same == anomaly.name:  # only the first anomaly gets log lines and messages
+            logged = log_rows(words, log, anomaly.events, LOG_ROWS)
+            inside = [*logged, *message_rows(words, messages, anomaly.events, MESSAGE_ROWS)]
+            yield from _what_happened(words, anomaly.events, anomaly.data.get("element"), inside)
+            if logged:
+                yield f"  {share_of_log(logged, log)}"
+        elif same == anomaly.name or not anomaly.events:
             yield from _what_happened(words, anomaly.events, anomaly.data.get("element"))
         else:
             yield f"  the events are those of {same}; this anomaly cites {clip(str(anomaly.events)[1:-1], 80)}"
-    for name in targets(list(found), verdict)[:1]:
-        yield from relevant_lines(history, found[name][1])
     yield from exception_lines(history)
     for one in verdict.results:
         if one.validity == "unknown":
@@ -106,37 +107,30 @@ def _traffic(words: EventWords, record: Messages) -> str:
     return f"{text}; after the heal, " + ", ".join(f"node {node} sent {sent[node]:,}" for node in fewest) + others
 
 
-def _what_happened(words: EventWords, cited: list[int], element: Element | None) -> Iterator[str]:
+def _what_happened(
+    words: EventWords, cited: list[int], element: Element | None, inside: Sequence[Row] = ()
+) -> Iterator[str]:
+    """`inside` are the log lines and messages to put between the events."""
     if cited:
         last = max(cited)
         yield f"  found at {_at(words, last)}; faults in force then: {words.names.in_text(_in_force(words, last))}"
         yield f"  the nodes then: {words.names.in_text(_states(words, last))}"
         yield from _spread(words, cited)
-    yield "  what happened, by line of history.jsonl and time" + ("; > marks the contradiction:" if cited else ":")
-    lines = _around(words, cited)
-    yield from (f"  {row}" for row in _rows(words, _with_invocations(words, lines), cited, element))
-    if left_out := [fault for fault in _fault_lines(words, cited).values() if fault[0] not in lines]:
+    legend = ["  what happened, by line of history.jsonl and time"]
+    if cited:
+        legend.append("> marks the contradiction")
+    if any(row.kind == "logged" for row in inside):
+        legend.append("| a line of a node's log")
+    yield "; ".join(legend) + ":"
+    yield from (f"  {line}" for line in row_lines(merged(event_rows(words, cited, element), inside)))
+    lines = around(words, cited)
+    if left_out := [fault for fault in fault_lines(words, cited).values() if fault[0] not in lines]:
         yield f"  not shown here: {counted(len(left_out), 'other fault')}"
 
 
 def _at(words: EventWords, line: int) -> str:
     seconds = words.seconds(line)
     return f"{seconds:.{5 if seconds < 0.1 else 3}f} s"
-
-
-def _rows(words: EventWords, lines: Sequence[int], marked: list[int], element: Element | None = None) -> list[str]:
-    when = clock(round(words.seconds(line), 6) * 1e9 for line in lines)
-    return [
-        f"{'>' if line in marked else ' '}{line:6} {when(words.seconds(line) * 1e9)}  {words.say(line, element)}"
-        for line in lines
-    ]
-
-
-def _with_invocations(words: EventWords, lines: list[int]) -> list[int]:
-    """Add the invocation of each operation that overlaps a shown event, so that it does not seem to follow it."""
-    operations = [words.operations[line] for line in lines if line in words.operations]
-    overlapping = (op for op in operations if any(op.invoked_at < line < op.completed_at for line in lines))
-    return sorted({*lines, *(op.invoked_at for op in overlapping if not op.final)})
 
 
 def _in_force(words: EventWords, line: int) -> str:
@@ -188,61 +182,6 @@ def _spread(words: EventWords, cited: Iterable[int]) -> Iterator[str]:
         yield f"{said}, and never to {nodes(never)}" if never else said
 
 
-def _around(words: EventWords, cited: list[int]) -> list[int]:
-    """Return the lines of the events to show for an anomaly: those in `cited`, and groups of others that still fit."""
-    evidence = words.evidence
-    operations = {one.completed_at: one.invoke for one in words.operations.values()}
-    compared = {operations[line].object for line in cited if line in operations and operations[line].final}
-    until = max(cited, default=len(evidence.events) + FIRST_LINE)
-    finals = [line for line, one in operations.items() if one.final and one.object in compared]
-    shown = set(cited[:LINES_SHOWN])
-    if len(shown.union(finals)) <= LINES_SHOWN:
-        shown.update(finals)
-    faults = _fault_lines(words, cited)
-    if len(shown.union(*faults.values())) <= LINES_SHOWN:
-        shown.update(*faults.values())
-        restarts = _restarts(words, until)
-    else:
-        shown.update(*(faults[id] for id in _nearest_faults(words, faults, min(cited, default=until))))
-        restarts = []  # without its kill, a restart is a riddle
-    shown.update(last_scenes(evidence, cited, count=2))
-    groups = (
-        [one.number for one in evidence.told(*_TURNS) if one.number < until] + restarts,
-        [number for number, one in evidence.phases if one.phase in ("heal", "quiesce", "final") and number < until],
-        [line for line, one in operations.items() if one.by_client and words.operations[line].invoked_at < until],
-    )
-    for group in groups:
-        if len(shown.union(group)) <= LINES_SHOWN:
-            shown.update(group)
-    return sorted(shown)
-
-
-def _fault_lines(words: EventWords, cited: list[int]) -> dict[str, list[int]]:
-    """Return the lines in which each fault begins and ends, as far as they precede the last line of `cited`."""
-    lines: dict[str, list[int]] = {}
-    for number, event in words.evidence.faults:
-        if event.stage != "observed" and (not cited or number < max(cited)):
-            lines.setdefault(event.fault, []).append(number)
-    return lines
-
-
-def _nearest_faults(words: EventWords, faults: dict[str, list[int]], line: int) -> list[str]:
-    """Choose the faults that most likely matter to the event in `line`.  A write is lost by a kill that follows it."""
-    stopping = {entry.id for entry in words.evidence.header.faults if entry.effects.stops}
-    next_stops = [id for id, lines in faults.items() if id in stopping and lines[0] > line][:STOPS_SHOWN]
-
-    def distance(id: str) -> int:
-        return max(0, faults[id][0] - line, line - faults[id][-1])
-
-    return list(dict.fromkeys([*next_stops, *sorted(faults, key=distance)]))[:FAULTS_SHOWN]
-
-
-def _restarts(words: EventWords, until: int) -> list[int]:
-    first: dict[int, int] = {}
-    started = [one for one in words.evidence.told("started") if first.setdefault(one.node, one.number) != one.number]
-    return [one.number for one in started if one.number < until]
-
-
 def event_lines(history: History, line: int) -> list[str]:
     """Return the event in `line` in full, between its neighbours in words.  Raises BadInput."""
     last = len(history.events) + FIRST_LINE - 1
@@ -250,6 +189,6 @@ def event_lines(history: History, line: int) -> list[str]:
         raise BadInput("--event", "", f"{line} is no line of an event; they are {FIRST_LINE} to {last}")
     words = EventWords(history)
     near = range(max(FIRST_LINE, line - NEIGHBOURS), min(last, line + NEIGHBOURS) + 1)
-    said = _rows(words, near, [line])
+    said = row_lines([event_row(words, number, is_cited=number == line) for number in near])
     whole = msgspec.json.format(msgspec.json.encode(words.event(line)), indent=2).decode()
     return [*said, "", *whole.splitlines()]

@@ -14,7 +14,7 @@ from checkers.service import latency
 from checkers.values import set_full
 from checkers.verdict import Anomaly, CheckResult, Verdict
 from harness.explain.figures import outcome_words
-from harness.explain.program_log import exceptions_of, relevant_lines, traceback_lines
+from harness.explain.program_log import exceptions_of, traceback_lines
 from harness.explain.render import LOST, LOST_WRITE, is_repeated
 from harness.explain.summary import hits_on_subject
 from harness.explain.ticks_table import reservation
@@ -27,6 +27,7 @@ from harness.report.html import Markup, asset, command, data, lines, page, table
 from harness.report.intervals import fault_spans, intervals
 from harness.report.latency import run_section
 from harness.report.latency_plot import latency_plot
+from harness.report.log_section import between_the_events, whole_log
 from harness.report.overview import count, repeated
 from harness.report.stored import (
     STOPPED_EARLY,
@@ -116,9 +117,6 @@ def _schedule(run: StoredRun) -> Iterator[Markup]:
         messages = None
         yield tag("p", f"No messages are drawn: {error}", class_="soft")
     yield latency_plot(shown.evidence, first) or diagram(shown.evidence, first, messages)
-    if logged := relevant_lines(_history(shown.evidence), first)[1:]:
-        yield tag("p", "From the program's log:")
-        yield lines(line.removeprefix("    ") for line in logged)
     yield tag("p", "Repeat it:")
     yield command(run.repeat)
     if run.schedule:
@@ -128,6 +126,7 @@ def _schedule(run: StoredRun) -> Iterator[Markup]:
     if not run.is_shrunk:
         yield tag("p", "Search for a smaller schedule:")
         yield command(knhk("shrink", run.path))
+    yield from between_the_events(_history(shown.evidence), first, messages, _address(run.path, shown.path / LOG))
 
 
 def _history(evidence: Evidence) -> History:
@@ -135,7 +134,7 @@ def _history(evidence: Evidence) -> History:
 
 
 def _program(run: StoredRun) -> Iterator[Markup]:
-    """The exceptions and the log of an asyncio program."""
+    """The exceptions and the log of the nodes' programs."""
     if run.evidence is not None and (raised := exceptions_of(_history(run.evidence))):
         yield tag("h2", "Unhandled exceptions" if all(found.kind == "exception" for found in raised) else "Stacks")
         for found in raised:
@@ -144,7 +143,7 @@ def _program(run: StoredRun) -> Iterator[Markup]:
     schedule = "the partly shrunk schedule" if run.shrinking_stopped else "the smallest schedule"
     for title, shown in ((schedule, run.smallest), ("the whole run", run)):
         if shown is not None and shown.evidence is not None and (log := log_lines(_history(shown.evidence))):
-            yield tag("details", tag("summary", f"The program's log of {title}"), lines(log))
+            yield whole_log(f"The program's log of {title}", log, _address(run.path, shown.path / LOG))
 
 
 def _unknown(run: StoredRun) -> Iterator[Markup]:
@@ -291,13 +290,17 @@ def _seen(evidence: Mapping[str, object]) -> Iterator[str]:
     yield from (f"{key.replace('_', ' ')} {value}" for key, value in evidence.items() if key not in HIT_KEYS)
 
 
+def _address(run: Path, file: Path) -> str:
+    """Return the link from a page to a file of the run."""
+    return quote(f"../{file.relative_to(run.parent.parent).as_posix()}")
+
+
 def _files(run: Path) -> Iterator[Markup]:
     """Links to the run's files, and the ends of the nodes' logs."""
     yield tag("h2", "Files")
-    store = run.parent.parent
 
     def link(words: str, path: Path) -> Markup:
-        return tag("a", words, href=quote(f"../{path.relative_to(store).as_posix()}"))
+        return tag("a", words, href=_address(run, path))
 
     links = [link(name, run / name) for name in (PLAN, HISTORY, VERDICT, LOG) if (run / name).is_file()]
     yield tag("p", *(part for one in links for part in (one, " ")))

@@ -120,7 +120,7 @@ class RunDirectory:
         self._write_whole(LATENCY, text.encode())
 
     def write_log(self, lines: list[str]) -> None:
-        """Write what an asyncio program has logged, if anything."""
+        """Write what the nodes' programs have logged, if anything."""
         if lines:
             self._write_whole(LOG, "\n".join([*lines, ""]).encode(errors="replace"))
 

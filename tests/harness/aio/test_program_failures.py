@@ -93,7 +93,7 @@ def test_a_failed_task_is_shrunk_and_has_its_log_beside_it(tmp_path, monkeypatch
         == 1
     )
     summary, _, smallest = capsys.readouterr().out.partition("smallest schedule that shows crashes/task-failed")
-    assert "in fail: raise error" in summary and smallest.count("node 0 INFO: root: <b>adding") == 3
+    assert "in fail: raise error" in summary and smallest.count("node 0 | INFO root: <b>adding") == 3
     assert main(["report"]) == 0
     pages = "".join(page.read_text() for page in tmp_path.rglob("*.html"))
     assert "&lt;b&gt;adding" in pages and "<b>adding" not in pages and "in fail: raise error" in pages

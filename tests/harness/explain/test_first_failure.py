@@ -10,6 +10,7 @@ from harness.backends.simulator.messages import Message, Messages
 from harness.cli.parser import main
 from harness.explain import show
 from harness.explain.conditions import condition_lines
+from harness.explain.event_choice import around
 from harness.explain.event_words import EventWords
 from harness.explain.maelstrom_words import MESSAGES_SHOWN, claim_text, words_of_workload
 from harness.explain.schedule import schedule_lines, shrunk_failure
@@ -75,7 +76,7 @@ def test_of_many_kills_the_timeline_has_the_one_after_the_cited_write():
     write = next(op for op in words.evidence.operations if op.writes and op.ok)
     cited = [write.completed_at, max(words.operations)]
     next_kill = next(line for line, event in words.evidence.faults if event.stage == "injected" and line > cited[0])
-    lines = show._around(words, cited)
+    lines = around(words, cited)
     assert next_kill in lines and sum(isinstance(words.event(line), FaultEvent) for line in lines) == 14
     assert list(show._what_happened(words, cited, None))[-1] == "  not shown here: 8 other faults"
 

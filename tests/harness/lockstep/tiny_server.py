@@ -2,6 +2,7 @@
 
 It runs as `tiny_server.py WAY PEER...`.  The way "unsynced" never syncs its journal, and "alone" tells no peer.
 "syncs-again" repeats a sync that has failed, and believes its success.  "watches-clock" ends when its clock jumps.
+"panics" logs much after a restart, and then ends as a program in Go does.
 """
 
 import json
@@ -72,6 +73,10 @@ if way == "watches-clock":
     threading.Thread(target=watch_clock).start()
 if way == "ends" or (way == "sometimes-ends" and os.urandom(1)[0] < 64):
     sys.exit("the port is on fire")
+if way == "panics" and elements:
+    print("".join(f"replaying entry {number}\n" for number in range(3000)), end="")
+    print("panic: <b>the journal</b> is too long\n" + "created by main\n" * 1500, end="", flush=True)
+    os._exit(2)
 seen = {"name": socket.gethostname(), "user": os.getuid(), "stat": Path("/proc/self/stat").read_text()}
 print(json.dumps(seen), flush=True)
 threading.Thread(target=gossip).start()

@@ -1,0 +1,51 @@
+"""The nodes' logs on the page of a run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from checkers.history import History
+from checkers.verdict import Anomaly
+from harness.backends.simulator.messages import Messages
+from harness.explain.event_words import EventWords
+from harness.explain.timeline import Row, event_rows, log_rows, merged, message_rows
+from harness.report.html import Markup, joined, lines, tag
+from harness.run.log import read_log
+
+LOG_ROWS, MESSAGE_ROWS, STACK_LINES = 60, 20, 30
+LINES_MAX = 4000
+"""A page has the beginning and the end of a longer log, and a link to the file."""
+
+
+def between_the_events(
+    history: History, anomaly: Anomaly, messages: Messages | None, log_address: str
+) -> Iterator[Markup]:
+    """Yield a table of the faults and operations with log lines and messages between them, if there are any."""
+    log = read_log(history)
+    if not log and messages is None:
+        return
+    words = EventWords(history)
+    logged = log_rows(words, log, anomaly.events, LOG_ROWS, stack_lines=STACK_LINES)
+    inside = [*logged, *message_rows(words, messages, anomaly.events, MESSAGE_ROWS)]
+    if not inside:
+        return
+    yield tag("h3", "What the nodes logged and sent meanwhile")
+    rows = merged(event_rows(words, anomaly.events, anomaly.data.get("element")), inside)
+    table = tag("table", tag("tbody", *(_row(row, words.begin_ns) for row in rows)), class_="story")
+    yield tag("div", table, class_="scroll", tabindex="0")
+    if logged:
+        share = f"These are {len(logged)} of {len(log):,} log lines: the gravest, the rarest and the nearest. "
+        yield tag("p", share, tag("a", "The whole log", href=log_address), class_="soft")
+
+
+def _row(row: Row, begin_ns: int) -> Markup:
+    """The times are those of the diagram above, which count from the start of the run."""
+    when = tag("td", f"{(row.at_ns + begin_ns) / 1e9:.3f} s", class_="number")
+    text = Markup("\n".join([joined(row.text), *(joined(f"    {line}") for line in row.stack)]))
+    return tag("tr", when, tag("td", text), class_="fatal" if row.is_fatal else row.kind)
+
+
+def whole_log(title: str, log: Sequence[str], address: str) -> Markup:
+    if (left_out := len(log) - LINES_MAX) > 0:
+        log = [*log[: LINES_MAX // 2], f"({left_out:,} lines are only in the file)", *log[-LINES_MAX // 2 :]]
+    return tag("details", tag("summary", title), tag("p", tag("a", "The file", href=address)), lines(log))
