@@ -20,9 +20,9 @@ from harness.report.messages import with_answers
 from harness.run.execution import execute
 from harness.run.store import read_messages
 from harness.search.seed import seed_result
-from harness.subjects.maelstrom.failures import telling_line
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_UNKNOWN, BadInput
+from harness.support.last_words import last_words
 from tests.harness.lockstep.odd_subject import lives_of, log_of, needs_virtual_time, odd_campaign, odd_subject, run_odd
 
 pytestmark = needs_virtual_time
@@ -164,4 +164,4 @@ def test_a_label_has_the_type_and_the_fields_but_no_ids():
     ids=["go", "ruby", "node", "rust", "python"],
 )
 def test_the_last_words_of_a_program_are_its_error_and_not_its_stack(cause, after):
-    assert telling_line(f"starting\n{cause}\n{after}") == cause
+    assert last_words(f"starting\n{cause}\n{after}") == cause

@@ -36,7 +36,7 @@ from harness.backends.simulator.voices import Tap, Voice
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.plan import byzantine_seats, nodes_under
 from harness.subjects.adapter.log import PRINT
-from harness.subjects.maelstrom.failures import LAST_WORDS_MAX, telling_line, why_not_started
+from harness.subjects.maelstrom.failures import why_not_started
 from harness.subjects.maelstrom.shell import (
     COUNTS,
     Effect,
@@ -48,6 +48,7 @@ from harness.subjects.maelstrom.shell import (
     ToService,
     address_of,
 )
+from harness.support.last_words import Output
 
 START_DELAY_NS_MAX = 100 * MILLISECOND
 HOLD_NS = 200 * MILLISECOND
@@ -80,7 +81,7 @@ class Life:
         self._loop = mesh.backend.loop
         self._random = random
         self._held: list[bytes] | None = []
-        self._last_words = ""
+        self._printed = Output()
 
     def start(self, now: object) -> tuple[()]:
         self._host.tell("started", {})
@@ -169,10 +170,10 @@ class Life:
 
     def logged(self, text: str) -> None:
         self._host.log.write(PRINT, text, self._loop.now)
-        self._last_words = (self._last_words + text)[-LAST_WORDS_MAX:]
+        self._printed.add(text)
 
     def exited(self, how: str) -> None:
-        words = telling_line(self._last_words)
+        words = self._printed.last_words()
         self.crashed(f"{how}: {words}" if words else how)
 
     def crashed(self, why: str) -> None:
