@@ -27,9 +27,11 @@ from harness.backends.simulator.forked.channel import RunEnd
 from harness.backends.simulator.forked.remote import serve
 from harness.backends.simulator.lockstep.kernel import isolation
 from harness.backends.simulator.lockstep.kernel.abi import open_pidfd
+from harness.backends.simulator.lockstep.kernel.project_path import fix_path_of
 from harness.backends.simulator.lockstep.remote import LockstepRemote
 from harness.plan.plan import Plan
 from harness.support.errors import RunBroken
+from harness.support.named import root_of
 
 REQUEST_BYTES = 4096
 
@@ -111,6 +113,7 @@ def run(channel: RunEnd, directory: Path, *, is_isolated: bool) -> NoReturn:
         if is_isolated:
             needed = [subject.directory, *subject.maelstrom_command, *sys.path]
             isolation.furnish_namespaces(map(Path, needed))
+            fix_path_of(root_of(subject.directory))
         return LockstepRemote(channel, plan, subject, make_mesh(plan, subject, directory))
 
     serve(channel, make_remote)

@@ -117,9 +117,9 @@ def _cover_directory(needed: Iterable[Path]) -> None:
 
 
 def cover(target: Path, source: Path) -> None:
-    """Show the file `source` in place of `target`, to this run alone.  Raises OSError."""
+    """Show the file or directory `source` in place of `target`, to this run alone.  Raises OSError."""
     assert os.getpid() == 1  # or the mounts may be those of the machine
-    _mount(str(source), target, MS_BIND)
+    _mount(str(source), target, MS_BIND | MS_REC)
 
 
 def allow_descriptors() -> None:

@@ -14,6 +14,7 @@ from typing import NamedTuple, NoReturn
 
 from harness.backends.simulator.lockstep.kernel.abi import Call, open_pidfd, system_call
 from harness.backends.simulator.lockstep.kernel.isolation import DESCRIPTORS_MAX, become
+from harness.backends.simulator.lockstep.kernel.project_path import with_fixed_path
 from harness.backends.simulator.lockstep.kernel.seccomp import install_filter
 
 ADDR_NO_RANDOMIZE = 0x40000
@@ -84,6 +85,9 @@ def _fetch_listener(pid: int, launch: Launch) -> int:
 
 def _become(launch: Launch, seccomp_filter: bytes, closing: int) -> NoReturn:
     try:
+        command = list(map(with_fixed_path, launch.command))
+        environment = {name: with_fixed_path(value) for name, value in launch.environment.items() if name != "PATH"}
+        environment = launch.environment | environment  # PATH has its own remedy
         os.setsid()  # a Ctrl-C is for the harness, which then ends the program
         signal.set_wakeup_fd(-1)
         for number in signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}:
@@ -97,7 +101,7 @@ def _become(launch: Launch, seccomp_filter: bytes, closing: int) -> NoReturn:
         system_call(Call.PERSONALITY, ADDR_NO_RANDOMIZE)
         os.close(closing)
         install_filter(seccomp_filter)
-        os.execvpe(launch.command[0], launch.command, launch.environment)
+        os.execvpe(command[0], command, environment)
     except (OSError, ValueError) as error:
         with suppress(OSError):
             os.write(2, f"cannot run {launch.command[0]}: {error}\n".encode(errors="replace"))
