@@ -5,32 +5,29 @@ The first page of the report has all the rest, so each list here ends after a fe
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 
 from checkers.words import clip
 from harness.explain.schedule import folded
 from harness.nightly.night_facts import full_machine
 from harness.report.claims import shown_claim
+from harness.report.markdown import LINE_MAX, fenced, literal
 from harness.report.nights import Compared, by_urgency, part_line, sign
 from harness.report.overview import Failure, Overview, count, headline, seen, subjects_line
 from harness.report.promises import STATUS_SIGNS
 from harness.report.stored import STOPPED_EARLY
-from harness.support.output import plain
 
 SUMMARY_BYTES_MAX = 1_000_000
 """GitHub takes a job summary of at most 1 MiB."""
 LISTED_MAX = 3
 SCHEDULE_LINES_MAX = 12
-LINE_MAX = 240
-"""Other text is cut after so many characters.  A command is never cut."""
 ANSWER_MAX = 600
 """The answer about ticks, in the night of an earlier version, has several sentences with figures."""
 MORE = "index.html in the report has all runs, campaigns and trends, and what was not tested."
 
 
 def markdown(overview: Overview) -> str:
-    lines = [f"## {_literal(headline(overview))}", "", _literal(subjects_line(overview)), ""]
+    lines = [f"## {literal(headline(overview))}", "", literal(subjects_line(overview)), ""]
     night = overview.night
     if night is not None:
         lines += [*_returned_bugs(night), *_warnings(night)]
@@ -50,7 +47,7 @@ def _returned_bugs(night: Compared) -> Iterator[str]:
     if not night.returned:
         return
     first, *others = night.returned
-    yield from (f"The run of this bug is {_literal(first.run)}. To repeat it:", "", *_fenced([first.command]), "")
+    yield from (f"The run of this bug is {literal(first.run)}. To repeat it:", "", *fenced([first.command]), "")
     if others:
         yield from (*_some([f"also returned: {bug.bug}" for bug in others]), "")
 
@@ -71,8 +68,8 @@ def _failures(overview: Overview) -> Iterator[str]:
     schedule = [clip(line, LINE_MAX) for line in first.schedule[:SCHEDULE_LINES_MAX]]
     if hidden := len(first.schedule) - len(schedule):
         schedule.append(f"... and {count(hidden, 'more line')}")
-    yield from (f"### {_literal(_title(first, overview))}", "", _literal(f"{subject}: {first.message}"), "")
-    yield from (*_fenced([*schedule, first.repeat]), "")
+    yield from (f"### {literal(_title(first, overview))}", "", literal(f"{subject}: {first.message}"), "")
+    yield from (*fenced([*schedule, first.repeat]), "")
     if first.shrinking_stopped:
         yield from (STOPPED_EARLY, "")
     if others:
@@ -87,13 +84,13 @@ def _title(failure: Failure, overview: Overview) -> str:
 def _claims(overview: Overview, night: Compared) -> Iterator[str]:
     if not night.claims:  # the night of an earlier version
         for promise in overview.promises:
-            answer = _literal(promise.answer, width=ANSWER_MAX)
+            answer = literal(promise.answer, width=ANSWER_MAX)
             yield f"- {STATUS_SIGNS[promise.status]} {promise.name}: {answer}"
         return
     yield from ("| claim | result | evidence |", "|---|---|---|")
     for row in night.claims:
         shown = shown_claim(row, overview.promises)
-        yield f"| {_literal(row.name)} | {STATUS_SIGNS[shown.status]} {shown.state} | {_literal(shown.evidence)} |"
+        yield f"| {literal(row.name)} | {STATUS_SIGNS[shown.status]} {shown.state} | {literal(shown.evidence)} |"
 
 
 def _what_ran(night: Compared) -> Iterator[str]:
@@ -115,21 +112,11 @@ def _campaigns(overview: Overview) -> Iterator[str]:
         line = f"{subject}: {passed} of {count(runs, 'run')} passed, in {campaigns}"
         if repeated := sum(tally.retried for tally in tallies):
             line += f"; repeated tries: {repeated}"
-        yield f"- {_literal(line)}"
+        yield f"- {literal(line)}"
 
 
 def _some(lines: Sequence[str]) -> list[str]:
-    items = [f"- {_literal(line)}" for line in lines[:LISTED_MAX]]
+    items = [f"- {literal(line)}" for line in lines[:LISTED_MAX]]
     if len(lines) > LISTED_MAX:
         items.append(f"- and {len(lines) - LISTED_MAX} more")
     return items
-
-
-def _fenced(lines: list[str]) -> list[str]:
-    """A code block of Markdown.  Its fence is longer than any in the lines, so that a command stays as it is."""
-    fence = "`" + max(["``", *re.findall("`+", " ".join(lines))], key=len)
-    return [fence, *map(plain, lines), fence]
-
-
-def _literal(text: str, *, width: int = LINE_MAX) -> str:
-    return re.sub(r"([\\`*_{}\[\]<>|#~&])", r"\\\1", plain(clip(text, width)))

@@ -43,6 +43,8 @@ from harness.run.store import HISTORY, LOG, NODES, PLAN, VERDICT, read_messages
 from harness.shrink.smallest import knhk
 from harness.support.errors import BadInput
 
+HERE = Path()
+"""A run with this path is in no store, and its page lies beside its files, as in the folder of `pack`."""
 EXAMPLES = 5
 HIT_KEYS = ("bites", "bit", "of")
 LOG_BYTES = 8_000
@@ -61,7 +63,7 @@ def run_page(run: StoredRun) -> str:
         anomaly = None  # it is about the whole load, so the charts mark no requests, and begin with the whole run
     return page(
         f"{title}: {run.verdict.validity}{reservation(run.verdict)}",
-        tag("nav", tag("a", "All runs", href="index.html")),
+        tag("nav", tag("a", "All runs", href="index.html")) if run.path != HERE else None,
         tag("h1", f"{title}: ", validity(run.verdict.validity), expected or reservation(run.verdict)),
         tag("p", tag("strong", "Claim under test: "), run.plan.shows) if run.plan.shows else None,
         *_circumstances(run),
@@ -292,6 +294,8 @@ def _seen(evidence: Mapping[str, object]) -> Iterator[str]:
 
 def _address(run: Path, file: Path) -> str:
     """Return the link from a page to a file of the run."""
+    if run == HERE:
+        return quote(file.as_posix())
     return quote(f"../{file.relative_to(run.parent.parent).as_posix()}")
 
 
