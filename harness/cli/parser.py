@@ -84,6 +84,18 @@ def _where(options: argparse.Namespace) -> Where:
     return where_to(backend, _subject(options), options.transport)
 
 
+def _replay(options: argparse.Namespace) -> int:
+    if options.at is not None:
+        from harness.cli.replay_at import replay_at
+
+        return replay_at(
+            options.plan, at=options.at, backend=options.backend, subject=options.subject, store=options.store
+        )
+    return commands.replay(
+        options.plan, backend=options.backend, subject=options.subject, store=options.store, verbose=options.verbose
+    )
+
+
 def _check(options: argparse.Namespace) -> int:
     paths = [options.history, *options.more]
     if options.model is not None:
@@ -225,9 +237,12 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     replay.add_argument("plan", type=Path, help="directory of a run, or a plan.json")
     replay.add_argument("--backend", default=None, help="sim, local or docker (default: that of the stored run)")
     add_subject(replay, "that of the stored run")
-    replay.set_defaults(
-        call=lambda a: commands.replay(a.plan, backend=a.backend, subject=a.subject, store=a.store, verbose=a.verbose)
+    replay.add_argument(
+        "--at",
+        metavar="TIME",
+        help="stop at this time of the schedule, such as 3.2s; keep the nodes' files, and print their threads",
     )
+    replay.set_defaults(call=_replay)
 
     shrink = parser.add("shrink", "search for the smallest schedule that shows what a run has found")
     shrink.add_argument("run", type=Path, help="the directory of a stored run")

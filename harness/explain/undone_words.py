@@ -11,8 +11,10 @@ from checkers.evidence.evidence import Evidence
 from checkers.words import clip, counted, nodes
 from harness.backends.undone import UNDONE, LostContent, LostName, Undone
 
-NAMES_SHOWN, FILES_SHOWN, DISKS_SHOWN = 3, 2, 3
-"""In one sentence."""
+NAMES_SHOWN, FILES_SHOWN = 3, 2
+"""Of one node, in one sentence."""
+SENTENCE_WIDTH = 300
+"""A sentence tells of further nodes while it stays so short."""
 PATH_SHOWN = 70
 _CHANGES = {
     "create": "the creation of {path}",
@@ -40,9 +42,14 @@ def on_nodes(undone: Mapping[int, Undone]) -> str:
     alike: dict[str, list[int]] = {}
     for node, of_node in undone.items():
         alike.setdefault(in_brief(of_node), []).append(node)
-    groups = list(alike.items())
-    clauses = [f"on {nodes(members)} it undoes {text}" for text, members in groups[:DISKS_SHOWN]]
-    if others := [node for _, members in groups[DISKS_SHOWN:] for node in members]:
+    clauses: list[str] = []
+    others: list[int] = []
+    for text, members in alike.items():
+        if clauses and len("".join(clauses) + text) > SENTENCE_WIDTH:
+            others += members
+        else:
+            clauses.append(f"on {nodes(members)} it undoes {text}")
+    if others:
         clauses.append(f"it undoes more on {nodes(others)}")
     return "; ".join(clauses)
 

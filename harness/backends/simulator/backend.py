@@ -26,6 +26,7 @@ from harness.backends.simulator.heap import sample_times, tell_heaps
 from harness.backends.simulator.host import Connections, Host, Mesh
 from harness.backends.simulator.invariants import KEY, Invariants
 from harness.backends.simulator.liars import SimulatedLiars
+from harness.backends.simulator.look import view_nodes
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.messages import MessageRecorder, Messages, reference_label, text_label
 from harness.backends.simulator.network import Edge, SimulatedNetwork
@@ -35,6 +36,7 @@ from harness.backends.simulator.steps import Steps
 from harness.backends.simulator.storm import KIB_BITS, Meter, Storm, Work, storm_event
 from harness.backends.simulator.strangers import Strangers
 from harness.backends.simulator.twins import SimulatedTwins
+from harness.backends.simulator.view import Look, Seen, View
 from harness.backends.simulator.wiretap import Wiretap, needs_wiretap
 from harness.backends.steps import Listener
 from harness.plan.bounds import Allowance
@@ -122,6 +124,15 @@ class SimulatorBackend:
         self.recorder = MessageRecorder(self._label)
         self._short_ways = {}
         return self.recorder.record
+
+    def look_at(self, look: Look, seen: Seen, *, origin: int = 0) -> None:
+        """Give `seen` a view of the nodes, before all that is planned later for that time.  `origin` is the time 0."""
+
+        def view() -> None:
+            trace_hash = self.trace_hash()
+            seen(View(trace_hash, view_nodes(look, self.hosts, self._twins.of.values())))
+
+        self.loop.schedule(origin + look.at_ns, view)
 
     def set_quick_disks(self, are_quick: bool) -> None:
         """Let slow disks sync as fast as ordinary ones, or end that.  It also holds for nodes that start later."""

@@ -25,13 +25,16 @@ from zlib import crc32
 import msgspec
 
 from faults.streams import stream
-from harness.backends.undone import Undone
+from harness.backends.simulator.view import AFTER_POWER_LOSS, AS_IT_IS, DiskView
+from harness.backends.undone import LostContent, Undone
 from harness.plan.plan import Plan
 from knhk_mesh.effects import Record
 
 SYNC_NS_MIN, SYNC_NS_MAX = 300_000, 2_000_000
 FAST_DISKS = 0.35
 """The share of fast disks among uneven ones."""
+JOURNAL = "journal"
+"""The copy of a journal for a person.  It has a line for each record."""
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Record).decode
@@ -130,6 +133,16 @@ class Disk:
     def copy(self) -> list[bytes]:
         return list(self._blocks)
 
+    def view(self, folder: Path) -> DiskView:
+        """Copy the disk into `folder`, as it is and as a power loss would leave it.  Raises OSError."""
+        for copy, blocks in ((AS_IT_IS, self._blocks), (AFTER_POWER_LOSS, self._blocks[: self._synced])):
+            (folder / copy).mkdir()
+            (folder / copy / JOURNAL).write_text("".join(f"{_line_of(block)}\n" for block in blocks))
+        size, synced_size = sum(map(len, self._blocks)), sum(map(len, self._blocks[: self._synced]))
+        records = len(self._blocks) - self._synced
+        lost = LostContent(JOURNAL, size, synced_size, records, size - synced_size, synced_size)
+        return DiskView((AS_IT_IS, AFTER_POWER_LOSS), Undone(files=[lost] if records else []))
+
     def cloned_to(self, empty: Disk) -> Disk:
         """Return the disk of a twin, whose host was made with `empty`."""
         twin = deepcopy(self)
@@ -189,5 +202,15 @@ class Disk:
         return records
 
     def _is_torn(self) -> bool:
-        block = self._blocks[-1] if self._blocks else b""
-        return len(block) < 8 or len(block) - 8 != int.from_bytes(block[:4], "big")
+        return _is_cut_off(self._blocks[-1] if self._blocks else b"")
+
+
+def _is_cut_off(block: bytes) -> bool:
+    return len(block) < 8 or len(block) - 8 != int.from_bytes(block[:4], "big")
+
+
+def _line_of(block: bytes) -> str:
+    if _is_cut_off(block):
+        return f"torn {block!r}"
+    record = _decode(block[8:])
+    return f"{record.kind} {record.data!r}".lstrip()

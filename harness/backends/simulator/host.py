@@ -24,6 +24,7 @@ from harness.backends.simulator.disk import Disk, Lost
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.message_kinds import Content
 from harness.backends.simulator.storm import Work
+from harness.backends.simulator.view import DiskView, ThreadsView, Waiter
 from harness.backends.simulator.voices import Tap, Voice
 from harness.subjects.sans_io.node_class import NodeFailed
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Record, Reply, Send, SetTimer
@@ -230,6 +231,16 @@ class Host:
     def backlog(self) -> Iterable[Work]:
         """Name the work that waits in the node itself."""
         return ()
+
+    def view_disk(self, folder: Path) -> DiskView:
+        return self.disk.view(folder)
+
+    def view_threads(self, *, asks_runtimes: bool) -> ThreadsView:
+        """Tell what the running node waits for.  `view.Look` explains `asks_runtimes`."""
+        now = self._loop.now
+        timers = sorted(self._timers.items(), key=lambda timer: timer[1])
+        waiters = [Waiter("timer", str(name), "waiting", left_ns=at - now) for name, at in timers]
+        return ThreadsView(waiters, notes=["a node without I/O has no threads and no stacks, so its timers are shown"])
 
     def kill(self, fate: str, *, spares_disk: bool = False) -> Lost:
         """End the node's process at once.  Its disk loses what `fate` says.

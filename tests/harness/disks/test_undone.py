@@ -68,10 +68,10 @@ def test_the_event_and_the_sentence_count_what_they_leave_out():
 
 
 def test_nodes_that_lose_the_same_are_named_together():
-    removals = {node: Undone([LostName("remove", f"log{node // 2}")]) for node in range(8)}
+    removals = {node: Undone([LostName("remove", f"log{node // 2}")]) for node in range(16)}
     clauses = on_nodes(removals).split("; ")
     assert clauses[0] == "on nodes 0, 1 it undoes the removal of log0"
-    assert clauses[3:] == ["it undoes more on nodes 6, 7"]
+    assert clauses[7:] == ["it undoes more on nodes 14, 15"]
 
 
 def test_a_history_can_store_any_name():

@@ -129,6 +129,9 @@ class NodeLoop(Numbered, BaseSelectorEventLoop):
         task.add_done_callback(self._ended)
         return task
 
+    def tasks(self) -> list[asyncio.Task[Any]]:
+        return list(self._tasks.values())
+
     def _ended(self, task: asyncio.Task[Any]) -> None:
         if task._log_traceback:  # it has failed, and no code has asked for its exception yet
             self._failed_at[id(task)] = self._node.now

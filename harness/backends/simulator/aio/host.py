@@ -32,6 +32,7 @@ from harness.backends.simulator.aio.event_loop import name_of
 from harness.backends.simulator.aio.node import AsyncioNode, Machine
 from harness.backends.simulator.aio.uptime import Uptime
 from harness.backends.simulator.aio.voice import SocketTap
+from harness.backends.simulator.aio.waits import view_life
 from harness.backends.simulator.aio.wakeups import BusySlots
 from harness.backends.simulator.disk import SYNC_NS_MAX, Lost
 from harness.backends.simulator.host import WAITING_MAX, WALL_START_NS, Host, MakeNode, Mesh, SansIO
@@ -41,6 +42,7 @@ from harness.backends.simulator.storm import Work
 from harness.backends.simulator.tcpip.frames import UDP, content_of, refusal_of
 from harness.backends.simulator.tcpip.stack import Lan
 from harness.backends.simulator.tcpip.tcp import ConnectionKey
+from harness.backends.simulator.view import ThreadsView
 from harness.backends.simulator.voices import PythonVoice, Tap, Voice
 from harness.plan.plan import WOKE_LATE, Plan, link_limit
 from harness.subjects.adapter.adapter import WrongAdapter
@@ -172,6 +174,10 @@ class AsyncioHost(Host):
         if self.life is None or not self.life.alive:
             return ()
         return (Work(self.number, name_of(handle)) for handle in self.life.loop.ready)
+
+    def view_threads(self, *, asks_runtimes: bool) -> ThreadsView:
+        assert self.life is not None
+        return view_life(self.life)
 
     def has_started(self, life: AsyncioNode) -> None:
         """A node that starts during the run is ready when `start` has returned.  The first ones wait for `ready`."""

@@ -39,7 +39,7 @@ import _thread
 import sys
 import threading
 from _thread import allocate_lock, get_ident
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Sequence
 from functools import cached_property
 from importlib import _bootstrap
 from random import Random
@@ -48,6 +48,7 @@ from typing import NamedTuple, NoReturn
 
 from harness.backends.simulator.aio import fence, running
 from harness.backends.simulator.loop import do_nothing
+from harness.backends.simulator.tcpip.endpoint import Endpoint
 
 WAKE_NS = (1_000, 200_000)
 """A thread that can run does so after a time in this range.  That decides the order of threads."""
@@ -175,8 +176,10 @@ class Strand:
         """`deadlocks` reads this and `future_worker`."""
         self.future_worker: Callable[[], Strand | None] | None = None
         """Returns the thread that works on the future for which this one waits."""
+        self.waiting: tuple[Waiters, str] | None = None
+        """Its present wait, with or without a time-out, and the words for it."""
         self._body = body
-        self._wait_number = 0
+        self.wait_number = 0
         self._calls_left = 0
         """Until it is preempted.  With 0, calls are not counted."""
         self._join_real_thread: Callable[[], object] = do_nothing
@@ -191,12 +194,12 @@ class Strand:
         """Plan the end of the present wait.  A thread that calls this for itself then parks."""
         life = self.threads.life
         latency_ns = self.threads.random.randint(*WAKE_NS)
-        life.at(life.now + after_ns + latency_ns, self.resume, self._wait_number)
+        life.at(life.now + after_ns + latency_ns, self.resume, self.wait_number)
 
     def resume(self, wait_number: int) -> None:
-        if wait_number != self._wait_number:  # an earlier event has ended that wait
+        if wait_number != self.wait_number:  # an earlier event has ended that wait
             return
-        self._wait_number += 1
+        self.wait_number += 1
         number_in_trace = 0 if self.ident == MAIN else self.ident  # MAIN differs between processes
         self.threads.life.note(f"runs thread {number_in_trace}")
         self.run()
@@ -312,6 +315,8 @@ class Waiters:
 
     for_input = True
     """Whether anything but a thread of the same life can end the wait."""
+    endpoints: Sequence[Endpoint] = ()
+    """The sockets whose change can end the wait."""
 
     def __init__(self) -> None:
         self._strands: list[Strand] = []
@@ -335,8 +340,9 @@ class Waiters:
         else:
             strand.wake(timeout_ns)
         self._strands.append(strand)
+        strand.waiting = (self, what)
         strand.park()
-        strand.stuck = None
+        strand.stuck = strand.waiting = None
 
         timed_out = strand in self._strands  # `_wake` would have removed it
         if timed_out:
@@ -363,7 +369,7 @@ class Waiters:
     def _wake(self, index: int) -> None:
         fence.note_waker()
         strand = self._strands.pop(index)
-        strand.stuck = None
+        strand.stuck = strand.waiting = None
         strand.wake()
 
 

@@ -8,6 +8,7 @@ in a batch.  It then serves the other side's messages until the simulator stops:
 
     question    a callback is due, or a job asks.  The answer to a callback is the commands that it has made
     again       an asyncio program needs threads.  A new process gets all messages so far, and comes as far
+    view        the nodes at the time of `look_at`.  The answer lets the run go on
     used        the processor time so far.  It comes before an error
     error       the run is broken, or the input is bad
     stopped     the simulator waits for commands, or the run is over
@@ -27,6 +28,7 @@ from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
 from harness.backends.simulator.forked.channel import HarnessEnd, Last
 from harness.backends.simulator.forked.trace import Trace, first_difference
 from harness.backends.simulator.messages import Messages
+from harness.backends.simulator.view import Look, Seen
 from harness.backends.steps import Listener
 from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan
@@ -76,6 +78,8 @@ class ForkedBackend:
         self._listeners: set[int] = set()  # the callbacks that are called more than once
         self._numbers = count()
         self._messages: Messages | None = None
+        self._look: Look | None = None
+        self._seen: Seen = lambda view: None
         self._now = 0
         self._hash = ""
         self._running = self._finished = False
@@ -111,6 +115,10 @@ class ForkedBackend:
         self._messages = Messages()
         return self._messages
 
+    def look_at(self, look: Look, seen: Seen) -> None:
+        """Call this before the run."""
+        self._look, self._seen = look, seen
+
     def carry_out(
         self, job: Job, *, imports: Sequence[str], take: Callable[[Any], int], answer: Callable[..., object]
     ) -> None:
@@ -138,7 +146,7 @@ class ForkedBackend:
 
     def _launch(self, job: Job, imports: Sequence[str]) -> None:
         self._imports = imports
-        self._fork().send((self.plan, self._messages is not None, self.spin_s, job))
+        self._fork().send((self.plan, self._messages is not None, self.spin_s, self._look, job))
 
     def _fork(self) -> HarnessEnd:
         try:
@@ -178,6 +186,10 @@ class ForkedBackend:
         self._now = now
         if kind == "question":
             channel.send(answer(*content))
+            return True
+        if kind == "view":
+            self._seen(content)
+            channel.send(None)
             return True
         if kind == "used":
             self._note_used(content)

@@ -28,6 +28,7 @@ from harness.backends.simulator.forked.trace import KeepingLoop, Trace
 from harness.backends.simulator.host import Mesh
 from harness.backends.simulator.loop import do_nothing
 from harness.backends.simulator.messages import Messages
+from harness.backends.simulator.view import Look, View
 from harness.backends.steps import Listener
 from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan
@@ -71,6 +72,7 @@ class Remote:
         self._records_messages = False
         self.spin_s: float | None = None
         """Once the nodes are ready, a program is taken to hang after so much processor time without a wait."""
+        self.look: Look | None = None
         self._last: Last | None = None
 
     def _set_up(self) -> None:
@@ -152,9 +154,13 @@ class Remote:
         """Start the nodes, and run until all are ready."""
         self._observer = observer
         self._backend.set_quick_disks(self.plan.quick_set_up)  # a first election may never end on slow disks
+        if self.look is not None and self.look.at_ns < 0:
+            self._backend.look_at(self.look, self._show, origin=self.look.set_up_ns)
         self._set_up()
         self._backend.set_quick_disks(False)
         self._origin = self._loop.now
+        if self.look is not None and self.look.at_ns >= 0:
+            self._backend.look_at(self.look, self._show, origin=self._origin)
         if self.plan.quick_set_up and not self.plan.is_open:  # so may an election after the heal
             self._loop.at(self._origin + self.plan.load_ns, self._backend.set_quick_disks, True)
         if self._records_messages:
@@ -163,6 +169,11 @@ class Remote:
         for trigger, call in self._triggers:
             self._backend.when(trigger, partial(self._call_back, call))
         self._pass_on_events()
+
+    def _show(self, view: View) -> None:
+        """If the run is to stop here, the harness closes the channel, which ends this process."""
+        self._send("view", view)
+        self.channel.receive()
 
     def _start_nodes(self) -> None:
         self._backend.start(lambda *event: self._events.append(_Event(self._loop.now, *event)))
@@ -247,9 +258,10 @@ class Remote:
 def serve(channel: RunEnd, make_remote: Callable[[Plan], Remote]) -> NoReturn:
     """Be the process of one run.  The first message of the harness has the plan and the job."""
     try:
-        plan, record_messages, spin_s, job = channel.receive()
+        plan, record_messages, spin_s, look, job = channel.receive()
         remote = make_remote(plan)
         remote.spin_s = spin_s
+        remote.look = look
         if record_messages:
             remote.record_messages()
         remote.carry_out(job)

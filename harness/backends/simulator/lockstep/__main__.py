@@ -107,11 +107,11 @@ def run(channel: RunEnd, directory: Path, *, is_isolated: bool) -> NoReturn:
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     isolation.end_with_parent()
     sys.path[:] = channel.receive()
-    subject, make_mesh = channel.receive()
+    subject, make_mesh, folders = channel.receive()
 
     def make_remote(plan: Plan) -> LockstepRemote:
         if is_isolated:
-            needed = [subject.directory, *subject.maelstrom_command, *sys.path]
+            needed = [subject.directory, *subject.maelstrom_command, *sys.path, *folders]
             isolation.furnish_namespaces(map(Path, needed))
             fix_path_of(root_of(subject.directory))
         return LockstepRemote(channel, plan, subject, make_mesh(plan, subject, directory))

@@ -12,7 +12,9 @@ from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.host import WALL_START_NS, Host, MakeNode, Mesh, Transmit
 from harness.backends.simulator.lockstep.kernel.account import Account, joined
 from harness.backends.simulator.lockstep.kernel.stalls import ThreadStop
+from harness.backends.simulator.lockstep.kernel.waits import NameFiles
 from harness.backends.simulator.messages import text_label
+from harness.backends.simulator.view import ThreadsView
 from harness.plan.plan import Plan
 from harness.plan.scheduling import Scheduling
 from harness.subjects.adapter.adapter import name_of
@@ -26,6 +28,7 @@ class Supervised(Protocol):
     @property
     def is_stuck(self) -> bool: ...
     def account(self) -> Account: ...
+    def view_threads(self, name_files: NameFiles, *, asks_runtimes: bool) -> ThreadsView: ...
     def pause(self) -> None: ...
     def resume(self) -> None: ...
     def stop_thread(self, stop: ThreadStop) -> None: ...
@@ -137,6 +140,14 @@ class LockstepHost(Host):
     def account(self) -> Account:
         """Return what its programs are doing, or what they were doing when the node crashed."""
         return self._account_at_crash if self.program is None else self.program.account()
+
+    def view_threads(self, *, asks_runtimes: bool) -> ThreadsView:
+        if self.program is None:
+            return ThreadsView()
+        return self.program.view_threads(self._name_files, asks_runtimes=asks_runtimes)
+
+    def _name_files(self, files: list[str]) -> list[str]:
+        return ["a socket" if file.startswith("socket:") else file for file in files]
 
     def log_account(self) -> None:
         for line in self.account().lines():

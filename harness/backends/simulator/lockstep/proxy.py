@@ -38,7 +38,7 @@ class LockstepBackend(ForkedBackend):
             raise
         channel.handed_over()
         channel.send([str(Path(entry).absolute()) for entry in sys.path])
-        channel.send((self.subject, self._make_mesh))
+        channel.send((self.subject, self._make_mesh, [] if self._look is None else [self._look.folder]))
         return channel
 
     def second_run(self) -> LockstepBackend:

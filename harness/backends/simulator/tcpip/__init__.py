@@ -7,4 +7,5 @@ Asyncio programs (`..aio`) and supervised programs (`..lockstep`) both use it, a
     stack.py, ports.py        the way of a frame to its socket
     tcp.py, pieces.py         one end of a connection, and where its bytes are split
     frames.py, addresses.py   the formats
+    socket_words.py           names a socket for a person
 """

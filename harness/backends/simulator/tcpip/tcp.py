@@ -156,6 +156,10 @@ class Connection:
 
         stack.connections[self.port, peer, id] = self
 
+    def unacknowledged_ns(self) -> int:
+        """Return how long this end has waited for an acknowledgement, or 0."""
+        return self._node.now - self._waiting_since if self._unacknowledged else 0
+
     def open(self) -> None:
         """Send the SYN or the SYN-ACK.  It tells by how much the receive buffer differs from the default."""
         change = self._receive_buffer - self._advertised_buffer
@@ -409,7 +413,7 @@ class Connection:
         """One timer serves for giving up, retransmission and delayed acknowledgements.  A quiet connection has none."""
         self._ticking = False
         now = self._node.now
-        waited_ns = now - self._waiting_since if self._unacknowledged else 0
+        waited_ns = self.unacknowledged_ns()
         default_limit_ns = SILENCE_NS if self.established else CONNECT_NS
         if waited_ns > (self._user_timeout_ns or default_limit_ns):
             self._end(errno.ETIMEDOUT)

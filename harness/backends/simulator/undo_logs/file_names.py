@@ -19,7 +19,7 @@ import stat
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 from io import FileIO
 from itertools import takewhile
@@ -77,6 +77,25 @@ class Names:
         self._old_bytes = 0
         self._attempt: tuple[NameChange, int | None] | None = None
         self._resized: dict[Unsynced, None] = {}  # the files whose size no commit has begun to save
+
+    def copy(
+        self, records: dict[int, Unsynced], moved: Callable[[Path], Path], copied: Callable[[Unsynced], Unsynced]
+    ) -> Names:
+        """Return a log that can undo the same changes in a copy of the disk.  That has other paths and `records`."""
+        changes = list(self._changes)
+        if self._attempt is not None and _inode(self._attempt[0].path) != self._attempt[1]:
+            changes.append(self._attempt[0])
+        names = Names(Random(0), records)
+        for change in changes:
+            removed = change.removed
+            if removed is not None and removed.record is not None:
+                removed = removed._replace(record=copied(removed.record))
+            source = change.source and moved(change.source)
+            names._changes.append(
+                replace(change, path=moved(change.path), source=source, removed=removed, last_write=None)
+            )
+            names._old_bytes += _size(change)
+        return names
 
     def will_change(self, naming: Naming, path: Path, now: int, *, source: Path | None = None) -> None:
         """Call this before the system call.  The next use of this object sees whether the call has succeeded."""

@@ -17,6 +17,7 @@ import os
 import posix  # has the functions of `os` without the patches
 from collections import deque
 from collections.abc import Iterator, Sequence
+from copy import copy, deepcopy
 from itertools import takewhile
 from math import inf
 from random import Random
@@ -52,6 +53,14 @@ class Unsynced:
         self._old_bytes = 0
         self._journaled: deque[Change] = deque()  # those of `changes`
         self._blocks_safe_at: float = 0  # when the blocks that writes have added to the file are saved
+
+    def copy(self) -> Unsynced:
+        """Return a log that can undo the same changes in a copy of the file."""
+        copied = Unsynced(self.modified)
+        copied.failed_pages = deepcopy(self.failed_pages)
+        for change in self.changes:
+            copied._append(copy(change))
+        return copied
 
     @property
     def awaits_sync(self) -> bool:

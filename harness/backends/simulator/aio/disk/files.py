@@ -25,9 +25,11 @@ from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.disk.handles import Handles
 from harness.backends.simulator.disk import SYNC_NS_MAX, Disk, Lost
 from harness.backends.simulator.listing_order import ListingOrder
+from harness.backends.simulator.undo_logs.copies import CopiedRecords, copy_as_it_is, copy_both_ways
 from harness.backends.simulator.undo_logs.file_names import Names, Naming
 from harness.backends.simulator.undo_logs.power_loss import Logs, lose_power, writable
 from harness.backends.simulator.undo_logs.unsynced import Unsynced
+from harness.backends.simulator.view import AS_IT_IS, DiskView
 from harness.plan.plan import Plan
 from harness.support import confined
 
@@ -95,12 +97,15 @@ class Files(Disk):
 
     def unsynced(self, path: str | Path, status: os.stat_result) -> Unsynced:
         """Return the record of a file, and notice whether native code has written the file."""
-        known = self.inodes.get(status.st_ino)
-        if known is None or known.modified != status.st_mtime_ns:
-            known = self.inodes[status.st_ino] = Unsynced(status.st_mtime_ns)
+        if not self._is_known(status):
+            self.inodes[status.st_ino] = Unsynced(status.st_mtime_ns)
             if status.st_size:
                 self.native = self.native or f"native code writes {Path(path).name}"
-        return known
+        return self.inodes[status.st_ino]
+
+    def _is_known(self, status: os.stat_result) -> bool:
+        known = self.inodes.get(status.st_ino)
+        return known is not None and known.modified == status.st_mtime_ns
 
     def _walk(self) -> list[tuple[Path, os.stat_result]]:
         return [(path, path.lstat()) for path in sorted(self.root.rglob("*"))]
@@ -147,6 +152,25 @@ class Files(Disk):
 
     def directory(self) -> Path:
         return self.path
+
+    def view(self, folder: Path) -> DiskView:
+        if native := self.native or self._unnoticed_native_writes():
+            copy_as_it_is(self.path, folder)
+            return DiskView(
+                [AS_IT_IS], note=f"no copy after a power loss: {native}, and the simulator cannot undo that"
+            )
+        names, records = self.names, self.inodes
+        if self.watch is not None and not self.watch.is_installed:  # a power loss takes nothing of the set-up
+            names, records = Names(Random(0), {}), {}
+        now = self._power_ends_at()
+        return copy_both_ways(self.path, folder, names, records, now=now, root=self.root, copies=CopiedRecords())
+
+    def _unnoticed_native_writes(self) -> str:
+        """Return what `uncontrolled` would, but note nothing."""
+        for path, status in self._walk():
+            if stat.S_ISREG(status.st_mode) and status.st_size and not self._is_known(status):
+                return f"native code writes {path.name}"
+        return ""
 
     def damage(self, how: str, plan: Plan, fault: str, node: int) -> str:
         for unsynced in self.inodes.values():  # a later power loss could not undo writes to a changed file

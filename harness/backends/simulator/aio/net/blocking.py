@@ -40,7 +40,7 @@ def deadline(seconds: float | None) -> int | None:
 def wait_for_change(ready: Callable[[], object], endpoints: Iterable[Endpoint], end: int | None, what: str) -> None:
     """Wait until the deadline, or until a change of an endpoint makes `ready` true.  The caller must check again."""
     waiters = Waiters()
-    watched = tuple(endpoints)
+    watched = waiters.endpoints = tuple(endpoints)
 
     def changed() -> None:
         if ready():

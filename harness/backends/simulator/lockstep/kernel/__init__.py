@@ -6,6 +6,7 @@
     decisions/     which calls and flags are held, pass, are absent or are refused
     calls/         what each held call does
     account.py     what its threads wait for, and which calls it has made
+    waits.py       on what they wait, and until when.  stacks.py adds their stacks, by dumps.py and stack_texts.py
     watchdog.py    ends a thread that makes no held call, and clock_loop.py one that only reads its clock
     stalls.py      lets a thread stand still, briefly or for a whole fault, so that races show
     idle_loop.py   lets a loop that polls rest, and go_monitor.py does so for Go's runtime

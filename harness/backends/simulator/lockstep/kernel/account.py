@@ -16,6 +16,7 @@ from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 NAMED_MAX = 6
+UNLIMITED = " without a time limit"
 CALLS_BY_GOAL = {
     "a lock or a condition": (Call.FUTEX,),
     "the end of a sleep": (Call.NANOSLEEP, Call.CLOCK_NANOSLEEP),
@@ -65,7 +66,7 @@ class Account(NamedTuple):
 
 
 def account_of(tree: Tree) -> Account:
-    threads = [_state_of(tree, thread) for process in tree.processes for thread in process.threads]
+    threads = [state_of(tree, thread) for process in tree.processes for thread in process.threads]
     return Account(threads, list(tree.absent_calls), [_call_in_words(*call) for call in tree.last_calls])
 
 
@@ -88,9 +89,9 @@ def _listed(items: list[str]) -> str:
     return text if len(items) <= NAMED_MAX else f"{text} and {len(items) - NAMED_MAX} more"
 
 
-def _state_of(tree: Tree, thread: Thread) -> ThreadState:
+def state_of(tree: Tree, thread: Thread) -> ThreadState:
     pid = thread.process.pid
-    return ThreadState(_name_of_thread(pid, pid), thread.tid, _name_of_thread(pid, thread.tid), _doing(tree, thread))
+    return ThreadState(name_of_thread(pid, pid), thread.tid, name_of_thread(pid, thread.tid), _doing(tree, thread))
 
 
 def _doing(tree: Tree, thread: Thread) -> str:
@@ -107,11 +108,11 @@ def _doing(tree: Tree, thread: Thread) -> str:
     kind = thread.watched[0].kind if thread.watched else Kind.OTHER
     goal = GOALS.get(thread.number) or KINDS.get(kind, "a descriptor")
     if thread.deadline is None:
-        goal += " without a time limit"
+        goal += UNLIMITED
     return f"waiting for {goal} ({name_of(thread.number)})"
 
 
-def _name_of_thread(pid: int, tid: int) -> str:
+def name_of_thread(pid: int, tid: int) -> str:
     with suppress(OSError):
         return " ".join(Path(f"/proc/{pid}/task/{tid}/comm").read_text(errors="replace").split())
     return "?"

@@ -28,10 +28,13 @@ from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import UPTIME_NS, WAITS
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.spawn import Launch, spawn
+from harness.backends.simulator.lockstep.kernel.stacks import with_stacks
 from harness.backends.simulator.lockstep.kernel.stalls import ClockStalls, ThreadStop, stall
 from harness.backends.simulator.lockstep.kernel.stuck import Stuck
 from harness.backends.simulator.lockstep.kernel.tree import Killed, Tree
+from harness.backends.simulator.lockstep.kernel.waits import NameFiles, waits_in
 from harness.backends.simulator.loop import Loop
+from harness.backends.simulator.view import ThreadsView
 from harness.plan.scheduling import Scheduling
 
 __all__ = ["Handler", "Launch", "Program", "Stuck"]
@@ -82,7 +85,8 @@ class Program:
         self._wakeups: list[int] = []  # a heap with the times of our events in the loop
         self._rest_ns = REST_MIN_NS
         self._lines_logged = self._logging_turns = 0
-        self._tree = Tree(*spawn(launch, make_filter(frozenset(calls))), random)
+        self._machine_calls = frozenset(calls)
+        self._tree = Tree(*spawn(launch, make_filter(self._machine_calls)), random)
         self._tree.on_absent = on_absent
         self._scheduler = self._tree.scheduler
         self._stall_share = 0.0
@@ -139,6 +143,11 @@ class Program:
     def account(self) -> Account:
         """It also works after the program's end."""
         return account_of(self._tree)
+
+    def view_threads(self, name_files: NameFiles, *, asks_runtimes: bool) -> ThreadsView:
+        """With `asks_runtimes`, the program cannot go on afterwards."""
+        waiters = waits_in(self._tree, self._loop.now + UPTIME_NS, name_files)
+        return with_stacks(self._tree, waiters, self._machine_calls) if asks_runtimes else ThreadsView(waiters)
 
     def note_log(self, text: str) -> None:
         """In `on_idle`, call this with what the program has written to its log."""

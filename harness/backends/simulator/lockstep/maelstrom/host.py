@@ -32,6 +32,7 @@ from harness.backends.simulator.lockstep.maelstrom.pipes import PipedProgram
 from harness.backends.simulator.lockstep.maelstrom.services import ServiceLinks
 from harness.backends.simulator.lockstep.maelstrom.voice import MaelstromVoice
 from harness.backends.simulator.storm import Work
+from harness.backends.simulator.view import DiskView
 from harness.backends.simulator.voices import Tap, Voice
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.plan import byzantine_seats, nodes_under
@@ -207,6 +208,9 @@ class MaelstromHost(LockstepHost):
         if self.life is None or self.life.shell.ready:
             return None
         return f"it has not answered {self.life.shell.awaits}"
+
+    def view_disk(self, folder: Path) -> DiskView:
+        return DiskView(note="no files are kept: a Maelstrom program has no disk, and each start begins without files")
 
     def tell_work(self, *, last: bool = False) -> None:
         if self.life is not None:

@@ -27,13 +27,15 @@ from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.disk import Disk, Lost
 from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, opened
 from harness.backends.simulator.lockstep.servers.mapped import MappedFile
-from harness.backends.simulator.lockstep.servers.sparse import read_sparse
 from harness.backends.simulator.lockstep.servers.twin_disk import copy_directory
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.undo_logs.changes import Change, Kind, is_in_hole
+from harness.backends.simulator.undo_logs.copies import CopiedRecords, copy_as_it_is, copy_both_ways
 from harness.backends.simulator.undo_logs.file_names import Names, Naming
 from harness.backends.simulator.undo_logs.power_loss import Logs, lose_power
+from harness.backends.simulator.undo_logs.sparse import read_sparse
 from harness.backends.simulator.undo_logs.unsynced import OLD_BYTES_MAX, Unsynced
+from harness.backends.simulator.view import AS_IT_IS, DiskView
 from harness.plan.plan import Plan
 from harness.support import confined
 
@@ -42,6 +44,7 @@ CLEAN_SYNC_NS = 50_000
 SECTOR_BYTES = 512
 """A disk writes a sector whole or not at all, and databases rely on that."""
 SPARE_RECORDS = 1024
+NOT_FOLLOWED = "no copy after a power loss: the simulator follows writes only in a plan with a kill or a fault of disks"
 
 
 class Directory(Disk):
@@ -295,6 +298,18 @@ class Directory(Disk):
 
     def directory(self) -> Path:
         return self.path
+
+    def view(self, folder: Path) -> DiskView:
+        if not self.follows_changes:
+            copy_as_it_is(self.path, folder)
+            return DiskView([AS_IT_IS], note=NOT_FOLLOWED)
+        now, copies = self._loop.now, CopiedRecords()
+        if not self.watch.is_installed:  # a power loss takes nothing of the set-up
+            return copy_both_ways(self.path, folder, Names(Random(0), {}), {}, now=now, root=self.path, copies=copies)
+        for inode, mapped in self._mapped.items():
+            for change in mapped.peek_at_changes(now):
+                copies[self._records[inode]].add(change)
+        return copy_both_ways(self.path, folder, self._names, self._records, now=now, root=self.path, copies=copies)
 
     def cloned_to(self, empty: Disk) -> Disk:
         assert isinstance(empty, Directory)

@@ -48,6 +48,7 @@ from harness.backends.simulator.lockstep.servers.program import Machine
 from harness.backends.simulator.lockstep.servers.server import Server
 from harness.backends.simulator.lockstep.servers.twin_disk import twin_path
 from harness.backends.simulator.tcpip.frames import content_of
+from harness.backends.simulator.tcpip.socket_words import socket_words
 from harness.backends.simulator.tcpip.stack import Lan, label
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.plan import Plan, link_limit, nodes_under
@@ -255,6 +256,12 @@ class ServerHost(LockstepHost):
         if has_written and self._server is not None and self.disk.follows_changes:
             self.disk.watch.ready()  # the node serves, whatever `ready` says
         done(adapter_calls.checked_answer(op, answer, self._place, self._subject.adapter_file))
+
+    def _name_files(self, files: list[str]) -> list[str]:
+        endpoints = {f"socket:[{inode}]": pair.endpoint for inode, pair in self._interface.pairs.by_inode.items()}
+        sockets = socket_words((endpoints[file] for file in files if file in endpoints), self._place.nodes)
+        others = [file.removeprefix(f"{self.disk.path}/") for file in files if file not in endpoints]
+        return sockets + super()._name_files(others)
 
     def why_not_ready(self) -> str | None:
         return self._problem

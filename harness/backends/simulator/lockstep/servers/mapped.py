@@ -45,6 +45,14 @@ class MappedFile:
                     was_hole = not page.strip(b"\0")  # the write has filled it, so we can no longer ask the kernel
                     yield Change(now, offset + within, len(page), page, size, fills_hole=was_hole)
 
+    def peek_at_changes(self, now: int) -> list[Change]:
+        """Return all changes, and leave the copy as it is."""
+        kept, self._copy = self._copy, dict(self._copy)
+        try:
+            return list(self.changes(0, os.fstat(self._descriptor).st_size, now))
+        finally:
+            self._copy = kept
+
     def _read(self, offset: int) -> bytes:
         return os.pread(self._descriptor, BLOCK_BYTES, offset)
 

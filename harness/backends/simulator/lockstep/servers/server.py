@@ -10,7 +10,9 @@ from functools import partial
 
 from harness.backends.simulator.lockstep.kernel.account import Account, joined
 from harness.backends.simulator.lockstep.kernel.stalls import ThreadStop
+from harness.backends.simulator.lockstep.kernel.waits import NameFiles
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
+from harness.backends.simulator.view import ThreadsView
 from harness.plan.scheduling import Scheduling
 
 SUCCESS = "exit code 0"
@@ -51,6 +53,14 @@ class Server:
 
     def account(self) -> Account:
         return joined([*self._of_ended_programs, *(program.supervised.account() for program in self.programs)])
+
+    def view_threads(self, name_files: NameFiles, *, asks_runtimes: bool) -> ThreadsView:
+        views = [program.supervised.view_threads(name_files, asks_runtimes=asks_runtimes) for program in self.programs]
+        return ThreadsView(
+            waiters=[waiter for view in views for waiter in view.waiters],
+            stacks="\n\n".join(view.stacks for view in views if view.stacks),
+            notes=[note for view in views for note in view.notes],
+        )
 
     def start(self) -> None:
         """Start the next step, or else the commands."""

@@ -20,12 +20,12 @@ def read_sparse(descriptor: int, size: int, offset: int) -> bytes | mmap.mmap:
         return os.pread(descriptor, size, offset)
     content = mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE)  # its pages take no memory until they are written
     with memoryview(content) as view:
-        for start, end in _extents(descriptor, offset, offset + size):
+        for start, end in extents(descriptor, offset, offset + size):
             os.preadv(descriptor, [view[start - offset : end - offset]], start)
     return content
 
 
-def _extents(descriptor: int, start: int, end: int) -> Iterator[tuple[int, int]]:
+def extents(descriptor: int, start: int, end: int) -> Iterator[tuple[int, int]]:
     """Yield the start and the end of each piece of the range that is no hole."""
     while start < end:
         try:

@@ -2,7 +2,7 @@ import os
 
 import pytest
 
-from harness.backends.simulator.lockstep.servers.sparse import SPARSE_BYTES_MIN, read_sparse
+from harness.backends.simulator.undo_logs.sparse import SPARSE_BYTES_MIN, read_sparse
 
 MIB = SPARSE_BYTES_MIN
 
