@@ -352,7 +352,10 @@ def _never_sent(evidence: Evidence) -> list[Remark]:
         for operations in evidence.on(entry.name):
             sent.setdefault(entry.type, set()).update(operation.invoke.action for operation in operations)
     missing = {name: [action for action in type_named(name).writes if action not in sent[name]] for name in sent}
-    return [actions_not_tested(f"{name}: never sent", actions) for name, actions in missing.items() if actions]
+    notes = [actions_not_tested(f"{name}: never sent", actions) for name, actions in missing.items() if actions]
+    if absent := evidence.header.plan.get("absent_actions"):
+        notes.append(actions_not_tested("the adapter has no such method", absent))
+    return notes
 
 
 def _without_checker(evidence: Evidence) -> list[Remark]:

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from harness.plan.workloads.workload import Workload
     from harness.run.execution import Result
     from harness.subjects.adapter.adapter import Host, Refused
+    from harness.subjects.adapter.http_requests import http_request
     from harness.support.errors import BadInput, OperationFailed, Unsupported
     from knhk import meanings, node
 
@@ -54,6 +55,7 @@ __all__ = [
     "Workload",
     "campaign",
     "check",
+    "http_request",
     "judges",
     "latest",
     "laws",
@@ -82,6 +84,7 @@ _MODULES = {
     "harness.plan.workloads.workload": ("Workload",),
     "harness.run.execution": ("Result",),
     "harness.subjects.adapter.adapter": ("Host", "Refused"),
+    "harness.subjects.adapter.http_requests": ("http_request",),
 }
 
 if _problem := take_names():

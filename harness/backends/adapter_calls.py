@@ -7,10 +7,11 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from checkers import client_errors
+from faults.kinds.join import Join
 from harness.backends.backend import Answer, Op
 from harness.plan.custom import workload_of
-from harness.plan.plan import Plan
-from harness.subjects.adapter.adapter import Host, WrongAdapter, arguments_of
+from harness.plan.plan import Plan, nodes_under
+from harness.subjects.adapter.adapter import JOIN, Host, WrongAdapter, arguments_of
 from harness.subjects.adapter.results import checked, has_result
 from harness.subjects.subject import Subject, first_reads
 
@@ -33,12 +34,13 @@ class Call(NamedTuple):
     arguments: list[Any]
     timeout_s: float
     result: bool
+    key_type: str = ""
 
 
 def call_of(op: Op, host: Host | None, timeout_s: float) -> Call:
     """Only an operation without an object needs `host`."""
     client = op.client.partition(".")[0]
-    return Call(client, op.action, arguments_of(op, host), timeout_s, has_result(op))
+    return Call(client, op.action, arguments_of(op, host), timeout_s, has_result(op), op.type)
 
 
 def checked_answer(op: Op, answer: Answer, host: Host | None, adapter: Path) -> Answer:
@@ -53,9 +55,10 @@ def checked_answer(op: Op, answer: Answer, host: Host | None, adapter: Path) -> 
 
 def problem_of(method: str, answer: Answer) -> str | None:
     """Return one line if an optional method has raised an exception or returned False."""
+    name = "join" if method == JOIN else method
     if answer.value is False:
-        return f"{method} returned False"
-    return answer.error and f"{method}: {answer.error}"
+        return f"{name} returned False"
+    return answer.error and f"{name}: {answer.error}"
 
 
 def ready_reads(plan: Plan, subject: Subject) -> list[Op]:
@@ -64,6 +67,11 @@ def ready_reads(plan: Plan, subject: Subject) -> list[Op]:
         Op(entry.name, entry.type, op.action, op.value, client=HARNESS, nameless=workload_of(entry).nameless)
         for entry, op in first_reads(plan, subject)
     ]
+
+
+def first_nodes(plan: Plan) -> list[int]:
+    """Return the nodes that start with the run."""
+    return [node for node in range(plan.cluster.nodes) if node not in nodes_under(Join, plan.faults)]
 
 
 def idle_nodes(plan: Plan) -> set[int]:

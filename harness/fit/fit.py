@@ -29,6 +29,7 @@ from faults.planned import PlannedFault
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.backends.support import kind_named
 from harness.fit.abilities import probe, skipped_faults, without_skipped
+from harness.fit.absent_actions import without_absent_actions
 from harness.fit.ambush import with_fitted_ambush
 from harness.fit.budgets import asks_for_budgets, why_no_budgets, with_budgets, with_claimed_load
 from harness.fit.byzantine_quorums import onto_rounded, rounded_layout, why_no_quorum_stays, why_too_few_nodes
@@ -178,6 +179,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     if subject.kind.contract and (refused := [name for name in TAKES if name not in subject.takes]):
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
     can_do = partial(_can_do, plan=plan, where=where)
+    plan = without_absent_actions(plan, subject)
     plan = with_fitted_ambush(plan, subject, can_do, is_bundled=campaign.fit.enabled)
     plan = with_fitted_scenes(plan, subject, can_do, is_bundled=campaign.fit.enabled)
     plan = with_command_load(plan, subject, is_bundled=campaign.fit.enabled)

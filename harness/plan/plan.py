@@ -267,6 +267,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """Whether a poll draws its offsets for the other logs of its group."""
     commands: Commands | None = None
     """The first and the final test command, if the load consists of test commands."""
+    absent_actions: tuple[str, ...] = ()
+    """The optional actions that were left out of the load, because the subject's adapter lacks them."""
 
     @property
     def takers(self) -> tuple[int, ...]:

@@ -3,9 +3,9 @@
 A plain write replaces whatever the register has, and nobody learns that its value was an old one.  A write of the
 chain expects the value that any client has seen last.  After a loss it fails, and the old value stays for a read.
 
-A subject need not have `cas`, and does not say whether it has.  So writes stay plain until a write and a `cas` have
-succeeded.  To learn that soon, a node that has just acknowledged a write gets the next one as a `cas`, up to TRIALS
-times in a run.  A subject without `cas` thus keeps its ordinary load.
+A subject need not have `cas`, and the plan does not always know whether it has.  So writes stay plain until a write
+and a `cas` have succeeded.  To learn that soon, a node that has just acknowledged a write gets the next one as a `cas`,
+up to TRIALS times in a run.  A subject without `cas` thus keeps its ordinary load.
 """
 
 from __future__ import annotations

@@ -4,6 +4,8 @@ import json
 from base64 import b64decode, b64encode
 from http.client import HTTPConnection
 
+from knhk import http_request
+
 
 def encoded(value):
     return b64encode(json.dumps(value).encode()).decode()
@@ -15,11 +17,7 @@ class Client:
         self.http.connect()
 
     def post(self, route, **body):
-        self.http.request("POST", f"/v3/kv/{route}", json.dumps(body))
-        answer = json.load(self.http.getresponse())
-        if "header" not in answer:
-            raise RuntimeError(answer["message"])
-        return answer
+        return http_request(self.http, "POST", f"/v3/kv/{route}", json.dumps(body)).json()
 
     def read(self, key):
         found = self.post("range", key=encoded(key)).get("kvs")

@@ -1,7 +1,8 @@
 """The shop as a set that only grows: `add` places an order, and `read` returns the shipped orders."""
 
-import json
 from http.client import HTTPConnection
+
+from knhk import http_request
 
 
 class Client:
@@ -9,16 +10,8 @@ class Client:
         self.http = HTTPConnection(node.ip, 8000, timeout=5)
         self.http.connect()
 
-    def request(self, method, path):
-        self.http.request(method, path)
-        response = self.http.getresponse()
-        answer = json.load(response)
-        if response.status != 200:
-            raise RuntimeError(answer["error"])  # not Refused: Redis may have the order all the same
-        return answer
-
     def add(self, shop, order):
-        self.request("POST", f"/{shop}/{order}")
+        http_request(self.http, "POST", f"/{shop}/{order}")  # a 503 is no refusal: Redis may have the order
 
     def read(self, shop):
-        return {int(order) for order in self.request("GET", f"/{shop}")["shipped"]}
+        return {int(order) for order in http_request(self.http, "GET", f"/{shop}").json()["shipped"]}

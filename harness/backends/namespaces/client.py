@@ -59,9 +59,11 @@ class ClientProcess:
             raise HostError(f"{adapter.name} does not start on {host.name}: {self.process.last_words()}")
         self.methods = answer.value
 
-    async def call(self, client: str, action: str, arguments: list[Any], timeout_s: float, result: bool) -> Answer:
+    async def call(
+        self, client: str, action: str, arguments: list[Any], timeout_s: float, result: bool, key_type: str = ""
+    ) -> Answer:
         """Call a method of a client.  Without `result`, the answer has False or no value.  Raises WrongAdapter."""
-        return await self.exchange(timeout_s + GRACE_SECONDS, client, action, arguments, timeout_s, result)
+        return await self.exchange(timeout_s + GRACE_SECONDS, client, action, arguments, timeout_s, result, key_type)
 
     async def exchange(self, timeout_s: float | None, *message: Any) -> Answer:
         if self._listening is None or self._listening.done():

@@ -43,7 +43,7 @@ from harness.run.execution import Result, execute, until_decided
 from harness.run.store import HISTORY, RunDirectory
 from harness.run.store import NODES as NODES_FOLDER
 from harness.shrink.smallest import knhk
-from harness.subjects.adapter.adapter import NO_CAS
+from harness.subjects.adapter.adapter import no_method
 from harness.subjects.adapter.dials import read_dials
 from harness.subjects.compose.project import ComposeProject
 from harness.subjects.compose.services import role_lines, service_lines
@@ -242,6 +242,8 @@ class _Check:
             seen = f"{sum(op.ok for op in ops)} of {len(ops)} calls ok"
             label = words.action_label(self._subject, action)
             working.append(tell(action, self._mistakes(ops, calm), seen, label=label))
+        for action in calm.plan.absent_actions:
+            tell(action, [_not_tested(action, no_method(action))])
         if not self._subject.kind.has_adapter and (crashes := [event.data for event in calm.evidence.told("crashed")]):
             return tell("calls", [" ".join(map(str, crashes[0].values()))])
         working += [_decisions_work(found) for found in calm.verdict.results if found.checker == decisions.NAME]
@@ -265,8 +267,8 @@ class _Check:
             yield f"{ANSWERED_FALSE}: answer with Refuse if the request was not carried out"
         elif not results:
             error, refused = errors.most_common(1)[0][0], all(op.outcome == "fail" for op in ops)
-            if action == "cas" and (error == NO_CAS or (refused and not self._subject.kind.has_adapter)):
-                yield Note(f"{error}, so campaigns do not test cas")
+            if action == "cas" and (error == no_method(action) or (refused and not self._subject.kind.has_adapter)):
+                yield _not_tested(action, error)
             else:
                 yield f"never succeeded: {error}{self._remedy(action, error, refused=refused)}"
             return
@@ -294,7 +296,8 @@ class _Check:
             return self._pace_probe(readable=readable) if calm.as_expected else probes
         if any(workload.example[0] and workload.a_read for workload in workloads):
             probes["read after write"] = data.read_back
-        if any(is_lock(workload) or "cas" in workload.refusable for workload in workloads):
+        has_cas = "cas" not in calm.plan.absent_actions
+        if any(is_lock(workload) or ("cas" in workload.refusable and has_cas) for workload in workloads):
             probes["refusals"] = data.refusals
         if readable and self._nodes > 1 and not calm.as_expected:
             probes["one cluster"] = data.replication
@@ -436,6 +439,10 @@ def _decisions_work(found: CheckResult) -> bool:
     mistakes = found.notes[:1] if found.validity == "unknown" else [Note(note) for note in found.notes]
     compared = counted(found.figures.get("heights_compared", 0), "height")
     return tell(decisions.NAME, mistakes, f"{compared} compared")
+
+
+def _not_tested(action: str, why: str) -> Note:
+    return Note(f"{why}, so campaigns do not test {action}")
 
 
 def _writer(run: Result) -> int:

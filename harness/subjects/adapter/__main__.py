@@ -14,7 +14,7 @@ import sys
 from typing import Any
 
 from harness.subjects.adapter import TIMED, UNWATCHED
-from harness.subjects.adapter.adapter import RECOVER, WrongAdapter, load_adapter, recover
+from harness.subjects.adapter.adapter import JOIN, RECOVER, WrongAdapter, load_adapter, recover
 from harness.subjects.adapter.channel import Channel, answer_calls, as_json
 from harness.subjects.adapter.clients import Clients
 from harness.support.named import root_of
@@ -38,12 +38,12 @@ async def serve(channel: Channel) -> None:
     if UNWATCHED not in sys.argv:
         clients.dials.watch()
     _reset_collector()
-    channel.send(number, "ok", as_json(dir(clients.kind), ""))
+    channel.send(number, "ok", as_json([*dir(clients.kind), JOIN], ""))
 
-    async def invoke(name: str, action: str, arguments: list[Any], timeout_s: float) -> tuple[str, Any]:
+    async def invoke(name: str, action: str, arguments: list[Any], timeout_s: float, key_type: str) -> tuple[str, Any]:
         if action == RECOVER:
             return await recover(adapter, host, asyncio.to_thread)
-        return await clients.invoke(name, action, arguments, timeout_s)
+        return await clients.invoke(name, action, arguments, timeout_s, key_type)
 
     await answer_calls(channel, invoke, file.name, timed=TIMED in sys.argv)
 

@@ -26,7 +26,12 @@ RECOVER, RECOVER_SECONDS = "(recover)", 300
 ADD_MEMBER, REMOVE_MEMBER = "add_member", "remove_member"
 READY = "(ready)"
 """The action that asks whether a node is ready, as at the start of a run."""
-NO_CAS = "the adapter has no method cas"
+JOIN = "(join)"
+"""The action that calls the optional method `join`, if nodes start in turn.  It succeeds without that method."""
+OPTIONAL_ACTIONS = ("cas",)
+"""An adapter need not have these.  The verdict then names them as not tested."""
+KEY_TYPE = "key_type"
+"""A method with this parameter gets the type of the operation's object."""
 
 
 class Refused(Exception):
@@ -158,22 +163,32 @@ def arguments_of(op: Op, host: Host | None = None) -> list[Any]:
     return [op.object, *values] if op.object and not op.nameless else values
 
 
-def bind(client: object, action: str, arguments: list[Any]) -> Callable[[], Any]:
+def bind(client: object, action: str, arguments: list[Any], key_type: str = "") -> Callable[[], Any]:
     """Return the call of the client's method for `action`.  Raises WrongAdapter."""
-    name = action.replace("-", "_")
-    method = getattr(client, name, None)
-    if method is None and action == "cas":
-        return _no_cas
+    return partial(method_for(client, action, arguments, key_type), *arguments)
+
+
+def method_for(client: object, action: str, arguments: list[Any], key_type: str = "") -> Callable[..., Any]:
+    """Return what carries out `action`, and takes just these arguments.  Raises WrongAdapter."""
+    name = "join" if action == JOIN else action.replace("-", "_")
+    method: Callable[..., Any] | None = getattr(client, name, None)
+    if method is None and action == JOIN:
+        return lambda: None
+    if method is None and action in OPTIONAL_ACTIONS:
+        return partial(_refuse_absent, action)
     try:
         if not callable(method):
             raise TypeError("there is no such method")
-        if not _plainly_takes(method, len(arguments)):
-            inspect.signature(method).bind(*arguments)
+        if _plainly_takes(method, len(arguments)):
+            return method
+        signature = inspect.signature(method)
+        keywords = {KEY_TYPE: key_type} if key_type and KEY_TYPE in signature.parameters else {}
+        signature.bind(*arguments, **keywords)
     except TypeError as error:
         owner = "" if isinstance(client, ModuleType) else f"{type(client).__name__}."
         call = f"{owner}{name}({', '.join(f'{argument!r:.30}' for argument in arguments)})"
         raise WrongAdapter(f"{call} cannot be called: {error}") from None
-    return partial(method, *arguments)
+    return partial(method, **keywords) if keywords else method
 
 
 def _plainly_takes(method: object, arguments: int) -> bool:
@@ -182,12 +197,16 @@ def _plainly_takes(method: object, arguments: int) -> bool:
     if type(function) is not FunctionType or vars(function):  # a decorator may have set another signature
         return False
     code = function.__code__
-    return code.co_argcount == given and not code.co_kwonlyargcount
+    return code.co_argcount == given and not code.co_kwonlyargcount and KEY_TYPE not in code.co_varnames
 
 
-def _no_cas() -> None:
-    """A register need not have a compare-and-set.  The verdict then names it as not tested."""
-    raise Refused(NO_CAS)
+def no_method(action: str) -> str:
+    return f"the adapter has no method {action}"
+
+
+def _refuse_absent(action: str, *_arguments: object) -> None:
+    """A new plan leaves such an action out, unless `absent_actions` is in doubt.  A script or a stored plan may not."""
+    raise Refused(no_method(action))
 
 
 async def recover(adapter: ModuleType, host: Host, call: Callable[..., Awaitable[Any]]) -> tuple[str, Any]:

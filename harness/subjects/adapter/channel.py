@@ -78,12 +78,14 @@ async def answer_calls(
     """End this process when the channel closes.  If `timed`, an answer that was not late also says how long it took."""
     flags = Flags()
 
-    async def answer(number: int, name: str, action: str, arguments: list[Any], timeout_s: float, wanted: bool) -> None:
+    async def answer(
+        number: int, name: str, action: str, arguments: list[Any], timeout_s: float, wanted: bool, key_type: str
+    ) -> None:
         watch = Stopwatch()
         if timed:
             stopwatch.of_request.set(watch)
         try:
-            outcome, result = await invoke(name, action, arguments, timeout_s)
+            outcome, result = await invoke(name, action, arguments, timeout_s, key_type)
             if outcome == "ok":
                 result = as_json(result if wanted else flags.kept(action, result), action)
             if watch.ns and not watch.gave_up:

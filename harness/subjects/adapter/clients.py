@@ -20,7 +20,7 @@ from typing import Any
 from checkers import client_errors
 from harness.subjects import decisions
 from harness.subjects.adapter import SPARE, stopwatch
-from harness.subjects.adapter.adapter import Host, Refused, WrongAdapter, bind, outcome_of
+from harness.subjects.adapter.adapter import Host, Refused, WrongAdapter, method_for, outcome_of
 from harness.subjects.adapter.backoff import Backoff
 from harness.subjects.adapter.dials import Dials
 
@@ -46,14 +46,13 @@ class _Session:
         self.expiry: asyncio.TimerHandle | None = None
         self._awaits_thread = False
         self._calls: _Calls | None = None
-        self._methods: dict[tuple[str, int], tuple[Callable[..., Any], bool]] = {}
+        self._methods: dict[tuple[str, int, str], tuple[Callable[..., Any], bool]] = {}
 
-    def method(self, action: str, arguments: list[Any]) -> tuple[Callable[..., Any], bool]:
+    def method(self, action: str, arguments: list[Any], key_type: str = "") -> tuple[Callable[..., Any], bool]:
         """Return the action's method, and whether it is async.  Checking a signature is slow.  Raises WrongAdapter."""
-        key = action, len(arguments)
+        key = action, len(arguments), key_type
         if key not in self._methods:
-            call = bind(self.client, action, arguments)
-            method = getattr(self.client, action.replace("-", "_"), None) or (lambda *_: call())
+            method = method_for(self.client, action, arguments, key_type)
             self._methods[key] = method, inspect.iscoroutinefunction(method)
         return self._methods[key]
 
@@ -131,14 +130,18 @@ class Clients:
         self._backoff = Backoff()
         self._line = asyncio.Lock()
 
-    async def invoke(self, name: str, action: str, arguments: list[Any], timeout_s: float) -> tuple[str, Any]:
+    async def invoke(
+        self, name: str, action: str, arguments: list[Any], timeout_s: float, key_type: str = ""
+    ) -> tuple[str, Any]:
         """Return ("ok", result), or another outcome with one line.  Raises WrongAdapter."""
         if action != decisions.ACTION:
-            return await self._invoke(name, action, arguments, timeout_s)
+            return await self._invoke(name, action, arguments, timeout_s, key_type)
         outcome, result = await self._invoke(name, decisions.METHOD, [], timeout_s)
         return outcome, decisions.from_method(result) if outcome == "ok" else result
 
-    async def _invoke(self, name: str, action: str, arguments: list[Any], timeout_s: float) -> tuple[str, Any]:
+    async def _invoke(
+        self, name: str, action: str, arguments: list[Any], timeout_s: float, key_type: str = ""
+    ) -> tuple[str, Any]:
         if threading.active_count() > THREADS_MAX:
             raise WrongAdapter(f"{THREADS_MAX} calls have not returned: give the client library a time-out")
         session = self._idle.pop(name, None) or _Session()
@@ -149,7 +152,7 @@ class Clients:
             async with asyncio.timeout(timeout_s) as limit:
                 if session.client is None:
                     await self._connect(session, timeout_s)
-                (method, is_async), sent = session.method(action, arguments), True
+                (method, is_async), sent = session.method(action, arguments, key_type), True
                 result, usable = await session.call(partial(method, *arguments), on_loop=is_async), True
                 self.dials.look()
                 return "ok", result

@@ -17,7 +17,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from harness.subjects.adapter.adapter import Host, WrongAdapter, first_to_prepare, load_adapter
+from harness.subjects.adapter.adapter import JOIN, Host, WrongAdapter, first_to_prepare, load_adapter
 from harness.subjects.adapter.channel import Channel, answer_calls, as_json
 from harness.subjects.adapter.environment import set_environment
 from harness.subjects.adapter.exceptions import Exceptions, mark_tasks, traceback_of
@@ -114,14 +114,14 @@ async def serve(loop: ReportingLoop) -> None:
         (number,) = await channel.receive()
         await program.start(adapter, host)
         methods = [name for name in ("setup", "ready", "leave", "clock") if program.has(name)]
-        channel.send(number, "ok", as_json(methods, ""))
+        channel.send(number, "ok", as_json([*methods, JOIN], ""))
     except WrongAdapter as error:
         channel.send(number, "wrong", str(error) if str(error).startswith(file.name) else f"{file.name}: {error}")
 
-    async def invoke(name: str, action: str, arguments: list[Any], timeout_s: float) -> tuple[str, Any]:
+    async def invoke(name: str, action: str, arguments: list[Any], timeout_s: float, key_type: str) -> tuple[str, Any]:
         if action == LAST_REPORTS:
             return await asyncio.sleep(AWAITED_S, ("ok", None))
-        return await program.invoke(name, action, arguments, timeout_s)
+        return await program.invoke(name, action, arguments, timeout_s, key_type)
 
     await answer_calls(channel, invoke, file.name)
 

@@ -77,7 +77,9 @@ class Program:
     def has(self, method: str) -> bool:
         return callable(getattr(self.actions, method, None))
 
-    async def invoke(self, name: str, action: str, arguments: list[Any], timeout_s: float) -> tuple[str, Any]:
+    async def invoke(
+        self, name: str, action: str, arguments: list[Any], timeout_s: float, key_type: str = ""
+    ) -> tuple[str, Any]:
         """Return ("ok", result), or another outcome with one line.  Raises WrongAdapter.
 
         A late call is not cancelled: a server would not notice that its client has given up, either.
@@ -90,7 +92,7 @@ class Program:
             return "ok", None
         if action == decisions.ACTION:
             return await self._decisions()
-        return await self._call(action, arguments)
+        return await self._call(action, arguments, key_type)
 
     async def _decisions(self) -> tuple[str, Any]:
         """The object lives in its node's process, so no fault explains an exception.  Only `Refused` is none."""
@@ -101,8 +103,8 @@ class Program:
             return "ok", decisions.problem(f"{decisions.METHOD} raised {result}")
         return outcome, result
 
-    async def _call(self, action: str, arguments: list[Any]) -> tuple[str, Any]:
-        call = bind(self.actions, action, arguments)
+    async def _call(self, action: str, arguments: list[Any], key_type: str = "") -> tuple[str, Any]:
+        call = bind(self.actions, action, arguments, key_type)
         try:
             result = await _apart(call, action) if self._blocks and not inspect.iscoroutinefunction(call) else call()
             return "ok", await result if inspect.isawaitable(result) else result

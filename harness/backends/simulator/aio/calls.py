@@ -112,7 +112,7 @@ class Calls:
         life = self.life
         if self._patient:
             await self._started.wait()
-        outcome, result = await self._call(op.action, arguments_of(op, life.place))
+        outcome, result = await self._call(op.action, arguments_of(op, life.place), op.type)
         if outcome == "ok":
             answer, encoded = self._success(op, result)
         else:
@@ -132,9 +132,9 @@ class Calls:
         except WrongAdapter as error:
             self._wrong(error)
 
-    async def _call(self, action: str, arguments: list[Any]) -> tuple[str, Any]:
+    async def _call(self, action: str, arguments: list[Any], key_type: str = "") -> tuple[str, Any]:
         try:
-            return await self._program.invoke("", action, arguments, 0)
+            return await self._program.invoke("", action, arguments, 0, key_type)
         except WrongAdapter as error:
             self._wrong(error)
 
