@@ -98,6 +98,7 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     adapter: str = ""
     options: dict[str, Any] = {}
     start_s: Annotated[float, msgspec.Meta(gt=0, le=3600)] = 30.0
+    start_in_turn: bool = False
     members_s: Annotated[float, msgspec.Meta(gt=0, le=3600)] | None = None
     timeout_s: Annotated[float, msgspec.Meta(ge=0, le=60)] = 0.0
     ports: dict[str, Annotated[int, msgspec.Meta(ge=1, le=60_999)]] = {}
@@ -339,7 +340,7 @@ def read_subject(path: Path | None) -> Subject:
         return subject
     if subject.adapter:
         return _as_server(subject)
-    for key in ("ports", "user"):
+    for key in ("ports", "user", "start_in_turn"):
         require(not getattr(subject, key), path.name, key, "is for an adapter, and there is none")
     if not subject.command:
         return _as_process(subject)
@@ -373,7 +374,7 @@ def _check_operator_actions(subject: Subject, source: str) -> None:
 
 def _with_services(subject: Subject, source: str) -> Subject:
     """Return the subject with its compose project, whose services are its roles.  Raises BadInput."""
-    for key in ("image", "user", "nodes"):
+    for key in ("image", "user", "nodes", "start_in_turn"):
         require(not getattr(subject, key), source, key, "stands beside compose; the compose file says that")
     project, roles = arrange(read_config(subject.compose_files), subject.roles, source, jobs=subject.jobs)
     check_services(project, ", ".join(file.name for file in subject.compose_files))

@@ -30,10 +30,11 @@ from harness.backends.real.hosts import ASK_SECONDS, NodeControl, for_all
 from harness.plan.bundled import CHECK_SUBJECT
 from harness.plan.plan import nodes_at_risk
 from harness.subjects.adapter import TIMED, UNWATCHED
-from harness.subjects.adapter.adapter import READY, RECOVER, RECOVER_SECONDS, Host, WrongAdapter, first_to_prepare
+from harness.subjects.adapter.adapter import JOIN, READY, RECOVER, RECOVER_SECONDS, Host, WrongAdapter, first_to_prepare
 from harness.subjects.adapter.cluster import host_names
 from harness.subjects.adapter.log import PRINT, Log
 from harness.subjects.adapter.recipe import Recipe
+from harness.subjects.start_turns import StartTurns
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError, NotReady
 
@@ -76,6 +77,7 @@ class AdapterControl(NodeControl):
         self._events: list[tuple[int, str, int, dict[str, Any]]] = []
         self._logs = [Log(partial(self._note, node)) for node in range(self._nodes)]
         self._outputs: dict[int, GrowingLog] = {}
+        self._joins: dict[int, asyncio.Task[None]] = {}
         machines.logs.append(CLIENT_LOG)
 
     def _note(self, node: int, name: str, at: int, data: dict[str, Any]) -> None:
@@ -116,8 +118,24 @@ class AdapterControl(NodeControl):
     async def start(self) -> None:
         for node in range(self._nodes):
             await self.install(node)
-        await for_all(self._machines.present, self._boot)
+        turns = StartTurns(self._machines.subjects[0], self._machines.present)
+        await for_all(self._machines.present, partial(self._boot_in_turn, turns))
         await self._await_cluster()
+
+    async def _boot_in_turn(self, turns: StartTurns, node: int) -> None:
+        """Raises NotReady."""
+        while not turns.is_due(node):
+            await asyncio.sleep(ATTEMPT_EVERY_S)
+        await self._boot(node)
+        if self._machines.subjects[node].start_in_turn:
+            await self._until(node, partial(self.attempt, node, JOIN))
+            turns.note(node, None)
+
+    async def _join_again(self, instance: int) -> None:
+        """A restart does not wait for this task, because a fault may keep the node from its peers."""
+        with suppress(WrongAdapter):  # the first start has reported it
+            while self._machines.runs(instance) and await self.attempt(instance, JOIN):
+                await asyncio.sleep(ATTEMPT_EVERY_S)
 
     async def _await_cluster(self) -> None:
         """Call each adapter's `setup`, and wait until the started nodes are ready.  Raises NotReady."""
@@ -226,9 +244,12 @@ class AdapterControl(NodeControl):
                     await self._machines.end_setup(node)
 
     async def restart(self, node: int) -> None:
-        if setup := self._setups.pop(node, None):  # it still waits for the node's former process
-            setup.cancel()
+        for tasks in (self._setups, self._joins):
+            if task := tasks.pop(node, None):  # it still waits for the node's former process
+                task.cancel()
         await self._boot(node)
+        if self._machines.subjects[node].start_in_turn:
+            self._joins[node] = asyncio.ensure_future(self._join_again(node))
         with suppress(TimeoutError):
             async with asyncio.timeout(RESTART_SECONDS):
                 while self._machines.runs(node) and await self._must_wait_for(node):
@@ -255,7 +276,7 @@ class AdapterControl(NodeControl):
         while True:
             problem = await attempt()
             self._read_logs()
-            for number, process in self._machines.processes.items():
+            for number, process in list(self._machines.processes.items()):  # a thread may be starting another node
                 process.trim_log()
                 if (code := process.exit_code()) is not None:
                     raise process.failed_start(f"node {number}", code)
@@ -333,6 +354,7 @@ class AdapterControl(NodeControl):
         kills = [self._machines.kill(instance, wipe=False) for instance in self._machines.processes]
         closings = [asyncio.to_thread(clock.close) for clock in self._clocks.values()]
         await asyncio.gather(*kills, *closings, *(client.close() for client in clients), return_exceptions=True)
-        for setup in self._setups.values():
-            setup.cancel()
-        await asyncio.gather(*self._setups.values(), return_exceptions=True)
+        tasks = [*self._setups.values(), *self._joins.values()]
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)

@@ -12,13 +12,14 @@ from harness.backends.simulator.aio import deadlocks, fence
 from harness.backends.simulator.aio.hashes import number_instances
 from harness.backends.simulator.aio.node import AsyncioNode
 from harness.backends.simulator.aio.own_errors import end_run_if_ours
-from harness.subjects.adapter.adapter import WrongAdapter, arguments_of, first_to_prepare, load_adapter
+from harness.subjects.adapter.adapter import JOIN, WrongAdapter, arguments_of, first_to_prepare, load_adapter
 from harness.subjects.adapter.channel import as_json
 from harness.subjects.adapter.environment import set_environment
 from harness.subjects.adapter.exceptions import traceback_of
 from harness.subjects.adapter.flags import Flags
 from harness.subjects.adapter.program import Program, blocks
 from harness.subjects.adapter.results import checked, has_result
+from harness.subjects.start_turns import StartTurns
 from harness.subjects.subject import Subject
 from harness.support.named import describe
 from knhk_mesh.effects import Effect, Event, Instant
@@ -29,13 +30,14 @@ ATTEMPT_EVERY_S = 0.1
 class Calls:
     """With `patient`, requests wait until `start` has returned.  Otherwise they fail meanwhile."""
 
-    def __init__(self, life: AsyncioNode, subject: Subject, *, patient: bool) -> None:
+    def __init__(self, life: AsyncioNode, subject: Subject, turns: StartTurns, *, patient: bool) -> None:
         life.kept.append(self)
         self.life = life
         self.problem: str | None = client_errors.NOT_STARTED
         """Why the node is not ready."""
         self._traceback: list[str] = []
         self._subject = subject
+        self._turns = turns
         self._patient = patient
         self._program = Program(end_run_if_ours)
         self._flags = Flags()
@@ -62,6 +64,8 @@ class Calls:
 
     async def _start(self) -> None:
         life = self.life
+        while not self._turns.is_due(life.place.number):
+            await asyncio.sleep(ATTEMPT_EVERY_S)
         try:
             set_environment(self._subject.adapter_file, life.place)
             adapter = load_adapter(self._subject.adapter_file)
@@ -83,22 +87,25 @@ class Calls:
             self.problem = None
             life.host.has_started(life)
             self._started.set()
+            if self._subject.start_in_turn:
+                await self._repeat(JOIN, "join")
+                self._turns.note(life.place.number, None)
 
     def attempt(self, method: str) -> None:
         """Call an optional method until it neither raises an exception nor returns False."""
-
-        async def repeat() -> None:
-            while True:
-                outcome, result = await self._call(method, [])
-                if outcome == "ok" and result is not False:
-                    break
-                self.problem = f"{method}: {result}"
-                await asyncio.sleep(ATTEMPT_EVERY_S)
-            self.problem = None
-
         if self._program.has(method):
             self.problem = f"{method} has not returned"
-            self.life.spawn(repeat())
+            self.life.spawn(self._repeat(method, method))
+
+    async def _repeat(self, action: str, method: str) -> None:
+        self.problem = f"{method} has not returned"
+        while True:
+            outcome, result = await self._call(action, [])
+            if outcome == "ok" and result is not False:
+                break
+            self.problem = f"{method}: {result}"
+            await asyncio.sleep(ATTEMPT_EVERY_S)
+        self.problem = None
 
     def leave(self, now: Instant) -> list[Effect]:
         self.attempt("leave")

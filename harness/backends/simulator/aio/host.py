@@ -24,6 +24,7 @@ from random import Random
 from typing import Any, cast
 
 from faults.streams import stream
+from harness.backends.adapter_calls import first_nodes
 from harness.backends.backend import Answer, Op
 from harness.backends.simulator.aio import own_errors, running, threads
 from harness.backends.simulator.aio.calls import Calls
@@ -51,6 +52,7 @@ from harness.subjects.adapter.environment import set_environment
 from harness.subjects.adapter.exceptions import Exceptions
 from harness.subjects.adapter.log import Log
 from harness.subjects.sans_io.node_class import NodeFailed
+from harness.subjects.start_turns import StartTurns
 from harness.subjects.subject import Subject, previous_of
 
 
@@ -258,6 +260,7 @@ class AsyncioMesh(Mesh):
         self.listing_order_of = partial(listing_order_of, plan)
         self.in_setup: bool = True
         self.expected_exceptions = subject.expected_exceptions
+        self._turns = StartTurns(subject, first_nodes(plan))
         self._directory = directory
         self._disks = count()
         payload_bytes_max = link_limit(plan.faults)
@@ -295,7 +298,7 @@ class AsyncioMesh(Mesh):
         host.life = AsyncioNode(host, place, random, self._agents)
         if host.make_tap is not None:
             host.life.stack.tap = host.make_tap(host.life)
-        return Calls(host.life, subject, patient=foreign)
+        return Calls(host.life, subject, self._turns, patient=foreign)
 
     def stranger(self, number: int) -> tuple[bytes, MakeNode]:
         return self.agents[number], partial(self.make_node, number, foreign=True)

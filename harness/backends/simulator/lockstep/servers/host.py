@@ -4,6 +4,7 @@ The machine has what outlives the server: the network stack, the disk and the pr
 server's present life, or None.
 
 A node is set up as on real nodes: one node of each adapter gets `setup`, and then all are asked until they are ready.
+If nodes start in turn, all have joined before that.
 """
 
 from __future__ import annotations
@@ -51,11 +52,12 @@ from harness.backends.simulator.tcpip.frames import content_of
 from harness.backends.simulator.tcpip.socket_words import socket_words
 from harness.backends.simulator.tcpip.stack import Lan, label
 from harness.plan.limits import MILLISECOND, SECOND
-from harness.plan.plan import Plan, link_limit, nodes_under
-from harness.subjects.adapter.adapter import READY, RECOVER, RECOVER_SECONDS, first_to_prepare
+from harness.plan.plan import Plan, link_limit
+from harness.subjects.adapter.adapter import JOIN, READY, RECOVER, RECOVER_SECONDS, first_to_prepare
 from harness.subjects.adapter.adapter import Host as Place
 from harness.subjects.adapter.cluster import cluster_of
 from harness.subjects.adapter.recipe import Recipe
+from harness.subjects.start_turns import StartTurns
 from harness.subjects.subject import Subject
 from harness.support import confined
 
@@ -124,12 +126,41 @@ class ServerHost(LockstepHost):
         server = self._server = self._make_server(recipe)
         self.node = cast(SansIO, server)
         self.adopt(server)
-        self._loop.at(self._loop.now + self._random.randrange(START_NS_MAX), server.start)
+        self._loop.at(self._loop.now + self._random.randrange(START_NS_MAX), self._start_in_turn, server)
         if has_client and self._clients is None:
             self._clients = ClientProcess(self._machine, self._subject.adapter_file)
+        if self._subject.start_in_turn:
+            self._join_soon(server)
         self.tell("started", {})
         if self._mesh.is_in_set_up or (self.disk.follows_changes and self.disk.watch.awaits_ready):
             self._look_after(IMPORT_NS if self._mesh.is_in_set_up else ATTEMPT_EVERY_NS, server)
+
+    def _start_in_turn(self, server: Server) -> None:
+        if self._mesh.turns.is_due(self.number):
+            server.start()
+        else:
+            self._loop.at(self._loop.now + ATTEMPT_EVERY_NS, self._start_in_turn, server)
+
+    def _join_soon(self, server: Server) -> None:
+        span_ns = IMPORT_NS if self._is_importing() else ATTEMPT_EVERY_NS
+        self._loop.at(self._loop.now + span_ns, self._join, server)
+
+    def _join(self, server: Server) -> None:
+        """Call the client's `join` until it succeeds, or this life ends."""
+        if server is not self._server:
+            return
+        if self._is_importing() or not server.programs:
+            self._join_soon(server)
+        else:
+            self._attempt(JOIN, ATTEMPT_SECONDS, partial(self._has_tried_join, server))
+
+    def _has_tried_join(self, server: Server, problem: str | None) -> None:
+        self._mesh.turns.note(self.number, problem)
+        if problem is not None:
+            self._join_soon(server)
+
+    def _is_importing(self) -> bool:
+        return self._clients is not None and self._clients.methods is None
 
     def _make_server(self, recipe: Recipe) -> Server:
         place = self._place = replace(self._place, _joined=self.joined)
@@ -274,9 +305,11 @@ class ServerHost(LockstepHost):
         if server is not self._server:
             return
         to_set_up = self._mesh.to_set_up
-        if self._clients is not None and self._clients.methods is None:
+        if self._is_importing():
             self._problem = "the adapter is still being imported"
             self._look_after(IMPORT_NS, server)
+        elif problem := self._mesh.turns.problem:
+            self._looked(server, problem)
         elif to_set_up[:1] == [self.number]:
             self._attempt("setup", self._subject.start_s, partial(self._has_tried_setup, server))
         elif to_set_up:
@@ -335,7 +368,7 @@ class TwinHost(ServerHost):
     def _await_clients(self) -> None:
         if self._early_requests is None:
             return
-        if self._clients is not None and self._clients.methods is None:
+        if self._is_importing():
             self._loop.at(self._loop.now + IMPORT_NS, self._await_clients)
             return
         requests, self._early_requests = self._early_requests, None
@@ -373,7 +406,8 @@ class ServerMesh(LockstepMesh):
         self.follows_changes = _needs_followed_disks(plan)
         self.is_in_set_up = True
         self.absent_calls = AbsentCalls()
-        present = [node for node in nodes if node not in nodes_under(Join, plan.faults)]
+        present = adapter_calls.first_nodes(plan)
+        self.turns = StartTurns(subject, present)
         self.to_set_up = adapter_calls.nodes_to_set_up(present, self.idle, self.subjects)
         """The nodes whose `setup` has not succeeded yet, in their order."""
         self.why_not_set_up = "setup has not returned"
