@@ -240,7 +240,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     replay.add_argument(
         "--at",
         metavar="TIME",
-        help="stop at this time of the schedule, such as 3.2s; keep the nodes' files, and print their threads",
+        help="stop at this time of the schedule, as in --at 3.2s or --at=-50ms; keep the nodes' files and threads",
     )
     replay.set_defaults(call=_replay)
 
