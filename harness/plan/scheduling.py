@@ -32,6 +32,8 @@ class Scheduling(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """So many goroutines can be under way at once.  This holds from the start of each program."""
     merges_go_waits: bool = False
     """Whether Go's runtime waits once where it would wake several times for nothing.  It needs `rests_idle_loops`."""
+    fixed_paths: bool = False
+    """Whether a program cannot see where it and the project lie, which would move its threads.  From its start."""
 
     def suited_to(self, faults: Iterable[PlannedFault]) -> Scheduling:
         if any("pause-thread" in capabilities_needed(planned) for planned in faults):
@@ -48,7 +50,7 @@ def drawn_scheduling(seed: int, campaign: str = "", *, has_races: bool, judges_l
     The campaign's name counts, because a sweep begins each campaign with the same seed.
     """
     if judges_latency:
-        return Scheduling(rests_idle_loops=True, merges_go_waits=True)
+        return Scheduling(rests_idle_loops=True, merges_go_waits=True, fixed_paths=True)
     if has_races:
         share = max(STALL_SHARES)
     else:
@@ -60,4 +62,5 @@ def drawn_scheduling(seed: int, campaign: str = "", *, has_races: bool, judges_l
         clock_stall_share=clock_share,
         go_processors=GO_PROCESSORS if clock_share else 1,
         merges_go_waits=True,
+        fixed_paths=True,
     )

@@ -14,7 +14,7 @@ from typing import NamedTuple, NoReturn
 
 from harness.backends.simulator.lockstep.kernel.abi import Call, open_pidfd, system_call
 from harness.backends.simulator.lockstep.kernel.isolation import DESCRIPTORS_MAX, become
-from harness.backends.simulator.lockstep.kernel.project_path import with_fixed_path
+from harness.backends.simulator.lockstep.kernel.project_path import fixed_program, with_fixed_path
 from harness.backends.simulator.lockstep.kernel.seccomp import install_filter
 
 ADDR_NO_RANDOMIZE = 0x40000
@@ -40,6 +40,7 @@ class Launch(NamedTuple):
 
 def spawn(launch: Launch, seccomp_filter: bytes) -> tuple[int, int]:
     """Return the ids of the new process and of its listener.  The process is about to exec.  Raises OSError."""
+    launch = _with_fixed_paths(launch)
     closed, closing = os.pipe()
     with os.fdopen(closed, "rb", buffering=0) as pipe:
         try:
@@ -58,6 +59,14 @@ def spawn(launch: Launch, seccomp_filter: bytes) -> tuple[int, int]:
             os.kill(pid, signal.SIGKILL)
             os.waitpid(pid, 0)
             raise
+
+
+def _with_fixed_paths(launch: Launch) -> Launch:
+    """PATH stays as it is, because `path_search` hides it."""
+    program, *arguments = launch.command
+    variables = {name: with_fixed_path(value) for name, value in launch.environment.items() if name != "PATH"}
+    command = [fixed_program(program), *map(with_fixed_path, arguments)]
+    return launch._replace(command=command, environment=launch.environment | variables)
 
 
 def _fetch_listener(pid: int, launch: Launch) -> int:
@@ -85,9 +94,6 @@ def _fetch_listener(pid: int, launch: Launch) -> int:
 
 def _become(launch: Launch, seccomp_filter: bytes, closing: int) -> NoReturn:
     try:
-        command = list(map(with_fixed_path, launch.command))
-        environment = {name: with_fixed_path(value) for name, value in launch.environment.items() if name != "PATH"}
-        environment = launch.environment | environment  # PATH has its own remedy
         os.setsid()  # a Ctrl-C is for the harness, which then ends the program
         signal.set_wakeup_fd(-1)
         for number in signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}:
@@ -101,7 +107,7 @@ def _become(launch: Launch, seccomp_filter: bytes, closing: int) -> NoReturn:
         system_call(Call.PERSONALITY, ADDR_NO_RANDOMIZE)
         os.close(closing)
         install_filter(seccomp_filter)
-        os.execvpe(command[0], command, environment)
+        os.execvpe(launch.command[0], launch.command, launch.environment)
     except (OSError, ValueError) as error:
         with suppress(OSError):
             os.write(2, f"cannot run {launch.command[0]}: {error}\n".encode(errors="replace"))
