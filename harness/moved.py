@@ -143,6 +143,7 @@ MODULES = {
 }
 EMPTIED = ("harness.search.shards", "harness.tools")
 NAMES = {
+    "harness.explain.show": {"LINES_SHOWN": "harness.explain.event_choice"},
     "harness.observers.mesh.observation": {"MeshAdapter": "harness.observers.mesh.observation:MeshObservation"},
     "harness.observers.plain": {"PlainAdapter": "harness.observers.plain:PlainObservation"},
     "harness.adapters.mesh.rounds": dict.fromkeys(

@@ -93,6 +93,7 @@ def _burst(entry: Entry) -> tuple[int, int]:
 
 def _entries(log: Sequence[Line]) -> Iterator[Entry]:
     last_of_node: dict[int, Entry] = {}
+    severities: dict[str, Severity] = {}  # by shape, because a long log has few shapes
     for line in log:
         last = last_of_node.get(line.node)
         if last is not None and _continues(last, line):
@@ -101,8 +102,11 @@ def _entries(log: Sequence[Line]) -> Iterator[Entry]:
         words = readable(line.texts[0])
         if not words:
             continue
-        severity = severity_of(words) if line.level == PRINT else _LEVELS.get(line.level, Severity.ORDINARY)
-        last_of_node[line.node] = entry = Entry(line, words, line.texts[1:], severity, shape_of(words))
+        shape = shape_of(words)
+        if shape not in severities:
+            severities[shape] = severity_of(words)
+        severity = severities[shape] if line.level == PRINT else _LEVELS.get(line.level, Severity.ORDINARY)
+        last_of_node[line.node] = entry = Entry(line, words, line.texts[1:], severity, shape)
         yield entry
 
 

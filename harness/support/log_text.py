@@ -48,12 +48,12 @@ _DYING = re.compile(
     r"|(?<![\w-])[Ff]atal (?:\w+ )?error\b"  # Go, Python, the JVM and many programs in C
     r"|\bpanicked at "  # Rust
     r"|^Exception in thread \""  # Java
-    r"|\b[Aa]ssertion (?:[`'\"].*['\"] )?fail|\bCheck failed: |^terminate called |ERROR: \w+Sanitizer"  # C and C++
+    r"|\b[Aa]ssertion (?:[`'\"].{0,300}['\"] )?fail|\bCheck failed: |^terminate called |ERROR: \w+Sanitizer"  # C, C++
     r"|==> \S+ '.*' is not true|Guru Meditation: | crashed by signal: "  # Redis and Valkey
 )
 _NOT_DYING = re.compile(r"(?:===|\*\*\*)$|\bFATAL:  ")
 """A banner only announces the cause.  PostgreSQL's FATAL, which has two spaces, usually ends only one session."""
-_VALUES = re.compile(r"[\w.-]*\d[\w.-]*")
+_VALUES = re.compile(r"(?<![\w.-])[\w.-]*?\d[\w.-]*")
 
 
 def has_time(line: str) -> bool:
