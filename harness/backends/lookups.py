@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import pwd
 import shutil
 import sys
 from pathlib import Path
@@ -28,6 +27,8 @@ def identity_of(user: str, home: Path) -> tuple[tuple[int, int] | None, dict[str
     """Return the ids of the user and the group, and the variables that name them.  Raises HostError."""
     if not user:
         return None, {}
+    import pwd  # Windows has none, and reading a stored run imports this module
+
     try:
         entry = pwd.getpwnam(user)
     except (KeyError, ValueError):

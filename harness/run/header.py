@@ -22,6 +22,7 @@ from harness.plan.bounds import Allowance, deadline_on
 from harness.plan.observation import OBSERVATIONS, observation_named
 from harness.plan.plan import Plan, byzantine_seats
 from harness.project import in_project
+from harness.run.programs.record import programs_on
 from harness.run.recorder import fault_entry
 from harness.run.versions import versions
 from harness.subjects.subject import REFERENCE, Subject
@@ -59,6 +60,7 @@ def header_for(
         seed=plan.seed,
         backend=backend.name,
         subject=subject_entry(subject),
+        programs=programs_on(backend.name, plan, subject),
         nodes=[
             NodeEntry(number, agent, plan.cluster.regions[number], number in liars, names.get(number, msgspec.UNSET))
             for number, agent in enumerate(backend.agents())
