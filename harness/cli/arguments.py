@@ -17,7 +17,7 @@ FOR_DEVELOPERS = ("mutants", "bench")
 GROUPS = {
     "set up": ("init", "check-subject", "list", "doctor", "clean", "completion"),
     "find failures": ("run", "campaigns", "sweep", "nightly"),
-    "work with stored runs": ("show", "replay", "shrink", "keep", "check", "export", "report", "serve"),
+    "work with stored runs": ("show", "replay", "shrink", "keep", "pack", "check", "export", "report", "serve"),
     "develop the harness": FOR_DEVELOPERS,
 }
 

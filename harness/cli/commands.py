@@ -15,6 +15,7 @@ from harness.cli.one_run import (
     exit_code,
     is_of_probe,
     is_skipped,
+    pack_lines,
     print_result,
     print_verdict,
     record_result,
@@ -201,9 +202,7 @@ def show(path: Path, *, event: int | None) -> int:
     """
     from harness.explain.show import event_lines, explanation
 
-    is_store = path.is_dir() and not any((path / name).is_file() for name in (HISTORY, PLAN))
-    if is_store or (not path.exists() and path == find_project().store):
-        path = _failure_to_show(path)
+    path = run_to_explain(path)
     whole = find(path, HISTORY)
     if event is not None:
         history = stored_history(whole)
@@ -232,10 +231,20 @@ def show(path: Path, *, event: int | None) -> int:
     for line in where_messages_are(shown.parent, messages, is_maelstrom=words_of_run(header) is not None):
         say(line)
     say(f"one event in full, by its line: {knhk('show', shown.parent)} --event LINE")
+    for line in pack_lines(whole.parent, verdict):
+        say(line)
     say(*replay_lines(shown.parent))
     if shown != whole:
         say(f"the whole run: {knhk('show', whole)}")
     return EXIT_VALID
+
+
+def run_to_explain(path: Path) -> Path:
+    """Return `path`, or if it is a store, its failure that the last sweep has printed, or a newer one."""
+    is_store = path.is_dir() and not any((path / name).is_file() for name in (HISTORY, PLAN))
+    if is_store or (not path.exists() and path == find_project().store):
+        return _failure_to_show(path)
+    return path
 
 
 def _failure_to_show(store: Path) -> Path:

@@ -10,7 +10,7 @@ from checkers.history import History
 from checkers.verdict import Verdict
 from harness.explain import probes
 from harness.explain.program_log import exception_lines
-from harness.explain.render import fitted_lines, outcome_line, verdict_lines
+from harness.explain.render import failing_anomalies, fitted_lines, outcome_line, verdict_lines
 from harness.explain.schedule import size
 from harness.explain.summary import run_record, summary_lines, tested_lines
 from harness.explain.ticks_table import print_ticks
@@ -18,6 +18,7 @@ from harness.fit.fit import Where
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
+from harness.run.packed import PACK
 from harness.run.store import RunDirectory
 from harness.run.where import is_replayable
 from harness.shrink.smallest import SMALLEST, Smallest, knhk
@@ -58,7 +59,14 @@ def print_result(outcome: Result, *, verbose: bool, remarks: Sequence[str] = ())
     if outcome.unstored is not None:
         say(f"not stored: {outcome.unstored}", file=sys.stderr)
     if not outcome.as_expected and outcome.path is not None and is_replayable(outcome.path):
-        say(f"more: {knhk('show', outcome.path)}")
+        say(f"more: {knhk('show', outcome.path)}", *pack_lines(outcome.path, outcome.verdict))
+
+
+def pack_lines(run: Path, verdict: Verdict) -> list[str]:
+    """Return the command that packs a failure; nothing if there is none, or if it is packed."""
+    if not failing_anomalies(verdict) or not is_replayable(run) or (run / PACK).exists() or is_of_probe(run):
+        return []
+    return [f"for a bug report: {knhk('pack', run)}"]
 
 
 def print_verdict(history: History, verdict: Verdict, *, verbose: bool, all_figures: bool = False) -> None:

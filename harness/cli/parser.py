@@ -57,10 +57,11 @@ class _Later:
 
 
 if TYPE_CHECKING:
-    from harness.cli import commands, search_commands, setup_commands
+    from harness.cli import commands, pack_command, search_commands, setup_commands
     from harness.fit.fit import Where
 else:
     commands, search_commands, setup_commands = map(_Later, ("commands", "search_commands", "setup_commands"))
+    pack_command = _Later("pack_command")
 
 WITHOUT_PROJECT = ("init", "clean", "doctor", "completion", "bench")
 """These commands work even if the project's settings are wrong."""
@@ -307,6 +308,13 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     )
     keep.add_argument("bug", nargs="?", default="", help="one sentence about the bug")
     keep.set_defaults(call=lambda a: commands.keep(a.run, a.bug))
+
+    pack = parser.add("pack", "write a failure into a folder that a maintainer can run elsewhere")
+    pack.add_argument(
+        "run", type=Path, nargs="?", default=project.store, help="a failed run; default: the one that show explains"
+    )
+    pack.add_argument("folder", type=Path, nargs="?", help="a new directory; default: one that is named after the run")
+    pack.set_defaults(call=lambda a: pack_command.pack(a.run, a.folder))
 
     sweep = parser.add("sweep", "run campaigns with many seeds, and print unexpected verdicts")
     add_campaign(sweep, "campaigns", nargs="*", help="names or TOML files; default: the project's and the bundled")

@@ -1,6 +1,7 @@
 """The command `replay`: runs a stored plan again, and says whether its failure is still there.
 
-A replay never shrinks.  It is the command that a user repeats after each change, so it costs one run.
+A replay never shrinks.  It is the command that a user repeats after each change, so it costs one run.  Only if
+another build of the programs passes that run do further tries follow.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from checkers.history import Header, HistoryError, read_header
 from checkers.words import counted
 from harness.backends.registry import has_virtual_time
 from harness.cli.one_run import exit_code, is_of_probe, is_skipped, print_result, record_result, run_in_store
@@ -16,8 +18,14 @@ from harness.explain import probes
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size, targets
 from harness.fit.fit import Where
+from harness.pack.other_builds import OtherBuild, other_builds
+from harness.pack.tries import Tries, conclusion, make_tries
+from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.run.store import PLAN, find, read_verdict
+from harness.run.packed import read_packed
+from harness.run.programs.record import programs_on
+from harness.run.store import HISTORY, PLAN, find, read_verdict, remove_run
+from harness.run.versions import versions
 from harness.run.where import MAY_DIFFER, NOT_FIXED, is_replayable, predates_corrections, read_replay
 from harness.shrink.smallest import SMALLEST, Smallest, found_lines, knhk, stored_smallest, unshrunk_lines
 from harness.support.errors import EXIT_UNKNOWN, BadInput
@@ -29,10 +37,10 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
     plan, where, instead = read_replay(path, backend=backend, subject=subject)
     if instead is not None:
         say(instead)
+    run = find(path, PLAN).parent
     may_differ = predates_corrections(plan, where)
     if may_differ:
         say(MAY_DIFFER)
-    run = find(path, PLAN).parent
     if is_of_probe(run):
         say(probes.NOTE)
         store = probes.store_of_probes(store)  # anywhere else, the new run would count as a failure
@@ -41,19 +49,86 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
         earlier = failing_anomalies(read_verdict(run))
     if is_skipped(plan, where):
         return EXIT_UNKNOWN
+    packed = read_packed(run)
+    builds = _other_builds(run, plan, where)
+    for build in builds:
+        say(build.line())
     # A new failure runs twice, to see whether it repeats.  Here the stored run was the first of the two.
     outcome = run_in_store(plan, where, store, repeat=not earlier or instead is not None)
 
+    more: dict[str, object] = {"other_builds": [build._asdict() for build in builds]} if builds else {}
+    remarks = _comparison(earlier, outcome, where)
+    is_other_trace = False
+    if packed is not None and packed.trace_hash is not None and instead is None and not builds:
+        is_other_trace = outcome.trace_hash != packed.trace_hash
+        say(_other_trace(run) if is_other_trace else "the trace hash is that of the packed run")
+    if (builds or is_other_trace) and earlier and not failing_anomalies(outcome.verdict):
+        say("the stored seed does not show the failure. That may be only its timing, so other seeds follow")
+        tries, outcome = _try_other_seeds(outcome, earlier, where, store)
+        before = Tries(packed.tries, packed.failed_tries) if packed is not None and packed.tries else None
+        remarks = conclusion(tries, before)
+        more["tries"] = tries._asdict()
     shown = failing_anomalies(outcome.verdict)
-    not_fixed = [name for name in earlier if may_differ and name not in shown]
-    remarks = [*_comparison(earlier, outcome, where), *(f"{name} {NOT_FIXED}" for name in not_fixed)]
+    if not_fixed := [name for name in earlier if may_differ and name not in shown]:
+        remarks += [f"{name} {NOT_FIXED}" for name in not_fixed]
+        more["not_fixed"] = not_fixed
     print_result(outcome, verbose=verbose, remarks=remarks)
     smallest = None
     if not outcome.as_expected:
         smallest = _smallest_of(run, shown)
-        say("", *_failure_lines(outcome, where, smallest, is_smallest=run.name == SMALLEST))
-    record_result(outcome, smallest, **({"not_fixed": not_fixed} if not_fixed else {}))
+        is_smallest = run.name == SMALLEST or (packed is not None and packed.is_shrunk)
+        say("", *_failure_lines(outcome, where, smallest, is_smallest=is_smallest))
+    record_result(outcome, smallest, **more)
     return exit_code(outcome)
+
+
+def _other_builds(run: Path, plan: Plan, where: Where) -> list[OtherBuild]:
+    """Another backend may run other programs of the same build, such as an image."""
+    header = _header_of(run)
+    if header is None or not header.programs or header.backend != where.backend:
+        return []
+    return other_builds(header.programs, programs_on(where.backend, plan, where.subject))
+
+
+def _header_of(run: Path) -> Header | None:
+    with suppress(OSError, HistoryError):  # a plan can be replayed without its history
+        return read_header(run / HISTORY)
+    return None
+
+
+def _try_other_seeds(first: Result, earlier: Sequence[str], where: Where, store: Path) -> tuple[Tries, Result]:
+    """Return the count, and the run that says the most: one with the failure, or with another, or one that was judged.
+
+    Only that run stays in the store.
+    """
+
+    def weight(outcome: Result) -> tuple[bool, bool, bool]:
+        shown = failing_anomalies(outcome.verdict)
+        return not set(earlier).isdisjoint(shown), bool(shown), outcome.verdict.validity != "unknown"
+
+    telling = first
+
+    def run(plan: Plan) -> Result:
+        nonlocal telling
+        outcome = run_in_store(plan, where, store, repeat=False)
+        telling, other = sorted((telling, outcome), key=weight, reverse=True)
+        if other.path is not None:
+            remove_run(other.path)
+        return outcome
+
+    return make_tries(first.plan, earlier, run), telling
+
+
+def _other_trace(run: Path) -> str:
+    """The adapter's client is a part of the simulation, so even another release of Python can move an event."""
+    header = _header_of(run)
+    theirs = header.versions if header is not None else {}
+    causes = [
+        f"{part} is {versions()[part]} here and was {theirs[part]}"
+        for part in ("knhk-harness", "python")
+        if theirs.get(part, versions()[part]) != versions()[part]
+    ]
+    return f"the trace hash is not that of the packed run: {', '.join(causes) or 'a file or a library differs'}"
 
 
 def _comparison(earlier: Sequence[str], outcome: Result, where: Where) -> list[str]:
@@ -83,7 +158,7 @@ def _failure_lines(outcome: Result, where: Where, smallest: Smallest | None, *, 
     target = smallest.target if smallest is not None else targets(unexpected, outcome.verdict)[0]
     _title, *schedule = found_lines(Smallest(target, outcome, runs=0, path=outcome.path))
     lines = [f"schedule that shows {target}:", *schedule]
-    if smallest is None and outcome.path is not None and is_replayable(outcome.path):
+    if smallest is None and not is_smallest and outcome.path is not None and is_replayable(outcome.path):
         lines.append(f"to find the steps that matter: {knhk('shrink', outcome.path)}")
     if smallest is not None and smallest.path is not None and not is_smallest:
         steps = counted(size(smallest.outcome.plan), "step")

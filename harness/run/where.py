@@ -10,6 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from checkers.history import Header, HistoryError, SubjectEntry, read_header
 from faults.planned import PlannedFault
 from harness.backends.registry import BACKENDS, has_virtual_time
@@ -17,6 +19,7 @@ from harness.fit.fit import Where
 from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
 from harness.project import find_project
+from harness.run.packed import read_packed
 from harness.run.store import HISTORY, PLAN, find
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput, require
@@ -52,6 +55,8 @@ def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Rep
     found = find(path, PLAN)
     plan = read_plan(found)
     history = found.with_name(HISTORY)
+    if read_packed(found.parent) is not None:
+        plan = replace(plan, python_path=tuple(str((found.parent / name).resolve()) for name in plan.python_path))
     if not history.is_file():
         return Replay(plan, where_to(backend or "sim", subject))
     header = _header(history)
@@ -61,7 +66,8 @@ def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Rep
         known = header.backend == where.backend == "sim" and subject is None
         return Replay(plan, where, None if known else f"the stored run does not name its subject; this one is of {now}")
     was = f"{header.subject.name} on {header.backend}"
-    if str(where.subject.file or "") != header.subject.file:
+    stored_file = header.subject.file and str(found.parent.resolve() / header.subject.file)  # a packed one is relative
+    if str(where.subject.file or "") != stored_file:
         now += f" ({subject or where.subject.file})"
     return Replay(plan, where, None if was == now else f"the stored run was of {was}; this one is of {now}")
 

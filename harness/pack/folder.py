@@ -1,0 +1,178 @@
+"""Writes the folder of one failure, whole or not at all."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+from collections.abc import Iterator
+from contextlib import chdir, contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import msgspec
+from msgspec.structs import replace
+
+from checkers.history import Header, read_header
+from harness.backends.registry import has_virtual_time
+from harness.explain.render import failing_anomalies
+from harness.explain.schedule import targets
+from harness.pack.asked_version import with_version
+from harness.pack.contents import PAGE, README, Contents
+from harness.pack.copies import Copies
+from harness.pack.files import Needs
+from harness.pack.other_builds import other_builds
+from harness.pack.readme import readme
+from harness.pack.trial import RUN, Trial, try_folder
+from harness.plan.campaign import Expect
+from harness.plan.plan import Plan, encode_plan
+from harness.plan.stored_plan import read_plan
+from harness.report.run_page import HERE, run_page
+from harness.report.stored import read_run
+from harness.run.packed import PACK, Packed
+from harness.run.programs.commands import starts_of
+from harness.run.programs.record import package_named, programs_on, secrets_in
+from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, read_verdict
+from harness.run.versions import versions
+from harness.run.where import read_replay
+from harness.shrink.smallest import SMALLEST, UNFINISHED, stored_smallest
+from harness.support.errors import BadInput, require
+from harness.support.output import say
+
+TRIES_S = 60.0
+"""For counting how many other seeds show the failure."""
+RUN_BYTES_MAX = 512 << 20
+"""For the history and the logs together."""
+
+
+def write_folder(run: Path, folder: Path) -> Contents:
+    """Pack the smallest schedule of `run`, or else the run itself.  Raises BadInput."""
+    require(not os.path.lexists(folder), str(folder), "", "exists, and pack overwrites nothing; name a new folder")
+    smallest = stored_smallest(run)
+    packer = _Packer(smallest.path if smallest and smallest.path else run)
+    try:
+        with _draft_of(folder) as draft, TemporaryDirectory(prefix="knhk-pack-") as scratch:
+            return packer.write(draft, Path(scratch), folder.name)
+    except OSError as error:
+        raise BadInput(str(folder), "", f"cannot be written: {error}") from None
+
+
+@contextmanager
+def _draft_of(folder: Path) -> Iterator[Path]:
+    """Yield a directory that gets the name `folder` when the block has ended well."""
+    require(folder.absolute().parent.is_dir(), str(folder), "", f"there is no directory {folder.parent}")
+    draft = folder.resolve().with_name(f".knhk-pack-{os.urandom(4).hex()}")
+    draft.mkdir()
+    try:
+        yield draft
+        folder.mkdir()  # a rename alone would replace an empty directory that has come meanwhile
+        draft.rename(folder)
+    finally:
+        shutil.rmtree(draft, ignore_errors=True)
+
+
+class _Packer:
+    def __init__(self, run: Path) -> None:
+        self._run = run
+        plan, self._where, _ = read_replay(run, backend=None, subject=None)
+        subject = self._where.subject
+        verdict = read_verdict(run)
+        anomalies = targets(failing_anomalies(verdict), verdict)
+        require(bool(anomalies), str(run), "", "this run has found no anomaly, so there is no failure to pack")
+        require((run / HISTORY).is_file(), str(run), "", f"has no {HISTORY}; replay it, and pack the new run")
+        self._anomalies = [name for name in anomalies if name.partition("/")[2] not in plan.expect.allowed]
+        if not self._anomalies:  # the sender expects this bug, but for its maintainer the replay must be red
+            self._anomalies = anomalies
+            plan = replace(plan, expect=Expect())
+        self._stored_programs = read_header(run / HISTORY).programs
+        self._programs = programs_on(self._where.backend, plan, subject)
+        self._secrets = secrets_in(subject, starts_of(subject, plan.cluster.nodes))
+        self._secrets.find_in_table({"plan": msgspec.to_builtins([*plan.faults, *plan.checks])}, PLAN)
+        self._plan = plan
+
+    def write(self, folder: Path, scratch: Path, name: str) -> Contents:
+        needs = Needs(self._plan, self._where.subject, self._programs, self._run)
+        copies = self._copies = Copies(needs, self._where.subject, self._secrets)
+        copies.write_subject(folder)
+        self._python_path = tuple(map(copies.name_of, needs.python_path))
+        self._copy_run(self._run, folder)
+        _write_json(folder / PACK, Packed())
+
+        variables = {name: self._secrets.hidden(value) for name, value in copies.variables.items()}
+        trial = Trial()
+        if has_virtual_time(self._where.backend):
+            say("replaying the copy", file=sys.stderr)
+            trial = try_folder(folder, self._anomalies, scratch, variables, TRIES_S)
+        if trial.trace_hash is not None:
+            self._copy_run(scratch / RUN, folder)
+        is_shrunk = self._run.resolve().name == SMALLEST and not (self._run / UNFINISHED).exists()
+        packed = Packed(
+            harness=versions()["knhk-harness"],
+            is_shrunk=is_shrunk,
+            trace_hash=trial.trace_hash,
+            tries=trial.tries,
+            failed_tries=trial.failed_tries,
+        )
+        _write_json(folder / PACK, packed)
+
+        contents = Contents(
+            name=name,
+            packed=packed,
+            anomalies=self._anomalies,
+            subject=self._where.subject,
+            files=copies.packed,
+            left_out=copies.left_out,
+            secrets=list(self._secrets.found.values()),
+            variables={name: value if value != copies.variables[name] else None for name, value in variables.items()},
+            packages=list(filter(None, map(package_named, sorted(needs.packages)))),
+            outside=[copies.cleaned(str(path)) for path in sorted(needs.outside)],
+            with_senders_paths=copies.with_senders_paths,
+            rebuilt=[copies.cleaned(build.line()) for build in other_builds(self._stored_programs, self._programs)],
+            problem=copies.cleaned(trial.problem, folder),
+        )
+        with chdir(folder):  # so that the commands in the page and in the report begin here
+            stored = read_run(HERE)
+            Path(PAGE).write_text(run_page(stored), encoding="utf-8")
+            Path(README).write_text(readme(stored, contents), encoding="utf-8")
+        return contents
+
+    def _copy_run(self, run: Path, folder: Path) -> None:
+        """The data directories of real nodes stay behind: they are large, and may have anything."""
+        names = [Path(name) for name in (HISTORY, VERDICT, MESSAGES, LOG)]
+        names += [log.relative_to(run) for log in sorted(run.glob(f"{NODES}/*/*.log"))]
+        size = sum((run / name).stat().st_size for name in names if (run / name).is_file())
+        too_large = f"its history and logs have more than {RUN_BYTES_MAX >> 20} MiB; shrink it first"
+        require(size <= RUN_BYTES_MAX, str(self._run), "", too_large)
+        plan = replace(read_plan(run / PLAN), expect=self._plan.expect, python_path=self._python_path)
+        plan = msgspec.json.decode(self._copies.cleaned_json(encode_plan(plan)), type=Plan)
+        (folder / PLAN).write_bytes(encode_plan(plan))
+        for name in names:
+            (folder / name).unlink(missing_ok=True)
+            if (run / name).is_file():
+                (folder / name).parent.mkdir(parents=True, exist_ok=True)
+                with (folder / name).open("wb") as copy:
+                    copy.writelines(self._cleaned_lines(run / name, plan, folder))
+
+    def _cleaned_lines(self, file: Path, plan: Plan, folder: Path) -> Iterator[bytes]:
+        with file.open("rb") as stream:
+            if file.suffix == ".json":
+                yield self._copies.cleaned_json(stream.read(), folder)
+            elif file.name == HISTORY:
+                stream.readline()
+                yield self._copies.cleaned_json(msgspec.json.encode(self._header(file, plan)) + b"\n", folder)
+                yield from (self._copies.cleaned_json(line, folder) for line in stream if line.endswith(b"}\n"))
+            else:
+                yield from (self._copies.cleaned(line.decode(errors="replace"), folder).encode() for line in stream)
+
+    def _header(self, history: Path, plan: Plan) -> Header:
+        header = read_header(history)
+        subject = header.subject
+        if subject is not None and self._where.subject.file is not None:
+            file = self._copies.name_of(self._where.subject.file)
+            subject = replace(subject, file=file, in_project=file)
+        programs = list(map(with_version, header.programs))
+        return replace(header, subject=subject, programs=programs, plan=msgspec.to_builtins(plan))
+
+
+def _write_json(file: Path, value: object) -> None:
+    file.write_bytes(msgspec.json.format(msgspec.json.encode(value), indent=1) + b"\n")

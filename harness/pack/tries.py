@@ -1,0 +1,116 @@
+"""The tries by which a replay looks for a failure in another build.
+
+Any change of a program moves its threads and its elections, so the stored seed may pass although the bug is still
+there.  The tries keep the steps and their times, and change the seed.  A seed also decides who leads, while most steps
+name their nodes.  So each seed is tried with the nodes renumbered in a circle, and one of these tries meets the leader.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from checkers.words import counted
+from faults.kinds.kind import LinksFault, NodesFault
+from faults.planned import At
+from harness.explain.render import failing_anomalies
+from harness.plan.plan import Plan
+from harness.run.execution import Result
+from harness.shrink.other_leader import turned
+from harness.support.output import say
+
+TRIES = 12
+SECONDS = 300.0
+"""No try begins after this time."""
+CHANCE_MAX = 0.05
+"""The tries speak for a repair only if the faulty build would pass them all so seldom."""
+
+
+class Tries(NamedTuple):
+    """`failed` tries have shown the stored failure, and `other` ones another.  An `unknown` try proves nothing."""
+
+    made: int = 0
+    failed: int = 0
+    other: int = 0
+    unknown: int = 0
+
+
+def make_tries(plan: Plan, anomalies: Sequence[str], run: Callable[[Plan], Result], seconds: float = SECONDS) -> Tries:
+    """`run` carries out one plan.  Each try prints a line."""
+    tries = Tries()
+    end = time.monotonic() + seconds
+    for number, (words, variant) in enumerate(variants(plan), 1):
+        if time.monotonic() > end:
+            break
+        verdict = run(variant).verdict
+        shown = failing_anomalies(verdict)
+        if not set(anomalies).isdisjoint(shown):
+            tries = tries._replace(failed=tries.failed + 1)
+        elif not plan.expect.allowed.issuperset(name.partition("/")[2] for name in shown):
+            tries = tries._replace(other=tries.other + 1)
+        elif verdict.validity == "unknown":
+            tries = tries._replace(unknown=tries.unknown + 1)
+        tries = tries._replace(made=number)
+        say(f"  try {number} of {TRIES}, {words}: {', '.join(shown) or verdict.validity}", file=sys.stderr)
+    return tries
+
+
+def variants(plan: Plan) -> Iterator[tuple[str, Plan]]:
+    """Yield the plan of each try, with what differs in words."""
+    turns = plan.cluster.nodes if _can_be_renumbered(plan) else 1
+    for number in range(1, TRIES + 1):
+        seeds, by = divmod(number, turns)
+        variant = replace(plan, seed=(plan.seed + seeds) % (1 << 63))
+        if by:
+            yield f"seed {variant.seed}, node {by} in place of node 0", _renumbered(variant, by)
+        else:
+            yield f"seed {variant.seed}", variant
+
+
+def _can_be_renumbered(plan: Plan) -> bool:
+    """Scenes and a user's faults choose their nodes during the run.  A large cluster would get only one seed."""
+    count = plan.cluster.nodes
+    are_alike = len(plan.core) == plan.electable == count and not plan.cluster.seeds
+    name_nodes = all(isinstance(f.fault, LinksFault | NodesFault) and isinstance(f.start, At) for f in plan.faults)
+    return are_alike and name_nodes and count <= TRIES // 2
+
+
+def _renumbered(plan: Plan, by: int) -> Plan:
+    count = plan.cluster.nodes
+    operations = [
+        replace(op, node=(op.node + by) % count, again=None if op.again is None else (op.again + by) % count)
+        for op in plan.operations
+    ]
+    faults = [fault if fault.leader else turned(fault, by, count) for fault in plan.faults]
+    return replace(plan, operations=tuple(operations), faults=tuple(faults))
+
+
+def conclusion(tries: Tries, before: Tries | None) -> list[str]:
+    """Say what the tries prove.  `before` are those of the build that had the failure, if they are known."""
+    count = f"the failure came in {tries.failed} of {_tries(tries.made)}"
+    if tries.unknown:
+        count += f"; {tries.unknown} of them had an unknown verdict"
+    if tries.other:
+        count += f"; {tries.other} of them showed another anomaly"
+    if before is not None:
+        count += f". With the packed build it came in {before.failed} of {before.made}"
+    if tries.failed:
+        return [count, "so this build has the failure, too"]
+    if tries.other:
+        return [count, "so this build fails in another way"]
+    if tries.unknown == tries.made:
+        return [count, "that proves nothing"]
+    if before is None:
+        return [count, "that proves no repair, because the failure may be rare with any build: sweep, too"]
+    chance_to_miss = (1 - before.failed / before.made) ** (tries.made - tries.unknown)
+    if chance_to_miss > CHANCE_MAX:
+        return [count, "that proves little, because the packed build could pass so many tries, too: sweep"]
+    return [count, "so this schedule has probably lost its failure. A sweep looks for other ways to the bug"]
+
+
+def _tries(count: int) -> str:
+    return counted(count, "try") if count == 1 else f"{count} tries"

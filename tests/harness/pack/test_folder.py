@@ -1,0 +1,243 @@
+"""The folder of `knhk pack` repeats a failure where the sender's project does not exist."""
+
+import json
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
+from harness.cli.parser import main
+from harness.pack import copies, folder
+from harness.pack.copies import Copies
+from harness.pack.files import Needs
+from harness.plan.stored_plan import read_plan
+from harness.subjects.subject import read_subject
+from harness.support.errors import BadInput
+from harness.support.secret_values import Secrets
+from tests.harness.lockstep.odd_subject import needs_virtual_time
+
+BUG = Path("bug")
+EXAMPLES = Path(__file__).resolve().parents[3] / "docs" / "examples"
+needs_namespaces = pytest.mark.skipif(bool(why_not_isolated()), reason=str(why_not_isolated()))
+
+
+def files_in(directory):
+    return {
+        file.relative_to(directory).as_posix(): file.read_bytes() for file in directory.rglob("*") if file.is_file()
+    }
+
+
+def assert_repeats_elsewhere(project):
+    """Return the folder's files."""
+    assert main(["pack", "store", "bug"]) == 0
+    files = files_in(BUG)
+    assert [name for name, content in files.items() if bytes(project.root) in content] == []
+    code, record, output = project.replay_elsewhere(BUG)
+    assert (code, record["trace_hash"]) == (1, json.loads(files["pack.json"])["trace_hash"])
+    assert "another build" not in output and "the stored run was of" not in output
+    return files
+
+
+def subject_files(files):
+    return {name.removeprefix("subject/") for name in files if name.startswith("subject/")} - {"pyproject.toml"}
+
+
+def test_a_folder_has_what_the_run_needs_and_no_secret(project, monkeypatch, capsys):
+    monkeypatch.setenv("IDS_TOKEN", "t0ken-of-the-shell")
+    project.write("test/.env", "LICENSE=0123456789abcdef0123\n")
+    project.write("test/notes.txt", "private")
+    project.write("test/settings/first.txt", "7")
+    project.write("test/faults_of_ours.py", OWN_FAULT)
+    project.edit(
+        "test/restart.toml", 'fault = "kill", nodes = [0]', 'fault = "faults_of_ours:Restart", token = "in-the-plan-3"'
+    )
+    project.edit("test/subject.toml", "\ntypes", '\noptions = { password = "hunter2" }\ntypes')
+    project.edit("test/adapter.py", "    return Ids()", TALKATIVE_START)
+    project.fail()
+    capsys.readouterr()
+    files = assert_repeats_elsewhere(project)
+
+    needed = {"test/subject.toml", "test/adapter.py", "test/faults_of_ours.py", "test/settings/first.txt"}
+    assert subject_files(files) == {*needed, "ids/__init__.py", "ids/counting.py"}
+    everything = b"".join(files.values()) + capsys.readouterr().out.encode()
+    for secret in (b"hunter2", b"t0ken-of-the-shell", b"in-the-plan-3", b"0123456789abcdef0123"):
+        assert secret not in everything
+    assert b"logged in with SECRET_" in files["log.txt"]
+    report = files["README.md"].decode()
+    assert "export IDS_TOKEN=SECRET_" in report and "subject/test/.env" in report
+    assert r"\<b\>twice" in report
+    assert b'href="log.txt"' in files["page.html"] and b"index.html" not in files["page.html"]
+
+
+OWN_FAULT = """
+import knhk
+
+
+class Restart(knhk.Fault):
+    token: str
+
+    async def start(self, nemesis):
+        await nemesis.inject("kill", nodes=[0])
+"""
+TALKATIVE_START = """\
+    import os
+    from pathlib import Path
+
+    first = (Path(__file__).parent / "settings" / "first.txt").read_text()
+    print("logged in with", node.options["password"], os.environ.get("IDS_TOKEN"), first, __file__)
+    return Ids()"""
+
+
+def test_a_class_and_an_expected_failure_are_red_for_the_reader(project):
+    shutil.copy(EXAMPLES / "gossip-log" / "gossip_log.py", "test")
+    shutil.copy(EXAMPLES / "gossip-log" / "hasty.toml", "test/subject.toml")
+    project.write("test/restart.toml", POWER_LOSS)
+    run = project.fail("--seed", "7")
+    anomalies = {
+        found["name"]
+        for result in json.loads((run / "verdict.json").read_text())["results"]
+        for found in result["anomalies"]
+    }
+    shutil.rmtree("store")
+    project.write(
+        "test/restart.toml",
+        f'{POWER_LOSS}expect = {{ validity = "invalid", anomalies = {json.dumps(list(anomalies))} }}',
+    )
+    assert main(["run", "test/restart.toml", "--seed", "7"]) == 0
+    assert main(["pack", str(run), "bug"]) == 0
+    assert subject_files(files_in(BUG)) == {"test/subject.toml", "test/gossip_log.py"}
+    assert project.replay_elsewhere(BUG)[0] == 1
+
+
+POWER_LOSS = """
+name = "restart"
+shows = "x"
+load = { duration_s = 0.5 }
+workloads = [{ type = "gset", rate = 400 }]
+cluster = { nodes = 3, disk_sync_ms_max = 20 }
+faults = [{ fault = "kill", disk = "lose-unsynced", nodes = [0, 1, 2], start_s = 0.2, duration_s = 0.1 }]
+"""
+
+
+def test_the_reference_mesh_takes_a_users_checker_along(project):
+    project.write("pyproject.toml", "[tool.knhk]\n")
+    project.write("test/never_content.py", "import knhk\ndef check(_):\n    yield knhk.Anomaly('wrong', 'x', [])")
+    campaign = POWER_LOSS.partition("faults")[0].replace("400", "20")
+    project.write("test/restart.toml", campaign + 'checks = [{ name = "never_content:check" }]')
+    project.fail()
+    assert subject_files(assert_repeats_elsewhere(project)) == {"test/never_content.py"}
+
+
+@needs_virtual_time
+@needs_namespaces
+def test_a_server_that_sees_its_own_path_has_one_trace_in_each_copy(project):
+    here = Path(__file__).parents[1] / "lockstep"
+    shutil.copy(here / "tiny_adapter.py", "test/adapter.py")
+    server = (here / "tiny_server.py").read_text()
+    project.write("test/tiny_server.py", server.replace("\nway, ", "\ntime.sleep(len(__file__) / 1000)\nway, "))
+    project.write("test/subject.toml", 'name = "t"\nadapter = "adapter.py"\ntypes = ["gset"]\noptions.way = "unsynced"')
+    project.write("test/restart.toml", POWER_LOSS.replace("400", "20").replace("3, d", "2, d").replace("1, 2]", "1]"))
+    project.fail("--backend", "sim")
+    files = assert_repeats_elsewhere(project)
+    assert subject_files(files) == {"test/subject.toml", "test/adapter.py", "test/tiny_server.py"}
+    assert "| subject/test/tiny\\_server.py |" in files["README.md"].decode()
+
+
+@needs_virtual_time
+@needs_namespaces
+def test_a_maelstrom_program_reaches_beyond_its_project_and_is_packed_with_its_modules(project):
+    (project.root.parent / "first.txt").write_text("1")
+    project.write("test/answers.py", "def reply(body):\n    return {'type': body['type'] + '_ok', 'id': 1}\n")
+    project.write("test/node.py", MAELSTROM_NODE)
+    words = json.dumps([sys.executable, "-S", str(project.root / "test/node.py")])
+    project.write("test/subject.toml", f'name = "ids"\nmaelstrom = {words}\ntypes = ["unique-ids"]')
+    project.edit("test/restart.toml", "faults = ", "# ")
+    run = project.fail()
+    assert "above the project: True" in (run / "log.txt").read_text()
+    assert subject_files(assert_repeats_elsewhere(project)) == {"test/subject.toml", "test/node.py", "test/answers.py"}
+
+
+MAELSTROM_NODE = """
+import json, os, sys
+from answers import reply
+
+print("above the project:", os.path.exists(os.path.dirname(__file__) + "/../../first.txt"), file=sys.stderr)
+for line in sys.stdin:
+    asked = json.loads(line)
+    body = reply(asked["body"]) | {"in_reply_to": asked["body"]["msg_id"]}
+    print(json.dumps({"src": asked["dest"], "dest": asked["src"], "body": body}), flush=True)
+"""
+
+
+def test_a_compose_project_keeps_its_build_and_loses_its_secrets(project, tmp_path):
+    plan = read_plan(project.fail() / "plan.json")
+    project.write("test/compose.yaml", COMPOSE)
+    project.write("test/app/Dockerfile", "FROM scratch\n")
+    project.write("test/app/.env", "A=1\n")
+    project.write("test/app/tls.pem", "-----BEGIN " + "PRIVATE KEY-----\nMIIEvQIBADANBg\n")
+    project.write("test/app.conf", "connect with from-a-file-9\n")
+    project.write("test/db.txt", "from-a-file-9\n")
+    project.write("test/variables", "DB_PASSWORD=from-variables-9\n")
+    project.edit("test/subject.toml", "adapter =", 'compose = "compose.yaml"\nadapter =')
+    try:
+        subject = read_subject(Path("test/subject.toml"))
+    except BadInput as error:
+        if "docker compose" not in str(error):
+            raise
+        pytest.skip(str(error))
+    made = Copies(Needs(plan, subject, [], Path("store")), subject, Secrets())
+    made.write_subject(tmp_path / "bug")
+    files = files_in(tmp_path / "bug" / "subject" / "test")
+    assert files.keys() == {"subject.toml", "adapter.py", "compose.yaml", "app/Dockerfile", "app.conf"}
+    assert {Path(name).name for name in made.left_out} == {".env", "tls.pem", "db.txt", "variables"}
+    assert "from-" not in made.cleaned("from-variables-9") + files["app.conf"].decode()
+
+
+COMPOSE = """
+services:
+  app:
+    build: app
+    env_file: variables
+    secrets: [db]
+    volumes: ["./app.conf:/app.conf:ro"]
+secrets:
+  db: { file: db.txt }
+"""
+
+
+def test_a_folder_that_lacks_a_file_says_so(project, monkeypatch, capsys):
+    project.edit("ids/counting.py", "from itertools", "#" * 2000 + "\nfrom itertools")
+    stored = files_in(project.fail().resolve())
+    monkeypatch.setattr(copies, "FILE_BYTES_MAX", 1000)
+    assert main(["pack", "store", "bug"]) == 2
+    output = capsys.readouterr().out
+    assert "subject/ids/counting.py: it has" in output and "has not shown the failure" in output
+    assert "**Warning:**" in (BUG / "README.md").read_text()
+    assert files_in(BUG)["verdict.json"] == stored["verdict.json"]
+
+
+def test_pack_overwrites_nothing_and_leaves_no_half_folder(project, monkeypatch, capsys):
+    project.fail()
+    before = set(Path().iterdir())
+    assert main(["pack", "store", "ids"]) == 64
+    assert main(["pack", "store", "no/where"]) == 64
+
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(folder, "try_folder", interrupt)
+    assert main(["pack"]) == 130
+    monkeypatch.setattr(folder, "RUN_BYTES_MAX", 10)
+    assert main(["pack"]) == 64
+    assert set(Path().iterdir()) == before
+    assert "pack overwrites nothing" in capsys.readouterr().err
+
+
+def test_a_valid_run_has_nothing_to_pack(project, capsys):
+    project.edit("test/restart.toml", "faults = ", "# ")
+    assert main(["run", "test/restart.toml"]) == 0
+    assert "knhk pack" not in capsys.readouterr().out
+    assert main(["pack", "store/restart/latest"]) == 64
+    assert "no failure to pack" in capsys.readouterr().err
