@@ -34,6 +34,7 @@ from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
 from harness.project import find_project
 from harness.run.execution import Result, execute, meets
+from harness.run.packed import PAGE, read_packed
 from harness.run.store import (
     COUNTED,
     HISTORY,
@@ -226,10 +227,14 @@ def show(path: Path, *, event: int | None) -> int:
         messages = None
         say(f"note: {error}")
     is_smallest = shown.parent.name == SMALLEST and not shown.with_name(UNFINISHED).exists()
+    packed = read_packed(shown.parent)
+    is_smallest = is_smallest or (packed is not None and packed.is_shrunk)
     say(f"the claim under test: {claim_text(header)}", "")
     say(*explanation(history, verdict, messages=messages, is_smallest=is_smallest), "")
-    for line in where_messages_are(shown.parent, messages, is_maelstrom=words_of_run(header) is not None):
-        say(line)
+    if packed is not None:
+        say(f"the page of this run: {shown.with_name(PAGE)}")
+    elif lines := where_messages_are(shown.parent, messages, is_maelstrom=words_of_run(header) is not None):
+        say(*lines)
     say(f"one event in full, by its line: {knhk('show', shown.parent)} --event LINE")
     for line in pack_lines(whole.parent, verdict):
         say(line)

@@ -7,9 +7,9 @@ from pathlib import Path
 from harness.cli.commands import run_to_explain
 from harness.cli.one_run import is_of_probe
 from harness.explain import probes
-from harness.pack.contents import README
 from harness.pack.folder import write_folder
 from harness.plan.stored_plan import read_plan
+from harness.run.packed import README
 from harness.run.store import PLAN, find, safe_name
 from harness.shrink.smallest import SMALLEST, knhk
 from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID

@@ -57,7 +57,7 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
     outcome = run_in_store(plan, where, store, repeat=not earlier or instead is not None)
 
     more: dict[str, object] = {"other_builds": [build._asdict() for build in builds]} if builds else {}
-    remarks = _comparison(earlier, outcome, where)
+    proof: list[str] = []
     is_other_trace = False
     if packed is not None and packed.trace_hash is not None and instead is None and not builds:
         is_other_trace = outcome.trace_hash != packed.trace_hash
@@ -66,8 +66,9 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
         say("the stored seed does not show the failure. That may be only its timing, so other seeds follow")
         tries, outcome = _try_other_seeds(outcome, earlier, where, store)
         before = Tries(packed.tries, packed.failed_tries) if packed is not None and packed.tries else None
-        remarks = conclusion(tries, before)
+        proof = conclusion(tries, before)
         more["tries"] = tries._asdict()
+    remarks = [*_comparison(earlier, outcome, where), *proof]
     shown = failing_anomalies(outcome.verdict)
     if not_fixed := [name for name in earlier if may_differ and name not in shown]:
         remarks += [f"{name} {NOT_FIXED}" for name in not_fixed]

@@ -10,8 +10,6 @@ from harness.run.packed import Packed
 from harness.subjects.subject import Subject
 from harness.support.secret_values import Secret
 
-README, PAGE = "README.md", "page.html"
-
 
 class Contents(NamedTuple):
     name: str
@@ -30,7 +28,7 @@ class Contents(NamedTuple):
     outside: list[str]
     """The paths outside the project that the run uses."""
     with_senders_paths: list[str]
-    """The files whose code names the project by its absolute path."""
+    """The files whose code names the sender's project or home by an absolute path."""
     rebuilt: list[str]
     """A line for each program that has changed since the run."""
     problem: str
@@ -45,6 +43,6 @@ class Contents(NamedTuple):
     def warnings(self) -> Iterator[str]:
         yield from (f"since the run there is {line}" for line in self.rebuilt)
         for file in self.with_senders_paths:
-            yield f"{file} has an absolute path of the sender's project; let it begin at the file's own directory"
+            yield f"{file} has an absolute path of the sender; let it begin at the file's own directory"
         if self.problem:
             yield f"a replay of this folder has not shown the failure, so it has the stored run's files: {self.problem}"

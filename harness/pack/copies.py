@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from typing import Any
@@ -18,7 +18,7 @@ from harness.run.packed import SUBJECT
 from harness.run.programs.builds import FILES_MAX
 from harness.subjects.subject import Subject
 from harness.support.errors import require
-from harness.support.secret_values import Secrets
+from harness.support.secret_values import Secrets, is_secret_name
 
 FILE_BYTES_MAX = 64 << 20
 SUBJECT_BYTES_MAX = 256 << 20
@@ -35,11 +35,10 @@ _ROOT_MARK = b"# The project's root, from which adapters import.\n"
 
 
 class Copies:
-    """The constructor decides what is copied, and finds the secrets in it.  Raises BadInput and OSError."""
+    """The constructor chooses the files, and finds the secrets in them and in `logs`.  Raises BadInput and OSError."""
 
-    def __init__(self, needs: Needs, subject: Subject, secrets: Secrets) -> None:
+    def __init__(self, needs: Needs, subject: Subject, secrets: Secrets, logs: Sequence[Path] = ()) -> None:
         self._needs, self._secrets = needs, secrets
-        self._subject_file = subject.file
         self.left_out: dict[str, str] = {}
         """The reason for each file."""
         self.variables: dict[str, str] = {}
@@ -51,13 +50,17 @@ class Copies:
         places = [needs.moved.get(file, file).parent for file in needs.files]
         self._base = Path(os.path.commonpath([needs.root, *places])) if places else needs.root
         require(len(needs.files) <= FILES_MAX, str(needs.root), "", f"the run needs more than {FILES_MAX} files")
-        self._choose(subject)
+        self._choose(subject, logs)
 
     def name_of(self, path: Path) -> str:
         """Return where a file or directory of the project lies in the folder."""
         return PurePosixPath(SUBJECT, self._needs.moved.get(path, path).relative_to(self._base)).as_posix()
 
-    def _choose(self, subject: Subject) -> None:
+    def is_named(self, path: str) -> bool:
+        """Whether a packed file has this absolute path."""
+        return any(path in text for text in self._texts.values())
+
+    def _choose(self, subject: Subject, logs: Sequence[Path]) -> None:
         beside = [subject.file.parent, *(file.parent for file in subject.compose_files)] if subject.file else []
         env_files = {file for folder in (self._needs.root, *beside) for file in folder.glob(".env") if file.is_file()}
         env_files |= {file for file in self._needs.files if _ENV_FILE.fullmatch(file.name)}
@@ -79,7 +82,7 @@ class Copies:
                 room -= size
                 self._take(file)
         words = set(re.findall(r"\w+", "\n".join(self._texts.values())))
-        environment = {name: value for name, value in os.environ.items() if name in words}
+        environment = {name: value for name, value in os.environ.items() if name in words} | _secrets_shown_in(logs)
         self._secrets.find_in_table(environment, "the environment")
         with_secrets = {name: value for name, value in environment.items() if self._secrets.hidden(value) != value}
         self.variables = {name: value for name, value in variables.items() if name in words} | with_secrets
@@ -125,7 +128,7 @@ class Copies:
         for file, text in self._texts.items():
             if file.suffix == ".toml":  # the paths in a subject's file begin at its directory
                 text = text.replace(f"{self._base}/", f"{os.path.relpath(self._base, file.parent)}/")
-            if self._base.name and f"{self._base}/" in text:
+            if any(path.name and f"{path}/" in text for path in (self._base, Path.home())):
                 self.with_senders_paths.append(self.name_of(file))
             self._write(folder, file, self._secrets.hidden(text).encode(errors="surrogateescape"))
         # By chance, a large file has each short word.
@@ -173,6 +176,16 @@ class Copies:
         if not self._secrets.found and self.cleaned(text, trial) == text:
             return line
         return msgspec.json.encode(clean(msgspec.json.decode(line))) + b"\n"
+
+
+def _secrets_shown_in(logs: Sequence[Path]) -> dict[str, str]:
+    """A library may read a variable that no packed file names, such as PGPASSWORD."""
+    secrets = {name: value for name, value in os.environ.items() if is_secret_name(name) and len(value) >= 6}
+    shown: dict[str, str] = {}
+    for log in logs if secrets else ():
+        content = log.read_bytes()
+        shown |= {name: value for name, value in secrets.items() if os.fsencode(value) in content}
+    return shown
 
 
 def _beginning_of(file: Path) -> str:

@@ -18,7 +18,7 @@ from harness.backends.registry import has_virtual_time
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import targets
 from harness.pack.asked_version import with_version
-from harness.pack.contents import PAGE, README, Contents
+from harness.pack.contents import Contents
 from harness.pack.copies import Copies
 from harness.pack.files import Needs
 from harness.pack.other_builds import other_builds
@@ -29,7 +29,7 @@ from harness.plan.plan import Plan, encode_plan
 from harness.plan.stored_plan import read_plan
 from harness.report.run_page import HERE, run_page
 from harness.report.stored import read_run
-from harness.run.packed import PACK, Packed
+from harness.run.packed import PACK, PAGE, README, Packed
 from harness.run.programs.commands import starts_of
 from harness.run.programs.record import package_named, programs_on, secrets_in
 from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, read_verdict
@@ -92,7 +92,7 @@ class _Packer:
 
     def write(self, folder: Path, scratch: Path, name: str) -> Contents:
         needs = Needs(self._plan, self._where.subject, self._programs, self._run)
-        copies = self._copies = Copies(needs, self._where.subject, self._secrets)
+        copies = self._copies = Copies(needs, self._where.subject, self._secrets, _files_of(self._run))
         copies.write_subject(folder)
         self._python_path = tuple(map(copies.name_of, needs.python_path))
         self._copy_run(self._run, folder)
@@ -104,6 +104,8 @@ class _Packer:
             say("replaying the copy", file=sys.stderr)
             trial = try_folder(folder, self._anomalies, scratch, variables, TRIES_S)
         if trial.trace_hash is not None:
+            for file in _files_of(folder):
+                file.unlink()
             self._copy_run(scratch / RUN, folder)
         is_shrunk = self._run.resolve().name == SMALLEST and not (self._run / UNFINISHED).exists()
         packed = Packed(
@@ -115,6 +117,8 @@ class _Packer:
         )
         _write_json(folder / PACK, packed)
 
+        installed = (program.file for program in self._programs if program.on_path)
+        named_programs = filter(copies.is_named, installed)
         contents = Contents(
             name=name,
             packed=packed,
@@ -125,7 +129,7 @@ class _Packer:
             secrets=list(self._secrets.found.values()),
             variables={name: value if value != copies.variables[name] else None for name, value in variables.items()},
             packages=list(filter(None, map(package_named, sorted(needs.packages)))),
-            outside=[copies.cleaned(str(path)) for path in sorted(needs.outside)],
+            outside=sorted(map(copies.cleaned, {*map(str, needs.outside), *named_programs})),
             with_senders_paths=copies.with_senders_paths,
             rebuilt=[copies.cleaned(build.line()) for build in other_builds(self._stored_programs, self._programs)],
             problem=copies.cleaned(trial.problem, folder),
@@ -137,21 +141,14 @@ class _Packer:
         return contents
 
     def _copy_run(self, run: Path, folder: Path) -> None:
-        """The data directories of real nodes stay behind: they are large, and may have anything."""
-        names = [Path(name) for name in (HISTORY, VERDICT, MESSAGES, LOG)]
-        names += [log.relative_to(run) for log in sorted(run.glob(f"{NODES}/*/*.log"))]
-        size = sum((run / name).stat().st_size for name in names if (run / name).is_file())
-        too_large = f"its history and logs have more than {RUN_BYTES_MAX >> 20} MiB; shrink it first"
-        require(size <= RUN_BYTES_MAX, str(self._run), "", too_large)
+        names = [file.relative_to(run) for file in _files_of(run)]
         plan = replace(read_plan(run / PLAN), expect=self._plan.expect, python_path=self._python_path)
         plan = msgspec.json.decode(self._copies.cleaned_json(encode_plan(plan)), type=Plan)
         (folder / PLAN).write_bytes(encode_plan(plan))
         for name in names:
-            (folder / name).unlink(missing_ok=True)
-            if (run / name).is_file():
-                (folder / name).parent.mkdir(parents=True, exist_ok=True)
-                with (folder / name).open("wb") as copy:
-                    copy.writelines(self._cleaned_lines(run / name, plan, folder))
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            with (folder / name).open("wb") as copy:
+                copy.writelines(self._cleaned_lines(run / name, plan, folder))
 
     def _cleaned_lines(self, file: Path, plan: Plan, folder: Path) -> Iterator[bytes]:
         with file.open("rb") as stream:
@@ -170,8 +167,17 @@ class _Packer:
         if subject is not None and self._where.subject.file is not None:
             file = self._copies.name_of(self._where.subject.file)
             subject = replace(subject, file=file, in_project=file)
-        programs = list(map(with_version, header.programs))
+        programs = list(map(with_version, header.programs or self._programs))  # an older run has recorded none
         return replace(header, subject=subject, programs=programs, plan=msgspec.to_builtins(plan))
+
+
+def _files_of(run: Path) -> list[Path]:
+    """The data directories of real nodes stay behind: they are large, and may have anything.  Raises BadInput."""
+    named = [run / name for name in (HISTORY, VERDICT, MESSAGES, LOG)]
+    files = [file for file in (*named, *sorted(run.glob(f"{NODES}/*/*.log"))) if file.is_file()]
+    too_large = f"its history and logs have more than {RUN_BYTES_MAX >> 20} MiB; shrink it first"
+    require(sum(file.stat().st_size for file in files) <= RUN_BYTES_MAX, str(run), "", too_large)
+    return files
 
 
 def _write_json(file: Path, value: object) -> None:

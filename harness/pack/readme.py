@@ -13,11 +13,11 @@ from harness.explain.event_words import EventWords
 from harness.explain.figures import rule
 from harness.explain.maelstrom_words import anomaly_text, claim_text
 from harness.explain.schedule import final_lines, schedule_lines
-from harness.pack.contents import PAGE, Contents
+from harness.pack.contents import Contents
 from harness.pack.tries import TRIES
 from harness.report.markdown import fenced, literal
 from harness.report.stored import StoredRun
-from harness.run.packed import PACK, SUBJECT
+from harness.run.packed import PACK, PAGE, SUBJECT
 from harness.run.programs.commands import RUN
 from harness.run.programs.record import IMAGE
 from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, messages_if_readable
@@ -118,7 +118,7 @@ def _repeat(header: Header, contents: Contents) -> Iterator[str]:
         *exports,
         "knhk replay .",
     )
-    yield "The replay stores its run in store/ below the current directory. Exit code 1 means that it has failed."
+    yield "The replay stores its run in store/ below the current directory. Exit code 1 means that the run has failed."
     python = _text(header.versions.get("python", ""))
     if packed.trace_hash is not None:
         yield (

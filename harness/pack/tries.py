@@ -105,7 +105,7 @@ def conclusion(tries: Tries, before: Tries | None) -> list[str]:
     if tries.unknown == tries.made:
         return [count, "that proves nothing"]
     if before is None:
-        return [count, "that proves no repair, because the failure may be rare with any build: sweep, too"]
+        return [count, "that may be chance, because it is not known how often other seeds had failed: sweep, too"]
     chance_to_miss = (1 - before.failed / before.made) ** (tries.made - tries.unknown)
     if chance_to_miss > CHANCE_MAX:
         return [count, "that proves little, because the packed build could pass so many tries, too: sweep"]

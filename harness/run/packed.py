@@ -7,6 +7,7 @@ its history's header begin at the folder.
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Annotated
 
 import msgspec
 
@@ -15,7 +16,8 @@ from harness.support.errors import require
 
 PACK = "pack.json"
 PACK_FORMAT = 1
-SUBJECT = "subject"
+SUBJECT, README, PAGE = "subject", "README.md", "page.html"
+Count = Annotated[int, msgspec.Meta(ge=0, le=1000)]
 
 
 class Packed(msgspec.Struct, frozen=True, kw_only=True):
@@ -29,8 +31,8 @@ class Packed(msgspec.Struct, frozen=True, kw_only=True):
     harness: str = ""
     is_shrunk: bool = False
     trace_hash: str | None = None
-    tries: int = 0
-    failed_tries: int = 0
+    tries: Count = 0
+    failed_tries: Count = 0
 
 
 def read_packed(run: Path) -> Packed | None:

@@ -112,7 +112,8 @@ class Secrets:
             if len(value) < DISTINCT_FROM:
                 text = re.sub(rf"({re.escape(name)}\W{{1,6}}){re.escape(value)}(?!\w)", rf"\g<1>{placeholder}", text)
                 continue
-            for form in {value, json.dumps(value)[1:-1], quote(value, safe=""), b64encode(value.encode()).decode()}:
+            raw = value.encode(errors="surrogateescape")
+            for form in (b64encode(raw).decode(), quote(raw, safe=""), json.dumps(value)[1:-1], value):
                 if form in text:
                     text = re.sub(_pattern_of(form), placeholder, text)
         return text

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
+from harness.backends.simulator.lockstep.kernel.project_path import GO_MARK
 from harness.cli.parser import main
 from harness.pack import copies, folder
 from harness.pack.copies import Copies
@@ -86,13 +87,14 @@ TALKATIVE_START = """\
     from pathlib import Path
 
     first = (Path(__file__).parent / "settings" / "first.txt").read_text()
-    print("logged in with", node.options["password"], os.environ.get("IDS_TOKEN"), first, __file__)
+    print("logged in with", node.options["password"], os.environ.get("ids_token".upper()), first, __file__)
     return Ids()"""
 
 
 def test_a_class_and_an_expected_failure_are_red_for_the_reader(project):
-    shutil.copy(EXAMPLES / "gossip-log" / "gossip_log.py", "test")
+    shutil.copy(EXAMPLES / "gossip-log" / "gossip_log.py", "test/packed_log.py")
     shutil.copy(EXAMPLES / "gossip-log" / "hasty.toml", "test/subject.toml")
+    project.edit("test/subject.toml", "gossip_log:", "packed_log:")
     project.write("test/restart.toml", POWER_LOSS)
     run = project.fail("--seed", "7")
     anomalies = {
@@ -107,7 +109,7 @@ def test_a_class_and_an_expected_failure_are_red_for_the_reader(project):
     )
     assert main(["run", "test/restart.toml", "--seed", "7"]) == 0
     assert main(["pack", str(run), "bug"]) == 0
-    assert subject_files(files_in(BUG)) == {"test/subject.toml", "test/gossip_log.py"}
+    assert subject_files(files_in(BUG)) == {"test/subject.toml", "test/packed_log.py"}
     assert project.replay_elsewhere(BUG)[0] == 1
 
 
@@ -157,6 +159,24 @@ def test_a_maelstrom_program_reaches_beyond_its_project_and_is_packed_with_its_m
     run = project.fail()
     assert "above the project: True" in (run / "log.txt").read_text()
     assert subject_files(assert_repeats_elsewhere(project)) == {"test/subject.toml", "test/node.py", "test/answers.py"}
+
+
+@needs_virtual_time
+@needs_namespaces
+def test_a_program_in_go_sees_one_path_wherever_it_is_installed(project):
+    project.write("test/answers.py", "def reply(body):\n    return {'type': body['type'] + '_ok', 'id': 1}\n")
+    project.write("test/node.py", MAELSTROM_NODE)
+    project.edit("test/restart.toml", "faults = ", "# ")
+    logs = []
+    for directory in ("bin", "another/longer/bin"):
+        program = project.root.parent / directory / "starter"
+        program.parent.mkdir(parents=True)
+        program.write_bytes(b'#!/bin/sh\n# %b\necho "started as $0" >&2\nexec "$@"\n' % GO_MARK)
+        program.chmod(0o755)
+        words = json.dumps([str(program), sys.executable, "-S", "node.py"])
+        project.write("test/subject.toml", f'name = "ids"\nmaelstrom = {words}\ntypes = ["unique-ids"]')
+        logs.append((project.fail() / "log.txt").read_text())
+    assert "started as" in logs[0] and logs[0] == logs[1]
 
 
 MAELSTROM_NODE = """

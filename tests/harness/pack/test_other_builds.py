@@ -58,7 +58,7 @@ def test_a_repaired_build_passes_all_tries(project, capsys):
     assert (code, record["tries"]) == (0, {"made": 3, "failed": 0, "other": 0, "unknown": 0})
     (build,) = record["other_builds"]
     assert build["before"]["sha256"][:12] in output and build["now"]["sha256"][:12] in output
-    assert "proves no repair" in output
+    assert "may be chance" in output
     assert len(list(Path("again").glob("*/*Z-*"))) == 1
 
 
