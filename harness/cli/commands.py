@@ -21,7 +21,6 @@ from harness.cli.one_run import (
     record_result,
     run_in_store,
 )
-from harness.cli.replay_command import replay as replay
 from harness.explain import probes
 from harness.explain.maelstrom_words import claim_text, words_of_run
 from harness.explain.render import failing_anomalies

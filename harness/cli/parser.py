@@ -57,11 +57,11 @@ class _Later:
 
 
 if TYPE_CHECKING:
-    from harness.cli import commands, pack_command, search_commands, setup_commands
+    from harness.cli import commands, pack_command, replay_command, search_commands, setup_commands
     from harness.fit.fit import Where
 else:
     commands, search_commands, setup_commands = map(_Later, ("commands", "search_commands", "setup_commands"))
-    pack_command = _Later("pack_command")
+    pack_command, replay_command = map(_Later, ("pack_command", "replay_command"))
 
 WITHOUT_PROJECT = ("init", "clean", "doctor", "completion", "bench")
 """These commands work even if the project's settings are wrong."""
@@ -92,7 +92,7 @@ def _replay(options: argparse.Namespace) -> int:
         return replay_at(
             options.plan, at=options.at, backend=options.backend, subject=options.subject, store=options.store
         )
-    return commands.replay(
+    return replay_command.replay(
         options.plan, backend=options.backend, subject=options.subject, store=options.store, verbose=options.verbose
     )
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
@@ -13,6 +14,7 @@ import msgspec
 from checkers.words import counted
 from harness.backends.registry import has_virtual_time, obstacle_here, obstacle_unless_named
 from harness.cli.commands import report
+from harness.cli.one_run import pack_lines
 from harness.explain.campaign_words import campaign_lines
 from harness.fit.fit import Where
 from harness.fit.improvements import Improvement, improvements
@@ -24,7 +26,7 @@ from harness.outcome.testable import claims_to_test
 from harness.outcome.words import reason_lines
 from harness.plan.bundled import campaign_file, large
 from harness.project import find_project
-from harness.run.store import note_presented
+from harness.run.store import note_presented, read_verdict
 from harness.search.coverage import fold_by_reason
 from harness.search.ending import advice_lines, ending_lines, omissions
 from harness.search.results import SweepResult, SweepTotals, distinct
@@ -195,6 +197,9 @@ def timed_sweep(
     elif totals.exit_code == EXIT_VALID:
         note_presented(store, None)
     for kept in smallest_first if verbose else smallest_first[:1]:
+        with suppress(BadInput):  # a full disk may have lost the verdict
+            for line in pack_lines(Path(kept), read_verdict(Path(kept))):
+                say(line)
         say("", *stored_lines(Path(kept), where))
     names = ("seeds", "passed", "virtual_s", "unshrunk", "unreached", "lost", "abandoned", "errors", "interrupted")
     figures = {name: getattr(totals, name) for name in (*names, "opening_left", "not_started")}
