@@ -246,6 +246,7 @@ NAMES = {
         ),
         **dict.fromkeys(("init", "clean", "doctor", "completion", "check_subject", "bench"), "harness.setup_commands"),
         "where_to": "harness.run.where",
+        "replay": "harness.cli.replay_command",
     },
     "harness.diagnose.mutants": dict.fromkeys(
         ("ENDING_S", "PROCESSES", "TIMEOUT_S", "marks"), "harness.diagnose.launcher"
@@ -382,6 +383,7 @@ CONSTANTS: dict[str, dict[str, object]] = {
         "RUN_PYTEST": "import pytest, signal as s, sys; s.signal(2, s.default_int_handler); sys.exit(pytest.main())",
     },
     "harness.plan.workloads": {"AMOUNT_MAX": 5},
+    "harness.search.timed_sweep": {"SEARCHES": 3},
     "harness.search.shrink": {
         "SHRINK_BADLY": ("convergence", "availability", "recovery", "work", "footprint", "ticks")
     },

@@ -81,9 +81,8 @@ def shrink(run: Result | PathLike, *, seconds: float = BUDGET_S) -> Result | Non
     """Return a run of the smallest schedule that shows an anomaly of `run`; None if no new run shows one."""
     path = _path(run)
     plan, where, _ = read_replay(path, backend=None, subject=None)
-    found = find_smallest(
-        plan, failing_anomalies(read_verdict(path)), where=where, beside=path, budget_s=seconds, on_servers=True
-    )
+    anomalies = failing_anomalies(read_verdict(path))
+    found = find_smallest(plan, anomalies, where=where, beside=path, budget_s=seconds, longest_s=0, on_servers=True)
     return None if found is None else found.outcome
 
 

@@ -87,10 +87,11 @@ def _explain_failure(outcome: Result, where: Where) -> Smallest | None:
     return found
 
 
-def shrink(path: Path, *, budget_s: float, as_json: bool = False) -> int:
+def shrink(path: Path, *, budget_s: float, longest_s: float | None = 0.0, as_json: bool = False) -> int:
     """Search for the smallest schedule that shows what a stored run has found, and print it.
 
-    Return 2 if there is none.  With `as_json`, print the schedule's size instead, and always return 0.
+    `find_smallest` explains the times.  Return 2 if there is no such schedule.  With `as_json`, print the schedule's
+    size instead, and always return 0.
     """
     plan, where, _ = read_replay(path, backend=None, subject=None)
     stored = find(path, VERDICT)
@@ -100,19 +101,25 @@ def shrink(path: Path, *, budget_s: float, as_json: bool = False) -> int:
     if not anomalies:
         raise BadInput(str(stored), "", "this run has found no anomaly")
     if as_json:
-        found = search_and_measure(plan, anomalies, where=where, beside=stored.parent, budget_s=budget_s)
+        found = search_and_measure(
+            plan, anomalies, where=where, beside=stored.parent, budget_s=budget_s, longest_s=longest_s
+        )
         with json_output():
             record(found)
         return EXIT_VALID
     if is_of_probe(stored.parent):
         say(probes.NOTE)
-    if _passes_now(plan, anomalies, where):
+    earlier = stored_smallest(stored.parent)
+    if _passes_now(earlier.outcome.plan if earlier else plan, anomalies, where):
         say("the run does not fail any more. The search for a similar one that fails goes on; Ctrl-C ends it")
-    if small := find_smallest(plan, anomalies, where=where, beside=stored.parent, budget_s=budget_s, on_servers=True):
+    small = find_smallest(
+        plan, anomalies, where=where, beside=stored.parent, budget_s=budget_s, longest_s=longest_s, on_servers=True
+    )
+    if small:
         say(*found_lines(small))
         return EXIT_VALID
     say(*_why_not_shrunk(plan, anomalies, where))
-    if earlier := stored_smallest(stored.parent):
+    if earlier:
         steps = counted(size(earlier.outcome.plan), "step")
         say(f"the schedule of an earlier search stays, with {steps}: {knhk('show', stored.parent)}")
     return EXIT_UNKNOWN

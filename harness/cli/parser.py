@@ -97,6 +97,11 @@ def _replay(options: argparse.Namespace) -> int:
     )
 
 
+def _shrink(options: argparse.Namespace) -> int:
+    longest_s = 0.0 if "budget_s_given" in options else None
+    return commands.shrink(options.run, budget_s=options.budget_s, longest_s=longest_s, as_json=options.json)
+
+
 def _check(options: argparse.Namespace) -> int:
     paths = [options.history, *options.more]
     if options.model is not None:
@@ -252,11 +257,12 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
         type=seconds_or_duration,
         default=60,
         dest="budget_s",
+        action=Given,
         metavar="TIME",
-        help="such as 90s or 5m; default 60s. In the simulator, this is processor time",
+        help="such as 90s or 5m; default 60s, and up to 6m for slow runs. In the simulator, it is processor time",
     )
     shrink.add_argument("--json", action="store_true", help="print the size of the schedule as one JSON line")
-    shrink.set_defaults(call=lambda a: commands.shrink(a.run, budget_s=a.budget_s, as_json=a.json))
+    shrink.set_defaults(call=_shrink)
 
     check = parser.add("check", "judge stored runs again; with --model, histories of Jepsen")
     check.add_argument(

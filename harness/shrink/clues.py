@@ -6,7 +6,7 @@ fault hit.  One candidate can so remove most of a plan, where ddmin needs hundre
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 
 from msgspec import UNSET
@@ -24,10 +24,14 @@ from harness.plan.steps import with_core
 from harness.run.execution import Result
 from harness.run.log import load_begins
 from harness.shrink.other_leader import turned
+from harness.shrink.simpler import LOAD_NS_MIN
 
 AFTER_ANOMALY_NS = 1000 * MILLISECOND
 """Another run on real nodes may show the anomaly a little later."""
 CYCLES_MAX = 3
+
+Clue = Callable[[Plan, Result, str], Plan]
+"""Makes a new plan from a plan, its run, and the name of the anomaly."""
 
 
 def anomalies_named(verdict: Verdict, target: str) -> Iterator[Anomaly]:
@@ -43,6 +47,13 @@ def first_anomaly(run: Result, target: str) -> Anomaly | None:
     with_events = [anomaly for anomaly in anomalies_named(run.verdict, target) if anomaly.events]
     in_history = [anomaly for anomaly in with_events if max(anomaly.events) in history_lines]
     return min(in_history, key=lambda anomaly: max(anomaly.events), default=None)
+
+
+def shows_in_load(run: Result, target: str) -> bool:
+    """Return False if each anomaly `target` cites an operation that began after the heal."""
+    heal_line = run.evidence.begun("heal")
+    cited = cited_operations(run, first_anomaly(run, target))
+    return heal_line is None or all(op.invoked_at < heal_line for op in cited)
 
 
 def cited_operations(run: Result, anomaly: Anomaly | None) -> list[Operation]:
@@ -87,6 +98,26 @@ def until_anomaly(plan: Plan, run: Result, target: str) -> Plan:
     return replace(with_faults(plan, tuple(faults)), operations=operations, load_ns=end_ns)
 
 
+def until_last_cause(plan: Plan, run: Result, target: str) -> Plan:
+    """Return the plan without what came after the first anomaly, or after all that can have caused it.
+
+    An anomaly of the final reads probably needs no operation after the last fault and the last one that it cites.
+    """
+    if (shorter := until_anomaly(plan, run, target)) is not plan:
+        return shorter
+    ends_ns = [
+        fault.start.at_ns + fault.duration_ns
+        for fault in plan.faults
+        if isinstance(fault.start, At) and fault.duration_ns is not None
+    ]
+    if not ends_ns or len(ends_ns) < len(plan.faults):
+        return plan
+    cited = cited_ids(run, target)
+    last_ns = max([*ends_ns, *(op.at_ns for op in plan.operations if op.id in cited)])
+    operations = tuple(op for op in plan.operations if op.at_ns <= last_ns)
+    return replace(plan, operations=operations, load_ns=min(plan.load_ns, last_ns + LOAD_NS_MIN))
+
+
 def only_its_objects(plan: Plan, run: Result, target: str) -> Plan:
     """Return the plan without the operations on objects that the first anomaly does not cite."""
     names = {op.object for op in cited_operations(run, first_anomaly(run, target))}
@@ -122,14 +153,14 @@ def _overlaps_any(op: Operation, others: list[Operation]) -> bool:
 
 def without_refused(plan: Plan, run: Result, target: str) -> Plan:
     """Return the plan without the operations that certainly had no effect, unless the first anomaly cites them."""
-    needed = _cited_ids(run, target)
+    needed = cited_ids(run, target)
     needed |= {id for id, op in _sent(run).items() if op.outcome != "fail"}
     return replace(plan, operations=tuple(op for op in plan.operations if op.id in needed))
 
 
 def without_other_reads(plan: Plan, run: Result, target: str) -> Plan:
     """Return the plan without the reads that the first anomaly does not cite."""
-    cited = _cited_ids(run, target)
+    cited = cited_ids(run, target)
     reads = {(entry.name, action) for entry in plan.objects for action in entry.reads}
     kept = (op for op in plan.operations if op.id in cited or (op.object, op.action) not in reads)
     return replace(plan, operations=tuple(kept))
@@ -201,7 +232,7 @@ def back_to_back(plan: Plan, run: Result, target: str) -> Iterator[Plan]:
 
     A race that took slow links or lost frames may then need no fault.
     """
-    cited = _cited_ids(run, target)
+    cited = cited_ids(run, target)
     chain = [op for op in plan.operations if op.id in cited]
     if not chain:
         return
@@ -247,7 +278,7 @@ def with_faults(plan: Plan, faults: tuple[PlannedFault, ...]) -> Plan:
     return replace(plan, faults=faults)
 
 
-def _cited_ids(run: Result, target: str) -> set[int]:
+def cited_ids(run: Result, target: str) -> set[int]:
     return {op.invoke.op for op in cited_operations(run, first_anomaly(run, target))}
 
 

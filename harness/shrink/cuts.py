@@ -61,7 +61,7 @@ class Cut(NamedTuple):
 
 def cuts_of(plan: Plan, run: Result, target: str, *, original: Plan) -> list[Cut]:
     """Return the cuts of `plan`, whose `run` has shown `target`.  `original` is the plan before any shrinking."""
-    large = (cut for cut in _large_cuts(plan, run, target, original) if size(cut.plan) < size(plan))
+    large = (cut for cut in large_cuts(plan, run, target, original) if size(cut.plan) < size(plan))
     cuts = [*large, *_fewer_faults(plan), *_fewer_operations(plan), *_simpler_steps(plan)]
     different: list[Cut] = []
     for cut in cuts:
@@ -70,7 +70,8 @@ def cuts_of(plan: Plan, run: Result, target: str, *, original: Plan) -> list[Cut
     return different
 
 
-def _large_cuts(plan: Plan, run: Result, target: str, original: Plan) -> Iterator[Cut]:
+def large_cuts(plan: Plan, run: Result, target: str, original: Plan | None = None) -> Iterator[Cut]:
+    """Only with the `original` plan are there chains, which are made of its operations."""
     witness = Witness(plan, run, target)
     all_faults = witness.window.faults
     usual = {"no faults": (), "current faults": witness.current_faults(), "all faults": all_faults}
@@ -83,7 +84,7 @@ def _large_cuts(plan: Plan, run: Result, target: str, original: Plan) -> Iterato
 
     def small(choice: str, faults: tuple[PlannedFault, ...]) -> Iterator[Cut]:
         count = max(FEW_OPERATIONS_MIN, FEW_STEPS - len(faults))
-        if (chain := witness.chain(count, original)) is not None:
+        if original is not None and (chain := witness.chain(count, original)) is not None:
             yield cut(f"chain, {choice}", chain, faults)
             if not all_faults and not poor_links(chain.cluster) and chain.cluster.nodes > 1:
                 yield cut("chain, slow links", _on_slow_links(chain), ())

@@ -7,8 +7,6 @@ blocks, and the harmful lie meets another one.  These two ideas come first:
   is told at several times, so that one of its copies meets a suitable message.
 - A run stays the same until its first deleted lie.  So a bisection finds the last lie that the failure needs, which is
   then tried alone, and with the few before it.
-
-This is a pass of `shrink`: `best()` returns the smallest plan so far, which is the last accepted candidate.
 """
 
 from __future__ import annotations
@@ -24,6 +22,7 @@ from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.run.execution import Result
 from harness.shrink.clues import with_faults
+from harness.shrink.passes import Best, Pass, shortest_beginning
 
 FEW = 3
 """So many lies are no more work than any other faults."""
@@ -32,14 +31,10 @@ LAST_ONES = (1, 2, 4, 8)
 AFTERMATH_NS = SECOND
 
 
-def with_fewer_lies(best: Callable[[], Plan], run: Callable[[], Result]) -> Iterator[Plan]:
+def with_fewer_lies(best: Best, run: Callable[[], Result]) -> Pass:
     """`run()` returns a run of `best()`."""
     if len(_lies(best())) > COPIES:
-        before = best()
-        for candidate in _with_one_believed_lie(before, run()):
-            yield candidate
-            if best() is not before:
-                break
+        yield _with_one_believed_lie(best(), run())
     if len(_lies(best())) > FEW:
         yield from _with_last_needed_lies(best)
 
@@ -56,21 +51,12 @@ def _with_one_believed_lie(plan: Plan, run: Result) -> Iterator[Plan]:
         yield replace(plan, faults=(*others, *copies, suspect))
 
 
-def _with_last_needed_lies(best: Callable[[], Plan]) -> Iterator[Plan]:
-    too_few, enough = -1, len(_lies(best()))
-    while enough - too_few > 1:
-        middle = (too_few + enough) // 2
-        candidate = _with_lies(best(), _lies(best())[:middle])
-        yield candidate
-        if best() is candidate:
-            enough = middle
-        else:
-            too_few = middle
+def _with_last_needed_lies(best: Best) -> Pass:
+    yield from shortest_beginning(best, _lies, _with_lies)
     if lies := _lies(best()):
-        yield _ending_after(best(), lies[-1])
-    for count in LAST_ONES:
-        if count < len(lies := _lies(best())):
-            yield _with_lies(best(), lies[-count:])
+        yield [_ending_after(best(), lies[-1])]
+    lies = _lies(best())
+    yield [_with_lies(best(), lies[-count:]) for count in LAST_ONES if count < len(lies)]
 
 
 def _lies(plan: Plan) -> list[PlannedFault]:

@@ -17,7 +17,7 @@ def with_simpler_scenes(planned: PlannedFault) -> Iterator[PlannedFault]:
     if not isinstance(twins, Twins):
         return
     scenes = twins.scenes
-    for fewer in without_parts(lambda: scenes):
+    for fewer in without_parts(scenes):
         yield redescribed(replace(planned, fault=replace(twins, scenes=fewer)))
     for index, scene in enumerate(scenes):
         if scene.cut_among(twins.correct()):

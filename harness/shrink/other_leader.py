@@ -21,23 +21,35 @@ def turned(planned: PlannedFault, by: int, count: int) -> PlannedFault:
     return redescribed(replace(aimed(planned, by, count), what=planned.what))
 
 
-def with_other_leaders(plan: Plan) -> Iterator[Plan]:
-    """Yield plans without all steps before some time, and then plans without one fault."""
-    count = plan.cluster.nodes
-    fault_starts = [fault.start.at_ns for fault in plan.faults if isinstance(fault.start, At)]
-    nodes_are_alike = len(plan.core) >= count and plan.electable >= count
-    all_faults_are_timed = len(fault_starts) == len(plan.faults)
-    if not (nodes_are_alike and all_faults_are_timed and plan.operations):
+def endings(plan: Plan) -> Iterator[Plan]:
+    """Yield plans without all steps before some time, the shortest ones first."""
+    if not _can_turn(plan):
         return
     first_ns, *later_times = sorted(op.at_ns for op in plan.operations)
-    for begin_ns in _first_after_each(fault_starts, later_times):
+    for begin_ns in _first_after_each(_fault_starts(plan), later_times):
         rest = _from(plan, begin_ns, to=first_ns)
-        for by in range(count):
+        for by in range(plan.cluster.nodes):
             yield _turned_from(rest, 0, by)
-    for fault, start_ns in zip(plan.faults, fault_starts, strict=True):
+
+
+def without_a_fault(plan: Plan) -> Iterator[Plan]:
+    if not _can_turn(plan):
+        return
+    for fault, start_ns in zip(plan.faults, _fault_starts(plan), strict=True):
         without_it = replace(plan, faults=tuple(other for other in plan.faults if other is not fault))
-        for by in range(1, count):
+        for by in range(1, plan.cluster.nodes):
             yield _turned_from(without_it, start_ns, by)
+
+
+def _can_turn(plan: Plan) -> bool:
+    count = plan.cluster.nodes
+    nodes_are_alike = len(plan.core) >= count and plan.electable >= count
+    all_faults_are_timed = len(_fault_starts(plan)) == len(plan.faults)
+    return nodes_are_alike and all_faults_are_timed and bool(plan.operations)
+
+
+def _fault_starts(plan: Plan) -> list[int]:
+    return [fault.start.at_ns for fault in plan.faults if isinstance(fault.start, At)]
 
 
 def _first_after_each(fault_starts: list[int], operation_times: list[int]) -> list[int]:

@@ -1,27 +1,29 @@
-"""Deletes ever smaller parts of a sequence, as ddmin does."""
+"""Divides a sequence into ever smaller parts, as ddmin does."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import TypeVar
 
 T = TypeVar("T")
 
 
-def without_parts(items: Callable[[], Sequence[T]], parts: int = 0) -> Iterator[tuple[T, ...]]:
-    """Yield `items()` without one part: first without all, then without each half, each quarter, and so on.
+def part_lengths(count: int, parts_max: int = 0) -> Iterator[int]:
+    """Yield `count`, its half, its quarter, and so on.  The last is 1, or the length of one of `parts_max` parts."""
+    shortest = max(1, count // parts_max) if parts_max else 1
+    length = count
+    while length >= shortest:
+        yield length
+        length //= 2
 
-    `items` is called again for each candidate, because the plan may have changed.  The smallest part is one item.  With
-    `parts`, it is one of so many equal parts.
-    """
-    part_length = len(items())
-    shortest_part = max(1, part_length // parts) if parts else 1
-    while part_length >= shortest_part:
-        # Parts go from the end, so an accepted deletion does not shift the parts that are still to try.
-        end = len(items())
-        while end > 0:
-            present = items()
-            begin = max(0, end - part_length)
-            yield (*present[:begin], *present[end:])
-            end = begin
-        part_length //= 2
+
+def parts_from_end(count: int, length: int) -> list[range]:
+    """The last part comes first, so a deletion does not shift the parts that are still to try."""
+    return [range(max(0, end - length), end) for end in range(count, 0, -length)]
+
+
+def without_parts(items: Sequence[T]) -> Iterator[tuple[T, ...]]:
+    """Yield the items without one part: first without all, then without each half, and at last without each item."""
+    for length in part_lengths(len(items)):
+        for part in parts_from_end(len(items), length):
+            yield (*items[: part.start], *items[part.stop :])

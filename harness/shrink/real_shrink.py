@@ -20,13 +20,14 @@ from collections.abc import Generator
 from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, wait
 from typing import NamedTuple
 
-from harness.explain.leaders import with_questions
+from harness.explain.leaders import with_questions, without_questions
 from harness.explain.schedule import size
 from harness.fit.fit import Where
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
+from harness.shrink.budget import Budget
 from harness.shrink.cuts import Cut, cuts_of
 from harness.shrink.same_load import without_each_fault
 from harness.shrink.target import Target, judged_only_for, needs_recovery, traits_for
@@ -47,8 +48,8 @@ class _Try(NamedTuple):
 class RealShrinker:
     """Makes `plan` smaller within `budget_s` of real time, so that a run of it still shows the anomaly `target`.
 
-    `stored` is a run of `plan` with that anomaly.  `jobs` fixes the number of tries at once.  `shown` is the run in
-    which the best plan has shown the anomaly, and `runs` counts the tries that have ended.
+    `Budget` explains `longest_s`.  `stored` is a run of `plan` with that anomaly.  `jobs` fixes the number of tries at
+    once.  `shown` is the run in which the best plan has shown the anomaly, and `runs` counts the tries that have ended.
     """
 
     def __init__(
@@ -58,6 +59,7 @@ class RealShrinker:
         *,
         where: Where,
         budget_s: float,
+        longest_s: float = 0.0,
         stored: Result | None = None,
         jobs: int | None = None,
     ) -> None:
@@ -69,7 +71,8 @@ class RealShrinker:
         self._target = Target(target)
         self._traits = traits_for(target, None)
         self._where = where
-        self._until = time.monotonic() + budget_s
+        self._budget = Budget(budget_s, longest_s)
+        self._begun_at = time.monotonic()
         self._room = Room(jobs)
         self._running: dict[Future[Result | None], _Try] = {}
         self._tried: Counter[str] = Counter()
@@ -78,6 +81,12 @@ class RealShrinker:
         if stored is not None:
             self._learn_from(stored)
         # If no cut shows the failure, the user should still learn whether the whole plan does.
+        self._cuts.append(Cut("the whole plan", self.plan, rank=1))
+
+    def go_on_from(self, earlier: Result) -> None:
+        """Begin with the run that an earlier search has kept."""
+        self.plan = without_questions(earlier.plan)
+        self._learn_from(earlier)
         self._cuts.append(Cut("the whole plan", self.plan, rank=1))
 
     def steps(self) -> Generator[int, None, None]:
@@ -96,7 +105,8 @@ class RealShrinker:
             self._abandon(list(self._running))
 
     def _has_time(self) -> bool:
-        return time.monotonic() < self._until
+        real_s = time.monotonic() - self._begun_at
+        return self._budget.share_used(used_s=real_s, real_s=real_s, runs=self.runs) < 1
 
     def _begin_tries(self) -> None:
         self._room.note(read_machine())

@@ -30,6 +30,8 @@ from harness.shrink.parts import without_parts
 
 LOAD_NS_MIN = 100 * MILLISECOND
 """After a shorter load, the final reads could come before the last write is on disk, and find another bug."""
+NUDGE_NS = 7 * MILLISECOND
+"""No usual interval of heartbeats divides it."""
 ROUND_NS = (10 * MILLISECOND, MILLISECOND, MILLISECOND // 10, MILLISECOND // 100, MILLISECOND // 1000)
 MILDER: dict[str, tuple[DiskFate, ...]] = {
     "lose-unsynced": ("keep",),
@@ -80,15 +82,22 @@ def _shortened_load_ns(plan: Plan, wanted_ns: int) -> int:
 def sooner(plan: Plan) -> Plan:
     """Return the plan with all times moved, so that the first operation or fault begins at 0."""
     first_ns = min(_start_times(plan), default=0)
+    return replace(_moved(plan, -first_ns), load_ns=_shortened_load_ns(plan, plan.load_ns - first_ns))
 
+
+def nudged(plan: Plan, times: int) -> Plan:
+    """Return the plan with all steps a little later.  They meet the nodes' timers elsewhere, so races end otherwise."""
+    return replace(_moved(plan, times * NUDGE_NS), load_ns=plan.load_ns + times * NUDGE_NS)
+
+
+def _moved(plan: Plan, by_ns: int) -> Plan:
     def moved(fault: PlannedFault) -> PlannedFault:
         if not isinstance(fault.start, At):
             return fault
-        return replace(fault, start=At(fault.start.at_ns - first_ns))
+        return replace(fault, start=At(fault.start.at_ns + by_ns))
 
-    operations = tuple(replace(op, at_ns=op.at_ns - first_ns) for op in plan.operations)
-    load_ns = _shortened_load_ns(plan, plan.load_ns - first_ns)
-    return replace(plan, operations=operations, faults=tuple(map(moved, plan.faults)), load_ns=load_ns)
+    operations = tuple(replace(op, at_ns=op.at_ns + by_ns) for op in plan.operations)
+    return replace(plan, operations=operations, faults=tuple(map(moved, plan.faults)))
 
 
 def shorter(plan: Plan) -> Plan:
@@ -174,7 +183,7 @@ def _with_fewer_messages(planned: PlannedFault) -> Iterator[tuple[BaseFault, str
     if isinstance(fault, Cut) and fault.in_flight:
         yield partition(fault.links, in_flight=False)
     if isinstance(fault, OldMessages):
-        for messages in filter(None, without_parts(lambda: fault.messages)):
+        for messages in filter(None, without_parts(fault.messages)):
             yield old_messages(messages, copies=fault.copies)
     if isinstance(fault, Lie):
         yield from ((lie, lie.describe()) for lie in _plainer_lies(fault) if lie != fault)

@@ -3,13 +3,12 @@
 Fixed steps shrink badly here: deleting one partition moves all later elections, and the later steps miss them.  A scene
 waits for its leader instead.  So the scenes before a failure can be played alone, on a fresh cluster.  Whether they hit
 then depends on which node times out first, so each short script gets several tries, with other starts and draws.
-
-Each function is a pass of `shrink`: `best()` returns the smallest plan so far, which is the last accepted candidate.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Collection, Sequence
+from functools import partial
 from typing import Any
 
 from msgspec.structs import replace
@@ -18,10 +17,9 @@ from faults.ambush_script import Coup, Reign, Trap
 from faults.kinds.ambush import Ambush
 from faults.planned import At, PlannedFault
 from harness.plan.plan import Plan
-from harness.shrink.parts import without_parts
+from harness.shrink.passes import Best, Pass, each, fewer, shortest_beginning
 
 Scene = Reign | Trap | Coup
-Best = Callable[[], Plan]
 LENGTHS = (1, 2, 3, 4, 5, 6, 8)
 """Of the scripts that are cut from the end."""
 TRIES_MAX = 12
@@ -46,20 +44,19 @@ def has_ambush(plan: Plan) -> bool:
     return sum(isinstance(planned.fault, Ambush) for planned in plan.faults) == 1
 
 
-def with_smaller_ambush(best: Best, *, needs_wait: bool) -> Iterator[Plan]:
+def with_smaller_ambush(best: Best, *, needs_wait: bool) -> Pass:
     """`needs_wait`: whether the anomaly shows only if the nodes have had all their time to recover."""
     if not needs_wait:
-        yield _without_comparing(best())
-    yield from _without_last_scenes(best)
+        yield [_without_comparing(best())]
+    yield from shortest_beginning(best, _scenes, _with_scenes)
     if _ambush(best()).reigns:
-        yield from _plainer(best, each=False)
+        yield from _plainer(best, one_by_one=False)
         yield from _only_last_scenes(best)
-    for scenes in without_parts(lambda: _scenes(best())):
-        yield _with_scenes(best(), scenes)
+    yield from fewer(best, _scenes, _with_scenes)
     if _ambush(best()).reigns:
-        yield from _plainer(best, each=False)
+        yield from _plainer(best, one_by_one=False)
         yield from _only_last_scenes(best)
-        yield from _plainer(best, each=True)
+        yield from _plainer(best, one_by_one=True)
 
 
 def _without_comparing(plan: Plan) -> Plan:
@@ -67,29 +64,19 @@ def _without_comparing(plan: Plan) -> Plan:
     return replace(plan, objects=tuple(replace(entry, converges=False) for entry in plan.objects))
 
 
-def _without_last_scenes(best: Best) -> Iterator[Plan]:
-    """Bisect.  The run stays the same until the script ends, so no scene before the failure is disturbed."""
-    too_few, enough = -1, len(_scenes(best()))
-    while enough - too_few > 1:
-        middle = (too_few + enough) // 2
-        candidate = _with_scenes(best(), _scenes(best())[:middle])
-        yield candidate
-        if best() is candidate:
-            enough = middle
-        else:
-            too_few = middle
-
-
-def _only_last_scenes(best: Best) -> Iterator[Plan]:
+def _only_last_scenes(best: Best) -> Pass:
     """Each try goes through all lengths, the short ones first.  After a success, only shorter ones are left."""
-    for attempt in range(TRIES_MAX):
-        for length in LENGTHS:
-            scenes = _scenes(best())
-            if length >= len(scenes):
-                break
-            # The last scene may only have shown the loss, so every third try goes without it.
-            chosen = scenes[-length - 1 : -1] if attempt % 3 == 2 else scenes[-length:]
-            yield _played_alone(best(), chosen, attempt)
+    tries = [partial(_with_last_scenes, length, attempt) for attempt in range(TRIES_MAX) for length in LENGTHS]
+    return each(best, tries)
+
+
+def _with_last_scenes(length: int, attempt: int, plan: Plan) -> Plan:
+    scenes = _scenes(plan)
+    if length >= len(scenes):
+        return plan
+    # The last scene may only have shown the loss, so every third try goes without it.
+    chosen = scenes[-length - 1 : -1] if attempt % 3 == 2 else scenes[-length:]
+    return _played_alone(plan, chosen, attempt)
 
 
 def _played_alone(plan: Plan, scenes: Sequence[Scene], attempt: int) -> Plan:
@@ -111,14 +98,16 @@ def _begins_before(planned: PlannedFault, load_ns: int) -> bool:
     return isinstance(planned.fault, Ambush) or not isinstance(planned.start, At) or planned.start.at_ns < load_ns
 
 
-def _plainer(best: Best, *, each: bool) -> Iterator[Plan]:
-    """Let all reigns do less at once, or with `each` one after the other."""
-    count = len(_scenes(best()))
-    for chosen in [[place] for place in range(count)] if each else [list(range(count))]:
-        for fields in PLAIN:
-            reigns = _ambush(best()).reigns
-            plainer = [replace(reign, **fields) if place in chosen else reign for place, reign in enumerate(reigns)]
-            yield _with_scenes(best(), plainer)
+def _plainer(best: Best, *, one_by_one: bool) -> Pass:
+    """Let all reigns do less at once, or one after the other."""
+    places = range(len(_scenes(best())))
+    groups: list[Collection[int]] = [[place] for place in places] if one_by_one else [places]
+    return each(best, [partial(_with_fields, chosen, fields) for chosen in groups for fields in PLAIN])
+
+
+def _with_fields(chosen: Collection[int], fields: dict[str, Any], plan: Plan) -> Plan:
+    reigns = enumerate(_ambush(plan).reigns)
+    return _with_scenes(plan, [replace(reign, **fields) if place in chosen else reign for place, reign in reigns])
 
 
 def _ambush(plan: Plan) -> Ambush:

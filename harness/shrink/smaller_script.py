@@ -3,12 +3,13 @@
 A scene finds its leader by itself, so it often does the same on a fresh cluster.  One run of a few scenes so removes
 what would take hundreds of runs with fixed steps.
 
-Each function is a pass of `shrink`: `best()` returns the smallest plan so far, which is the last accepted candidate.
+In a program with threads, a scene may win its race in one of twenty tries.  So a short script gets many starts.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 from msgspec.structs import replace
@@ -19,11 +20,13 @@ from harness.plan.plan import Plan
 from harness.run.execution import Result
 from harness.run.reactive.actor import SCENE
 from harness.shrink.clues import first_anomaly
-from harness.shrink.parts import without_parts
+from harness.shrink.passes import Best, Change, Pass, each, fewer
+from harness.shrink.simpler import nudged
 
-Best = Callable[[], Plan]
-LAST_SCENES = (1, 2, 4)
+LAST_SCENES = (1, 2, 4, 8)
 """The lengths of the scripts that are cut from the end."""
+FIRST_STARTS, STARTS_MAX = 12, 64
+"""With threads, so many starts come before the deletion of single scenes, and so many in all."""
 PLAIN: tuple[dict[str, Any], ...] = (
     {"rate": 0.0},
     {"end": "at-once", "gap": 0.0},
@@ -39,18 +42,45 @@ def has_scenes(plan: Plan) -> bool:
     return sum(isinstance(planned.fault, Scenes) for planned in plan.faults) == 1
 
 
-def with_smaller_script(best: Best, run: Result, target: str) -> Iterator[Plan]:
+def with_smaller_script(best: Best, run: Result, target: str) -> Pass:
     """`run` is that of `best()` before the first candidate."""
     played = _script(best())[: _scenes_before(run, target)]
-    for length in LAST_SCENES:
-        if length < min(len(played), len(_script(best()))):
-            yield _with_script(best(), played[-length:])
-    if len(played) < len(_script(best())):
-        yield _with_script(best(), played)
-    for scenes in without_parts(lambda: _script(best())):
-        yield _with_script(best(), scenes)
-    for fields in PLAIN:
-        yield _with_script(best(), [replace(scene, **fields) for scene in _script(best())])
+    has_threads = best().scheduling is not None
+    yield from each(best, _last_scenes(played, range(FIRST_STARTS if has_threads else 1)))
+    yield from _fewer_scenes_before(best, played)
+    if has_threads:
+        yield from each(best, _last_scenes(_among(played, best()), range(FIRST_STARTS, STARTS_MAX)))
+    yield [_with_script(best(), _among(played, best())[:-1])]
+    yield from each(best, [partial(_plainer, fields) for fields in PLAIN])
+
+
+def _fewer_scenes_before(best: Best, played: Sequence[Scene]) -> Pass:
+    """The last scene has most likely done the harm, so it stays.  Those that came after the anomaly go."""
+
+    def before_the_last(plan: Plan, scenes: Sequence[Scene]) -> Plan:
+        return _with_script(plan, [*scenes, *played[-1:]])
+
+    return fewer(best, partial(_among, played[:-1]), before_the_last)
+
+
+def _among(scenes: Sequence[Scene], plan: Plan) -> list[Scene]:
+    return [scene for scene in _script(plan) if scene in scenes]
+
+
+def _last_scenes(script: Sequence[Scene], starts: range) -> list[Change]:
+    """A longer script costs more, and gets fewer of the starts."""
+    tries = [(length, start) for start in starts for length in LAST_SCENES if start % length == 0]
+    return [partial(_played_alone, script[-length:], start) for length, start in tries]
+
+
+def _played_alone(script: Sequence[Scene], start: int, plan: Plan) -> Plan:
+    if len(script) >= len(_script(plan)):
+        return plan
+    return nudged(_with_script(plan, script), start)
+
+
+def _plainer(fields: dict[str, Any], plan: Plan) -> Plan:
+    return _with_script(plan, [replace(scene, **fields) for scene in _script(plan)])
 
 
 def _scenes_before(run: Result, target: str) -> int:

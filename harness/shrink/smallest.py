@@ -42,8 +42,12 @@ from harness.project import find_project
 from harness.run.execution import Result, execute, store_outcome
 from harness.run.store import HISTORY, MESSAGES, PLAN, RunDirectory, messages_if_readable, read_verdict
 from harness.run.where import is_replayable
+from harness.shrink.bookmark import UNFINISHED as UNFINISHED
+from harness.shrink.bookmark import Bookmark, read_bookmark, write_bookmark
+from harness.shrink.budget import Budget
 from harness.shrink.draft import SMALLEST as SMALLEST
 from harness.shrink.draft import draft_beside, publish
+from harness.shrink.order import Simplicity, simplicity
 from harness.shrink.real_shrink import RealShrinker
 from harness.shrink.shrink import BUDGET_S, Shrinker
 from harness.shrink.smaller_script import has_scenes
@@ -51,14 +55,15 @@ from harness.shrink.target import leading_anomaly
 from harness.support.errors import BadInput
 from harness.support.places import in_checkout
 from harness.support.progress import share_of
+from harness.workers.room import processors
 
-UNFINISHED = "unfinished"
-"""An empty file in SMALLEST: the search stopped early."""
 REPEAT = "repeat it: "
 MESSAGE_SHOWN = 600
 REPEATS = 3
 AT_ONCE_S = 10.0
 """The processor time for the search in commands other than `shrink`."""
+SLOW_RUNS_FACTOR = 6
+"""If runs are slow, a search whose time the user has not named may take so many times as long."""
 
 
 class Smallest(NamedTuple):
@@ -94,13 +99,16 @@ def find_smallest(
     where: Where,
     beside: Path | None = None,
     budget_s: float = BUDGET_S,
+    longest_s: float | None = None,
+    jobs: int | None = None,
     on_servers: bool = False,
 ) -> Smallest | None:
     """Make `plan` as small as possible, so that it still shows one of `anomalies`.  Return a run of the smallest plan.
 
-    The search takes at most `budget_s` of processor time.  Return None if the campaign expects all of `anomalies`, or
-    if the simulator cannot run the plan or shows none of them.  The run is stored in `beside`/smallest.  If a smaller
-    one is there already, that stays, and is returned if it shows the same anomaly.
+    The search takes `budget_s` of processor time.  If runs are slow, it takes up to `longest_s`, by default
+    SLOW_RUNS_FACTOR times as much, and uses `jobs` processors, by default all.  Return None if the campaign expects all
+    of `anomalies`, or if the simulator cannot run the plan or shows none of them.  The run is stored in
+    `beside`/smallest.  If one is there already, the search goes on from it.
 
     With `on_servers`, a real run of an unmodified program is shrunk on its own backend, which takes seconds for each
     candidate.  `budget_s` is then real time.
@@ -120,7 +128,9 @@ def find_smallest(
             return None
     target = wanted[0]
     shrink = _shrink_in_simulator if has_virtual_time(where.backend) else _shrink_on_real_nodes
-    return shrink(plan, target, where, beside, budget_s)
+    if longest_s is None:
+        longest_s = SLOW_RUNS_FACTOR * budget_s
+    return shrink(plan, target, where, beside, Budget(budget_s, longest_s, jobs or processors()))
 
 
 def _stored_verdict(run: Path | None) -> Verdict | None:
@@ -141,13 +151,14 @@ def _anomalies_in_simulator(plan: Plan, simulator: Where) -> list[str]:
         raise
 
 
-def _shrink_in_simulator(
-    plan: Plan, target: str, where: Where, beside: Path | None, budget_s: float
-) -> Smallest | None:
+def _shrink_in_simulator(plan: Plan, target: str, where: Where, beside: Path | None, budget: Budget) -> Smallest | None:
     stored = None
     if beside is not None and _is_same_run(plan, where, beside):
         stored = _stored_run(plan, beside)
-    shrinker = Shrinker(plan, target, where=where, budget_s=budget_s, stored=stored)
+    seconds, longest_s, jobs = budget
+    shrinker = Shrinker(plan, target, where=where, budget_s=seconds, longest_s=longest_s, jobs=jobs, stored=stored)
+    if (earlier := _earlier_for(target, beside)) and earlier.path:
+        shrinker.go_on_from(earlier.outcome.plan, read_bookmark(earlier.path))
     _run_with_progress(shrinker, plan)
     smallest_plan = shrinker.with_leaders()
     with draft_beside(beside) as draft:
@@ -156,15 +167,25 @@ def _shrink_in_simulator(
         # This run can differ from the search's if something outlives a run, such as a module's cache.
         if target not in failing_anomalies(outcome.verdict):
             return None
-        return _keep_better(Smallest(target, outcome, shrinker.runs, None, shrinker.finished), draft, beside)
+        found = Smallest(target, outcome, shrinker.runs, None, shrinker.finished)
+        return _keep_better(found, draft, beside, shrinker.bookmark())
+
+
+def _earlier_for(target: str, run: Path | None) -> Smallest | None:
+    earlier = stored_smallest(run) if run is not None else None
+    return earlier if earlier is not None and target in failing_anomalies(earlier.outcome.verdict) else None
 
 
 def _shrink_on_real_nodes(
-    plan: Plan, target: str, where: Where, beside: Path | None, budget_s: float
+    plan: Plan, target: str, where: Where, beside: Path | None, budget: Budget
 ) -> Smallest | None:
     """Keep the try that has shown the anomaly, because another run of its plan may miss."""
     stored = _stored_run(plan, beside) if beside is not None else None
-    shrinker = RealShrinker(plan, target, where=where, budget_s=budget_s, stored=stored)
+    shrinker = RealShrinker(
+        plan, target, where=where, budget_s=budget.seconds, longest_s=budget.longest_s, stored=stored
+    )
+    if earlier := _earlier_for(target, beside):
+        shrinker.go_on_from(earlier.outcome)
     _run_with_progress(shrinker, plan)
     outcome = shrinker.shown
     if outcome is None:
@@ -172,10 +193,12 @@ def _shrink_on_real_nodes(
     with draft_beside(beside) as draft:
         if draft is not None:
             store_outcome(outcome, draft)
-        return _keep_better(Smallest(target, outcome, shrinker.runs, None, shrinker.finished), draft, beside)
+        return _keep_better(
+            Smallest(target, outcome, shrinker.runs, None, shrinker.finished), draft, beside, Bookmark()
+        )
 
 
-def _keep_better(new: Smallest, draft: RunDirectory | None, run: Path | None) -> Smallest:
+def _keep_better(new: Smallest, draft: RunDirectory | None, run: Path | None, bookmark: Bookmark) -> Smallest:
     """Store `new`, whose files are in `draft`, unless the run has a better result.  Return the one to present."""
     earlier = stored_smallest(run) if run is not None else None
     if earlier is not None and _rank(earlier) < _rank(new):
@@ -187,15 +210,15 @@ def _keep_better(new: Smallest, draft: RunDirectory | None, run: Path | None) ->
     is_complete = draft.unstored is None
     if not new.finished:
         try:
-            (draft.path / UNFINISHED).touch()
+            write_bookmark(draft.path, bookmark)
         except OSError:
             is_complete = False
     return _stored_at(new, publish(draft) if is_complete or earlier is None else None)
 
 
-def _rank(found: Smallest) -> tuple[int, int, bool]:
-    """Fewer steps are better, then fewer nodes, then a search that has finished."""
-    return size(found.outcome.plan), found.outcome.plan.cluster.nodes, not found.finished
+def _rank(found: Smallest) -> tuple[Simplicity, bool]:
+    """Of equal plans, that of a search that has finished is better."""
+    return simplicity(found.outcome.plan), not found.finished
 
 
 def _stored_at(found: Smallest, path: Path | None) -> Smallest:
@@ -244,10 +267,14 @@ def how_often(plan: Plan, anomalies: Sequence[str], where: Where) -> str:
     return f"on {where.backend} it shows in {shown} of {REPEATS} more runs"
 
 
-def search_and_measure(plan: Plan, anomalies: Sequence[str], *, where: Where, beside: Path, budget_s: float) -> Found:
+def search_and_measure(
+    plan: Plan, anomalies: Sequence[str], *, where: Where, beside: Path, budget_s: float, longest_s: float | None = None
+) -> Found:
     """Call `find_smallest`.  Return the size of its plan, or of `plan` if it finds none, and the cost of the search."""
     wall, cpu = time.monotonic(), processor_time()
-    found = find_smallest(plan, anomalies, where=where, beside=beside, budget_s=budget_s, on_servers=True)
+    found = find_smallest(
+        plan, anomalies, where=where, beside=beside, budget_s=budget_s, longest_s=longest_s, on_servers=True
+    )
     small = found.outcome.plan if found is not None else plan
     return Found(
         anomaly=found.target if found is not None else ", ".join(anomalies),
@@ -286,7 +313,7 @@ def found_lines(found: Smallest) -> list[str]:
             note += f"; to search longer: {knhk('shrink', found.path.parent)} --for 5m"
         lines = [f"{title}:", f"    {note}"]
     if found.passed_over is not None:
-        lines.append(f"    an earlier search found this; the new one ended at {counted(found.passed_over, 'step')}")
+        lines.append("    an earlier search found this; the new one has found nothing smaller")
     words = EventWords(found.outcome.history)
     messages = messages_if_readable(found.path)
     lines += schedule_lines(plan, words, cited=anomaly.events, messages=messages)

@@ -73,6 +73,12 @@ def read_machine(cgroup: Path = CGROUP) -> Reading | None:
     return Reading(time.monotonic(), processors, busy_s, free, total)
 
 
+def processors() -> int:
+    """Return how many processors this process may keep busy."""
+    machine = read_machine()
+    return max(1, round(machine.processors)) if machine is not None else os.cpu_count() or 1
+
+
 @dataclass
 class ClusterSlot:
     """A run with so many `nodes`, which may take `expected_s`.  Shrinking has no nodes, and needs no room."""

@@ -16,7 +16,7 @@ from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.shrink import clues
-from harness.shrink.other_leader import turned, with_other_leaders
+from harness.shrink.other_leader import endings, turned, without_a_fault
 from harness.shrink.shrink import Shrinker
 from harness.shrink.smallest import find_smallest, found_lines
 from harness.subjects.subject import read_subject
@@ -140,7 +140,8 @@ def test_the_text_of_a_fault_follows_its_nodes(spec, where):
 def test_the_steps_after_a_fault_are_tried_on_each_node(run):
     first, last = (replace(op, node=0, at_ns=at_ns) for op, at_ns in zip(run.plan.operations, (100, 900), strict=False))
     kill = PlannedFault(id="f", fault=Kill(nodes=(0,)), start=At(200), duration_ns=10)
-    plans = with_other_leaders(replace(run.plan, operations=(first, last), faults=(kill,)))
+    plan = replace(run.plan, operations=(first, last), faults=(kill,))
+    plans = [*endings(plan), *without_a_fault(plan)]
     assert [[(op.at_ns, op.node) for op in plan.operations] for plan in plans if not plan.faults] == [
         *([(100, node)] for node in range(3)),
         *([(100, 0), (900, node)] for node in (1, 2)),

@@ -13,6 +13,7 @@ from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.run.store import RunDirectory, read_verdict
 from harness.shrink import smallest
+from harness.shrink.budget import Budget
 from harness.shrink.real_shrink import RealShrinker
 from harness.shrink.smallest import SMALLEST, find_smallest, found_lines
 from harness.subjects.subject import read_subject
@@ -139,7 +140,7 @@ def test_a_search_without_time_returns_the_earlier_schedule(shrunk, where, monke
     monkeypatch.setattr(smallest, "_run_with_progress", lambda *_: None)
     before = files_of(shrunk)
     found = find_smallest(shrunk.plan, [REPEATED_ID], where=where, beside=shrunk.path, budget_s=0)
-    assert found.path == shrunk.path / SMALLEST and found.finished and found.passed_over > 2
+    assert found.path == shrunk.path / SMALLEST and found.finished and found.passed_over == 2
     assert files_of(shrunk) == before
 
 
@@ -179,5 +180,5 @@ def test_a_search_on_real_nodes_that_does_no_better_leaves_it_too(shrunk, where,
 
     before = files_of(shrunk)
     monkeypatch.setattr(smallest, "_run_with_progress", end_early)
-    found = smallest._shrink_on_real_nodes(shrunk.plan, REPEATED_ID, where, shrunk.path, 1)
+    found = smallest._shrink_on_real_nodes(shrunk.plan, REPEATED_ID, where, shrunk.path, Budget(1))
     assert (found is not None) == has_hit and files_of(shrunk) == before
