@@ -8,10 +8,10 @@ A run with the expected verdict leaves one line in the store.  A failure is stor
 searched after the opening, while the sweep goes on.  Of failures with the same fingerprint, one is kept, and the others
 are counted.  On real nodes, every failure and every repeated try is kept, because such a run cannot be made again.
 
-Only shrinking gives a fingerprint, and it is costly.  So the failures of one campaign with one anomaly form a group,
-of which the first SEARCHES are shrunk.  A later failure is *explained* if it has all kinds of faults that one of the
-group's smallest schedules needs, and is then only counted.  Any other failure waits until the group's searches have
-ended, and is shrunk if it is still not explained.  So a bug that every power loss shows does not hide other bugs.
+Only shrinking gives a fingerprint, and it is costly.  So failures that look alike are shrunk once.  The failures with
+one anomaly form a group, whatever their campaigns.  A later failure is *explained* if it has all kinds of faults that
+one of the group's smallest schedules needs, and is then only counted.  Any other failure waits until the group's search
+has ended, and is shrunk if it is still not explained.  So a bug that every power loss shows does not hide other bugs.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from itertools import count
 from math import ceil
 from pathlib import Path
 from statistics import median
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -47,18 +48,20 @@ from harness.search.seed import SeedResult, count_result
 from harness.search.turns import in_opening, next_campaign, opening_has_ended, unfinished_opening
 from harness.search.work import CampaignProgress, Job, Until, Work
 from harness.shrink.shrink import BUDGET_S
-from harness.shrink.smallest import AT_ONCE_S, SMALLEST, find_smallest, knhk, needed_faults, shown_plans
+from harness.shrink.smallest import AT_ONCE_S, SMALLEST, UNFINISHED, find_smallest, knhk, needed_faults, shown_plans
 from harness.subjects.claims import claims_of
 from harness.support.errors import BadInput
 from harness.support.output import say
+from harness.workers.room import processors
 
-SEARCHES = 3
-"""So many failures of each group are shrunk, even if they are explained."""
 LARGE_S = 60.0
 """A large campaign that was not named begins no run in the last LARGE_S, so that the sweep ends in time."""
 OPENING_MARGIN = 1.5
 SHRINK_SHARE = 0.25
 """One search may take this share of the sweep's remaining time."""
+SHRINK_LONGEST_S = 300.0
+CLOSING_RUNS = 3
+"""A search leaves the time for so many runs: its last candidate, and the stored run of its result."""
 
 
 @dataclass
@@ -127,6 +130,7 @@ def sweep_for(
             gives_way=gives_way,
             seconds=seconds,
             watch=options.watch,
+            ends_at_failure=until_caught,
         )
         until = Until(seconds, failure_ends="search" if until_caught else "nothing")
         list(search(work, until))
@@ -228,22 +232,37 @@ def campaigns_to_sweep(
     return [(read_campaign(path), where) for path in paths], []
 
 
+class _Shrunk(NamedTuple):
+    """A smallest schedule, with the `kinds` of its faults."""
+
+    fingerprint: str
+    kinds: frozenset[str]
+    is_finished: bool
+
+    def explains(self, run: SeedResult) -> bool:
+        """A search that has stopped early does not know which of its faults matter, so each may be the cause."""
+        if self.kinds.issubset(run.kinds):
+            return True
+        return not self.is_finished and not self.kinds.isdisjoint(run.kinds)
+
+
 @dataclass
 class _FailureGroup:
-    """The failed runs of one campaign that have the same anomaly."""
+    """The failed runs that have the same anomaly."""
 
-    searches_begun: int = 0
-    searches_running: int = 0
-    fingerprints: dict[frozenset[str], str] = field(default_factory=dict)
-    """The fingerprint of a smallest schedule, by the kinds of faults that it needs."""
+    is_searching: bool = False
+    shrunk: list[_Shrunk] = field(default_factory=list)
     waiting: deque[tuple[CampaignProgress, SeedResult]] = field(default_factory=deque)
 
     def explanation_of(self, run: SeedResult) -> str | None:
-        """Return the fingerprint of a smallest schedule whose faults the run has, too."""
-        for needed_kinds, known_fingerprint in self.fingerprints.items():
-            if needed_kinds.issubset(run.kinds):
-                return known_fingerprint
-        return None
+        return next((shrunk.fingerprint for shrunk in self.shrunk if shrunk.explains(run)), None)
+
+
+def _group_key(progress: CampaignProgress, run: SeedResult) -> tuple[str, ...]:
+    """A run without an anomaly has a reason that belongs to its campaign."""
+    if not run.anomalies:
+        return *progress.key, failure_of(run)
+    return progress.where.backend, failure_of(run)
 
 
 @dataclass
@@ -252,7 +271,8 @@ class _NewSeeds(Work):
 
     store: Path = Path()
     seconds: float = 0.0
-    groups: dict[tuple[str, str], _FailureGroup] = field(default_factory=dict)
+    ends_at_failure: bool = False
+    groups: dict[tuple[str, ...], _FailureGroup] = field(default_factory=dict)
     restarts: dict[str, list[float]] = field(default_factory=dict)
     """For each backend, how long its nodes took to serve again after kills."""
     endless = True
@@ -291,7 +311,7 @@ class _NewSeeds(Work):
         if run.as_expected:
             self._count(progress, run)
         elif not run.lacking:
-            group = self.groups.setdefault((progress.campaign.name, failure_of(run)), _FailureGroup())
+            group = self.groups.setdefault(_group_key(progress, run), _FailureGroup())
             group.waiting.append((progress, run))
             self._triage(group)
 
@@ -307,25 +327,24 @@ class _NewSeeds(Work):
         """Shrink or count each waiting run, or let it wait for a running search, which may explain it."""
         for _ in range(len(group.waiting)):
             progress, run = group.waiting.popleft()
-            if group.searches_begun < SEARCHES:
-                self._shrink(progress, run, group)
-            elif known_fingerprint := group.explanation_of(run):
+            if known_fingerprint := group.explanation_of(run):
                 self._count(progress, run, known_fingerprint)
-            elif group.searches_running:
+            elif group.is_searching:
                 group.waiting.append((progress, run))
             else:
                 self._shrink(progress, run, group)
 
     def _shrink(self, progress: CampaignProgress, run: SeedResult, group: _FailureGroup) -> None:
-        group.searches_begun += 1
-        group.searches_running += 1
+        group.is_searching = True
         # The sweep may end before the search does, and must name this failure even then.
         name = f"{progress.campaign.name} seed {run.seed}"
         self.totals.unshrunk.append(name)
         if run.kept is not None:
             self.totals.kept_whole[name] = run.kept
         sweep_ends_at = self.totals.begun + self.seconds
-        call = partial(keep, progress.campaign, run, progress.where, self.store, sweep_ends_at)
+        ends_sweep = self.ends_at_failure and run.validity != "unknown"
+        idle_jobs = (self.jobs or processors()) if ends_sweep else 0
+        call = partial(keep, progress.campaign, run, progress.where, self.store, sweep_ends_at, idle_jobs)
         self.shrinks.append(Job(progress, [run.seed], call, then=partial(self._take_shrunk, progress, run, group)))
 
     def _take_shrunk(
@@ -334,8 +353,9 @@ class _NewSeeds(Work):
         """Take what `keep` has returned for this run."""
         new_fingerprint, directory = shrunk
         needed_kinds = needed_faults(Path(directory)).intersection(run.kinds)
-        group.fingerprints.setdefault(needed_kinds, new_fingerprint)
-        group.searches_running -= 1
+        is_finished = not Path(directory, SMALLEST, UNFINISHED).exists()
+        group.shrunk.append(_Shrunk(new_fingerprint, needed_kinds, is_finished))
+        group.is_searching = False
         self._blame_faults(progress, run, Path(directory))
         totals = self.totals
         name = f"{progress.campaign.name} seed {run.seed}"
@@ -379,10 +399,13 @@ class _NewSeeds(Work):
             remove_run(Path(run.kept))
 
 
-def keep(campaign: Campaign, result: SeedResult, where: Where, store: Path, until: float) -> tuple[str, str]:
+def keep(
+    campaign: Campaign, result: SeedResult, where: Where, store: Path, until: float, idle_jobs: int = 0
+) -> tuple[str, str]:
     """Store a failed run with its smallest schedule.  Return its fingerprint and its directory.
 
-    The search takes a share of the time before `until`, so that a short sweep can still find other failures.
+    The search takes a share of the time before `until`, so that a short sweep can still find other failures.  If the
+    sweep ends with this failure, slow runs get its `idle_jobs`, and all its time.
     """
     if result.kept is not None:
         path = Path(result.kept)
@@ -396,9 +419,13 @@ def keep(campaign: Campaign, result: SeedResult, where: Where, store: Path, unti
         except BaseException:
             remove_run(path)
             raise
-    share_s = (until - time.monotonic()) * SHRINK_SHARE
-    budget_s = max(AT_ONCE_S, min(BUDGET_S, share_s))
-    smallest = find_smallest(plan, result.anomalies, where=where, beside=path, budget_s=budget_s)
+    left_s = until - time.monotonic()
+    budget_s = max(AT_ONCE_S, min(BUDGET_S, left_s * SHRINK_SHARE))
+    longest_s = left_s - CLOSING_RUNS * result.wall_s if idle_jobs else left_s * SHRINK_SHARE
+    longest_s = max(0.0, min(SHRINK_LONGEST_S, longest_s))
+    smallest = find_smallest(
+        plan, result.anomalies, where=where, beside=path, budget_s=budget_s, longest_s=longest_s, jobs=idle_jobs or 1
+    )
     if smallest is None:
         return fingerprint(plan, read_verdict(path)), str(path)
     return fingerprint(smallest.outcome.plan, smallest.outcome.verdict), str(path)

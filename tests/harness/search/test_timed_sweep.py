@@ -113,16 +113,35 @@ def test_a_failure_without_the_faults_of_the_known_ones_is_shrunk_too(tmp_path, 
         shrunk += job.seeds
         needed = "power loss" if "power loss" in drawn[shrunk[-1]] else "partition"
         job.then((f"needs {needed}", str(tmp_path / needed)))
-    assert shrunk == [0, 1, 2, 4]
+    assert shrunk == [0, 4]
     assert [*work.totals.failures] == ["needs power loss", "needs partition"]
-    assert {run.seed: run.fingerprint for run in counted(tmp_path) if run.seed > 2} == {
-        3: "needs power loss",
+    assert {run.seed: run.fingerprint for run in counted(tmp_path)} == {
+        **dict.fromkeys((1, 2, 3), "needs power loss"),
         5: "needs partition",
         6: "needs power loss",
     }
 
 
-def interrupts_and_cleans_up_slowly(_campaign, _result, _where, store, _until):
+@pytest.mark.parametrize(("is_finished", "wanted"), [(True, ["a", "b"]), (False, ["a", "c"])])
+def test_failures_of_other_campaigns_that_look_alike_are_shrunk_once(tmp_path, monkeypatch, is_finished, wanted):
+    monkeypatch.setattr(timed_sweep, "needed_faults", lambda run: frozenset(["kill", "pause", "skew"]))
+    (tmp_path / "smallest").mkdir()
+    if not is_finished:
+        (tmp_path / "smallest/unfinished").touch()
+    work = timed_sweep._NewSeeds([], store=tmp_path / "store")
+    drawn = {"a": ["kill", "pause"], "b": ["kill"], "c": ["partition", "kill" if is_finished else "skew"]}
+    for name, kinds in {**drawn, "d": ["kill", "pause", "partition"]}.items():
+        progress = CampaignProgress(parse_campaign(TINY.replace("tiny", name), source=name), SIMULATOR, iter(()))
+        work.take(progress, SeedResult(0, "invalid", False, ["durability/lost-write"], 1, 1, [], kinds=kinds))
+    shrunk = []
+    while work.shrinks:
+        job = work.shrinks.popleft()
+        shrunk.append(job.progress.name)
+        job.then((f"as {shrunk[-1]}", str(tmp_path)))
+    assert shrunk == wanted
+
+
+def interrupts_and_cleans_up_slowly(_campaign, _result, _where, store, *_):
     try:
         time.sleep(0.2)
         os.kill(os.getppid(), signal.SIGINT)
