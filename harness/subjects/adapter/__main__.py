@@ -11,9 +11,10 @@ import gc
 import os
 import socket
 import sys
+from itertools import count
 from typing import Any
 
-from harness.subjects.adapter import TIMED, UNWATCHED
+from harness.subjects.adapter import TIMED, UNWATCHED, VIRTUAL
 from harness.subjects.adapter.adapter import JOIN, RECOVER, WrongAdapter, load_adapter, recover
 from harness.subjects.adapter.channel import Channel, answer_calls, as_json
 from harness.subjects.adapter.clients import Clients
@@ -22,6 +23,12 @@ from knhk_hidden import give_way
 
 SOCKET_SECONDS = 60.0
 """For libraries that set no time-out, so that abandoned calls end at last."""
+CALLS_A_COLLECTION = 16
+"""In virtual time, garbage is collected only after so many calls.
+
+A collection closes the sockets of abandoned clients, which the server sees.  Python would collect after a number of
+allocations, so a run would depend on cached bytecode, and on the releases of Python and of the harness.
+"""
 
 
 async def serve(channel: Channel) -> None:
@@ -37,25 +44,20 @@ async def serve(channel: Channel) -> None:
         return
     if UNWATCHED not in sys.argv:
         clients.dials.watch()
-    _reset_collector()
+    gc.freeze()  # no collection looks at what the imports have made
+    if VIRTUAL in sys.argv:
+        gc.disable()
+    calls = count(1)
     channel.send(number, "ok", as_json([*dir(clients.kind), JOIN], ""))
 
     async def invoke(name: str, action: str, arguments: list[Any], timeout_s: float, key_type: str) -> tuple[str, Any]:
+        if VIRTUAL in sys.argv and next(calls) % CALLS_A_COLLECTION == 0:
+            gc.collect()
         if action == RECOVER:
             return await recover(adapter, host, asyncio.to_thread)
         return await clients.invoke(name, action, arguments, timeout_s, key_type)
 
     await answer_calls(channel, invoke, file.name, timed=TIMED in sys.argv)
-
-
-def _reset_collector() -> None:
-    """Let the next collections come at the same points, whatever the imports have allocated.
-
-    A collection closes the sockets of abandoned clients, which the server sees.  Without this, a simulated run would
-    depend on which modules have cached bytecode.
-    """
-    gc.freeze()
-    gc.collect()  # it finds nothing, but resets the counts and empties the free lists
 
 
 async def main() -> None:

@@ -16,7 +16,7 @@ from harness.backends.adapter_calls import GRACE_SECONDS, NO_ANSWER, START_SECON
 from harness.backends.backend import Answer
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
 from harness.plan.limits import SECOND
-from harness.subjects.adapter import UNWATCHED
+from harness.subjects.adapter import UNWATCHED, VIRTUAL
 from harness.subjects.adapter.adapter import WrongAdapter
 from harness.subjects.adapter.channel import framed, take_messages
 from harness.support.errors import NotReady, RunBroken
@@ -40,7 +40,8 @@ class ClientProcess:
         self._socket, theirs = socket.socketpair()
         self._socket.setblocking(False)
         with theirs:
-            command = [sys.executable, "-u", "-m", "harness.subjects.adapter", str(theirs.fileno()), UNWATCHED]
+            arguments = [str(theirs.fileno()), UNWATCHED, VIRTUAL]
+            command = [sys.executable, "-u", "-m", "harness.subjects.adapter", *arguments]
             self.program = NodeProgram(
                 machine, command, ENVIRONMENT, ROOT, on_exit=self._ended, channel=theirs.fileno()
             )
