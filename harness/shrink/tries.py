@@ -4,7 +4,8 @@ Quick runs are made in this process.  Once a run has been slow, the candidates o
 once.  The first one in the choice's order that shows the anomaly wins, whichever run ends first.  So a search takes
 the same way with any number of processors, and only comes further in its time.
 
-The time is processor time, so that a busy machine does not change the result.  Each process has all of it.
+The time is processor time, so that a busy machine does not change the result.  Runs that overlap count as they would
+on an idle machine, so there a search takes as long as the user has asked for.
 """
 
 from __future__ import annotations
@@ -58,11 +59,12 @@ class Tries:
         self._begun_at = time.monotonic()
         self._in_workers_s = 0.0
         self._pool: Pool | None = None
-        self._running: set[Future[_Ended]] = set()
+        self._running: dict[Future[_Ended], float] = {}
+        """For each run, the value of `_in_workers_s` at which it began."""
 
     @property
     def share_used(self) -> float:
-        used_s = processor_time() - self._begun + self._in_workers_s / self._budget.jobs
+        used_s = processor_time() - self._begun + self._in_workers_s
         return self._budget.share_used(used_s=used_s, real_s=time.monotonic() - self._begun_at, runs=self.runs)
 
     def once(self, attempt: Attempt, plan: Plan) -> Result | None:
@@ -90,7 +92,7 @@ class Tries:
     def close(self) -> None:
         if self._pool is not None:
             end_pools([self._pool], CLEAN_UP_S)
-        self._pool, self._running = None, set()
+        self._pool, self._running = None, {}
 
     def _untried(self, candidates: Iterable[Plan], until: float) -> Iterator[Plan]:
         begun = set()
@@ -133,17 +135,17 @@ class Tries:
         if self._pool is None:
             self._pool = Pool(self._budget.jobs)
         future = self._pool.submit(_timed, attempt, plan)
-        self._running.add(future)
+        self._running[future] = self._in_workers_s
         return future
 
     def _await_a_run(self) -> None:
         for future in wait(self._running, return_when=FIRST_COMPLETED).done:
-            self._running.discard(future)
+            begun_s = self._running.pop(future, 0.0)
             if isinstance(future.exception(), BrokenExecutor):  # for example, a worker was killed for lack of memory
                 self.close()
             elif future.exception() is None:
                 self._count(future.result())
-                self._in_workers_s += future.result().processor_s
+                self._in_workers_s = max(self._in_workers_s, begun_s + future.result().processor_s)
 
     def _count(self, ended: _Ended) -> None:
         self.runs += 1

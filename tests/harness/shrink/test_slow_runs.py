@@ -4,6 +4,7 @@ The subject is a rule that says which plans fail.  So these tests need no server
 """
 
 import os
+from itertools import islice
 from random import Random
 
 import pytest
@@ -25,6 +26,7 @@ from harness.shrink.smallest import SMALLEST, find_smallest
 
 TARGET = "convergence/diverged"
 STEPS = 40
+CLOCK = [0]
 
 
 @pytest.fixture(scope="module")
@@ -82,6 +84,22 @@ def test_several_processors_find_the_same_plan_as_one(failed, subject, monkeypat
     together = shrunk(plan, jobs=2)
     assert len({process for process, *_ in subject.runs()}) == 3
     assert together.plan == alone.plan and size(alone.plan) == 3 and together.finished
+
+
+@pytest.mark.parametrize(("choices", "seconds"), [([4], 20), ([1, 1, 1, 1], 40)])
+def test_only_runs_that_overlap_share_their_time(failed, monkeypatch, choices, seconds):
+    monkeypatch.setattr(tries, "processor_time", lambda: CLOCK[0])
+    plans = (replace(failed[0].plan, seed=seed) for seed in range(4))
+    search = tries.Tries(Budget(100, jobs=2))
+    search.longest_s = 1.0
+    for length in choices:
+        list(search.until_shown(takes_ten_seconds, list(islice(plans, length))))
+    search.close()
+    assert seconds <= 100 * search.share_used <= seconds + 10  # a third run may begin before the second has ended
+
+
+def takes_ten_seconds(_plan):
+    CLOCK[0] += 10
 
 
 def test_a_worker_that_dies_costs_only_its_candidates(failed, subject, monkeypatch, tmp_path):
