@@ -6,6 +6,7 @@ another build of the programs passes that run do further tries follow.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -20,7 +21,7 @@ from harness.explain.schedule import size, targets
 from harness.fit.fit import Where
 from harness.pack.other_builds import OtherBuild, other_builds
 from harness.pack.tries import Tries, conclusion, make_tries
-from harness.plan.plan import Plan
+from harness.plan.plan import Plan, encode_plan
 from harness.run.execution import Result
 from harness.run.packed import read_packed
 from harness.run.programs.record import programs_on
@@ -59,7 +60,13 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
     more: dict[str, object] = {"other_builds": [build._asdict() for build in builds]} if builds else {}
     proof: list[str] = []
     is_other_trace = False
-    if packed is not None and packed.trace_hash is not None and instead is None and not builds:
+    if (
+        packed is not None
+        and packed.trace_hash is not None
+        and instead is None
+        and not builds
+        and not _is_edited(run, plan)
+    ):
         is_other_trace = outcome.trace_hash != packed.trace_hash
         say(_other_trace(run) if is_other_trace else "the trace hash is that of the packed run")
     if (builds or is_other_trace) and earlier and not failing_anomalies(outcome.verdict):
@@ -81,6 +88,13 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
         say("", *_failure_lines(outcome, where, smallest, is_smallest=is_smallest))
     record_result(outcome, smallest, **more)
     return exit_code(outcome)
+
+
+def _is_edited(run: Path, plan: Plan) -> bool:
+    """A reader who changes a step asks what this one plan does."""
+    header = _header_of(run)
+    now = json.loads(encode_plan(plan))
+    return header is not None and any(header.plan.get(key) != now[key] for key in ("seed", "operations", "faults"))
 
 
 def _other_builds(run: Path, plan: Plan, where: Where) -> list[OtherBuild]:

@@ -7,8 +7,9 @@
    event or a fault, and from a node that the anomaly cites.  Each choice makes similar entries dearer, so that the
    hundred lines of one restart do not crowd out an election.
 
-A fatal line is always chosen.  Any other line must lie between BEFORE_NS before the first shown event and the last
-cited one.  An earlier line may be about a fault that is not shown, and a later one cannot be the cause.
+A fatal line is always chosen.  Any other line must lie between BEFORE_NS before the first shown event and a moment
+after the last cited one.  An earlier line may be about a fault that is not shown.  A later one cannot be the cause, but
+in that moment the peers tell what the node has sent them.
 """
 
 from __future__ import annotations
@@ -146,7 +147,7 @@ def _in_time(entries: Sequence[Entry], focus: Focus) -> list[Entry]:
     begin = min([*focus.cited_ns, *focus.others_ns]) - BEFORE_NS
     if min(focus.cited_ns) > BEFORE_NS:
         begin = max(0, begin)  # the set-up is long over
-    end = max(focus.cited_ns) + focus.late_ns
+    end = max(focus.cited_ns) + focus.late_ns + MOMENT_NS
     return [entry for entry in entries if begin <= entry.line.at_ns <= end or entry.severity is Severity.FATAL]
 
 

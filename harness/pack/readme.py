@@ -145,7 +145,8 @@ def _look_inside(history: History, anomaly: Anomaly, contents: Contents) -> Iter
         line = max(anomaly.events)
         commands[f"knhk show . --event {line}"] = "the event that shows it, in full"
         if has_virtual_time(history.header.backend) and any(program.command for program in history.header.programs):
-            seconds = max(0.0, EventWords(history).seconds(line))
+            # Rounded down, because the run may end with this event.
+            seconds = max(0, int(1000 * EventWords(history).seconds(line))) / 1000
             commands[f"knhk replay . --at {seconds:.3f}s"] = "stop at this time: the nodes' files and threads"
     if not contents.packed.is_shrunk:
         commands["knhk shrink . --for 5m"] = "search for a smaller schedule"

@@ -62,6 +62,15 @@ def test_a_repaired_build_passes_all_tries(project, capsys):
     assert len(list(Path("again").glob("*/*Z-*"))) == 1
 
 
+def test_an_edited_plan_of_a_packed_run_gets_one_run(project, capsys):
+    assert main(["pack", str(project.fail()), "bug"]) == 0
+    assert "the trace hash is that of the packed run" in replayed(Path("bug"), capsys)[2]
+    plan = Path("bug/plan.json")
+    plan.write_text(json.dumps(json.loads(plan.read_text()) | {"faults": []}))
+    code, record, output = replayed(Path("bug"), capsys)
+    assert code == 0 and "tries" not in record and "packed run" not in output
+
+
 def test_a_build_that_only_passes_the_stored_seed_is_red(project, capsys):
     project.edit("ids/counting.py", "count()", "count()\n        print('drew', DRAWN)")
     project.edit("ids/counting.py", "class Ids", "DRAWN = __import__('random').getrandbits(40)\n\n\nclass Ids")
