@@ -34,6 +34,8 @@ class Scheduling(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """Whether Go's runtime waits once where it would wake several times for nothing.  It needs `rests_idle_loops`."""
     fixed_paths: bool = False
     """Whether a program cannot see where it and the project lie, which would move its threads.  From its start."""
+    follows_disks: bool = False
+    """Whether a server's calls on files are held although no fault needs that.  A frozen plan keeps its run so."""
 
     def suited_to(self, faults: Iterable[PlannedFault]) -> Scheduling:
         if any("pause-thread" in capabilities_needed(planned) for planned in faults):

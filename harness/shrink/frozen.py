@@ -33,6 +33,8 @@ def frozen(plan: Plan, history: History) -> Plan:
     """`history` is that of a simulated run of `plan`."""
     plan = _with_true_load(plan, history)
     others = [planned for planned in plan.faults if not isinstance(planned.fault, ReactiveFault)]
+    if plan.scheduling is not None and len(others) < len(plan.faults):
+        plan = replace(plan, scheduling=replace(plan.scheduling, follows_disks=True))
     operations = sorted([*plan.operations, *_operations(plan, history)], key=attrgetter("at_ns", "id"))
     faults = [planned for planned in (*others, *_faults(plan, history)) if not isinstance(planned.fault, Liar)]
     return replace(plan, faults=(*faults, *_lies(plan, history)), operations=tuple(operations))

@@ -437,5 +437,7 @@ def _needs_followed_disks(plan: Plan) -> bool:
 
     A script and a user's own fault may inject any fault.
     """
+    if plan.scheduling is not None and plan.scheduling.follows_disks:
+        return True
     kinds = (Kill, Restart, Operator, Lag, Failover, Disk, SlowDisk, Join, Twins, Custom, ReactiveFault)
     return plan.is_open or any(isinstance(planned.fault, kinds) for planned in plan.faults)
