@@ -126,6 +126,10 @@ class Shrinker:
         return self._tries.runs
 
     @property
+    def workers_s(self) -> float:
+        return self._tries.workers_s
+
+    @property
     def is_late(self) -> bool:
         """Whether the time is over, and runs are slow."""
         return self._tries.share_used > 1 and self._tries.longest_s > SLOW_S

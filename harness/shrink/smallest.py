@@ -79,6 +79,8 @@ class Smallest(NamedTuple):
     path: Path | None
     finished: bool = True
     passed_over: int | None = None
+    workers_s: float = 0.0
+    """The processor time that the search has used in other processes."""
 
 
 class Found(msgspec.Struct, frozen=True):
@@ -167,7 +169,7 @@ def _shrink_in_simulator(plan: Plan, target: str, where: Where, beside: Path | N
         # This run can differ from the search's if something outlives a run, such as a module's cache.
         if target not in failing_anomalies(outcome.verdict):
             return None
-        found = Smallest(target, outcome, shrinker.runs, None, shrinker.finished)
+        found = Smallest(target, outcome, shrinker.runs, None, shrinker.finished, workers_s=shrinker.workers_s)
         return _keep_better(found, draft, beside, shrinker.bookmark())
 
 
@@ -203,7 +205,8 @@ def _keep_better(new: Smallest, draft: RunDirectory | None, run: Path | None, bo
     earlier = stored_smallest(run) if run is not None else None
     if earlier is not None and _rank(earlier) < _rank(new):
         if new.target in failing_anomalies(earlier.outcome.verdict):
-            return earlier._replace(target=new.target, runs=new.runs, passed_over=size(new.outcome.plan))
+            passed_over = size(new.outcome.plan)
+            return earlier._replace(target=new.target, runs=new.runs, passed_over=passed_over, workers_s=new.workers_s)
         return _stored_at(new, None)
     if draft is None:
         return new
@@ -282,7 +285,7 @@ def search_and_measure(
         nodes=small.cluster.nodes,
         runs=found.runs if found is not None else 0,
         wall_s=time.monotonic() - wall,
-        cpu_s=processor_time() - cpu,
+        cpu_s=processor_time() - cpu + (found.workers_s if found is not None else 0.0),
     )
 
 

@@ -54,17 +54,19 @@ class Tries:
         self.has_left_out = False
         """Whether the time was over before some candidate's turn."""
         self.longest_s = 0.0
+        self.workers_s = 0.0
+        """The processor time of all runs in other processes."""
         self._budget = budget
         self._begun = processor_time()
         self._begun_at = time.monotonic()
-        self._in_workers_s = 0.0
+        self._waited_s = 0.0
         self._pool: Pool | None = None
         self._running: dict[Future[_Ended], float] = {}
-        """For each run, the value of `_in_workers_s` at which it began."""
+        """For each run, the value of `_waited_s` at which it began."""
 
     @property
     def share_used(self) -> float:
-        used_s = processor_time() - self._begun + self._in_workers_s
+        used_s = processor_time() - self._begun + self._waited_s
         return self._budget.share_used(used_s=used_s, real_s=time.monotonic() - self._begun_at, runs=self.runs)
 
     def once(self, attempt: Attempt, plan: Plan) -> Result | None:
@@ -135,7 +137,7 @@ class Tries:
         if self._pool is None:
             self._pool = Pool(self._budget.jobs)
         future = self._pool.submit(_timed, attempt, plan)
-        self._running[future] = self._in_workers_s
+        self._running[future] = self._waited_s
         return future
 
     def _await_a_run(self) -> None:
@@ -145,7 +147,8 @@ class Tries:
                 self.close()
             elif future.exception() is None:
                 self._count(future.result())
-                self._in_workers_s = max(self._in_workers_s, begun_s + future.result().processor_s)
+                self.workers_s += future.result().processor_s
+                self._waited_s = max(self._waited_s, begun_s + future.result().processor_s)
 
     def _count(self, ended: _Ended) -> None:
         self.runs += 1

@@ -95,6 +95,7 @@ def test_only_runs_that_overlap_share_their_time(failed, monkeypatch, choices, s
     for length in choices:
         list(search.until_shown(takes_ten_seconds, list(islice(plans, length))))
     search.close()
+    assert search.workers_s == 40
     assert seconds <= 100 * search.share_used <= seconds + 10  # a third run may begin before the second has ended
 
 
