@@ -112,6 +112,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
     assert fitted("baseline", SIMULATOR) == written
     assert fitted("baseline", Where("local", planted("leak", tmp_path, "local"))) == written
     assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {
+        "absent_actions",
         "quiet",
         "punctual",
         "log_groups",

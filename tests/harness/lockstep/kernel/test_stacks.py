@@ -69,7 +69,7 @@ Python v3.11.7 (/usr/bin/python3.11)
 
 Thread 8 (idle): "gossip"
     wait (/usr/lib/python3.11/threading.py:320)
-    gossip (/home/me/node.py:12)
+    gossip (/srv/app/node.py:12)
     run (/usr/lib/python3.11/threading.py:975)
 """
 
