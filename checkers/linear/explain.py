@@ -90,7 +90,19 @@ def _fewest(calls: Sequence[Call], model: Model, invalid: Invalid) -> Sequence[C
             if (answer := invalid(closed(fewer))) is None:
                 return closed(chosen)
             chosen, place = (fewer, place) if answer else (chosen, place + size)
-    return closed(chosen)
+    return _without_needless_end(closed(chosen), closed, invalid)
+
+
+def _without_needless_end(
+    calls: list[Call], closed: Callable[[list[Call]], list[Call]], invalid: Invalid
+) -> list[Call]:
+    """A correct read may have been chosen only because it brings its write.  A reader would suspect that read."""
+    while True:
+        ended = sorted((call for call in calls if call.ok), key=attrgetter("end"))
+        fewer = closed(ended[:-1])
+        if len(fewer) >= len(calls) or not invalid(fewer):
+            return calls
+        calls = fewer
 
 
 def about_key(key: Any, note: str) -> Note:
