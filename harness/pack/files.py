@@ -17,6 +17,7 @@ import re
 import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import combinations_with_replacement
 from pathlib import Path
 from typing import Any
 
@@ -38,6 +39,8 @@ _REFERENCE = re.compile(r'"([A-Za-z_][\w.]*):[A-Za-z_]\w*"')
 _SCRIPTS = (".js", ".mjs", ".cjs", ".ts", ".rb", ".lua", ".php", ".pl", ".sh")
 _WITH_NAMES = (*_SCRIPTS, ".yaml", ".yml")
 _NEXT_TO_A_SCRIPT = ("package.json", "package-lock.json", "Gemfile")
+_JAVA_SOURCES = (".", "src", "src/main/java")
+_JAVA_BUILD_FILES = ("pom.xml", "build.gradle", "build.gradle.kts")
 
 
 class Needs:
@@ -140,11 +143,25 @@ class Needs:
             self._add_python([file], directories_of(file))
             return
         self.files[file] = None
-        if file.suffix == ".class":  # its reader will want the source
-            for directory in (file.parent, file.parent.parent):
-                self._add_named(directory / f"{file.stem}.java")
+        if file.suffix == ".class":
+            self._add_source_of(file)
         if file.suffix in _WITH_NAMES:
             self._add_named_by_text(file)
+
+    def _add_source_of(self, compiled: Path) -> None:
+        """Its reader will want the source, and the file that builds it.
+
+        Any directory above a class may be the root of its packages, and any above that one may have the sources.
+        """
+        above = list(filter(self._is_own, compiled.parents))
+        for classes, project in combinations_with_replacement(above, 2):
+            name = compiled.relative_to(classes).with_suffix(".java")
+            for sources in _JAVA_SOURCES:
+                if (project / sources / name).is_file():
+                    self._add(project / sources / name)
+                    for build_file in _JAVA_BUILD_FILES:
+                        self._add_named(project / build_file, only_files=True)
+                    return
 
     def _add_named_by_text(self, file: Path) -> None:
         with file.open(encoding="utf-8", errors="replace") as stream:

@@ -227,6 +227,24 @@ secrets:
 """
 
 
+@pytest.mark.parametrize(
+    ("compiled", "sources"),
+    [
+        ("lib/Server.class", ["Server.java"]),
+        ("target/classes/Server.class", ["Server.java", "pom.xml"]),
+        ("build/classes/java/main/org/ids/Server.class", ["src/main/java/org/ids/Server.java", "build.gradle"]),
+    ],
+)
+def test_a_compiled_class_brings_its_source_and_no_other(project, compiled, sources):
+    plan = read_plan(project.fail() / "plan.json")
+    others = ["Private.java", "src/main/java/org/other/Server.java"]
+    for name in (compiled, *sources, *others):
+        project.write(f"test/{name}", "")
+    project.edit("test/subject.toml", "\ntypes", f'\noptions = {{ main = "{compiled}" }}\ntypes')
+    needed = Needs(plan, read_subject(Path("test/subject.toml")), [], Path("store")).files
+    assert [name for name in (*sources, *others) if project.root / "test" / name in needed] == sources
+
+
 def test_a_folder_that_lacks_a_file_says_so(project, monkeypatch, capsys):
     project.edit("ids/counting.py", "from itertools", "#" * 2000 + "\nfrom itertools")
     stored = files_in(project.fail().resolve())
