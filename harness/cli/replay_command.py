@@ -71,8 +71,8 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
         say(_other_trace(run) if is_other_trace else "the trace hash is that of the packed run")
     if (builds or is_other_trace) and earlier and not failing_anomalies(outcome.verdict):
         say("the stored seed does not show the failure. That may be only its timing, so other seeds follow")
-        tries, outcome = _try_other_seeds(outcome, earlier, where, store)
         before = Tries(packed.tries, packed.failed_tries) if packed is not None and packed.tries else None
+        tries, outcome = _try_other_seeds(outcome, earlier, where, store, before)
         proof = conclusion(tries, before)
         more["tries"] = tries._asdict()
     remarks = [*_comparison(earlier, outcome, where), *proof]
@@ -111,7 +111,9 @@ def _header_of(run: Path) -> Header | None:
     return None
 
 
-def _try_other_seeds(first: Result, earlier: Sequence[str], where: Where, store: Path) -> tuple[Tries, Result]:
+def _try_other_seeds(
+    first: Result, earlier: Sequence[str], where: Where, store: Path, before: Tries | None
+) -> tuple[Tries, Result]:
     """Return the count, and the run that says the most: one with the failure, or with another, or one that was judged.
 
     Only that run stays in the store.
@@ -131,7 +133,7 @@ def _try_other_seeds(first: Result, earlier: Sequence[str], where: Where, store:
             remove_run(other.path)
         return outcome
 
-    return make_tries(first.plan, earlier, run), telling
+    return make_tries(first.plan, earlier, run, before=before), telling
 
 
 def _other_trace(run: Path) -> str:

@@ -14,7 +14,7 @@ from harness.explain.figures import rule
 from harness.explain.maelstrom_words import anomaly_text, claim_text
 from harness.explain.schedule import final_lines, schedule_lines
 from harness.pack.contents import Contents
-from harness.pack.tries import TRIES
+from harness.pack.tries import Tries, tries_needed
 from harness.report.markdown import fenced, literal
 from harness.report.stored import StoredRun
 from harness.run.packed import PACK, PAGE, SUBJECT
@@ -30,9 +30,9 @@ FILES_OF_THE_RUN = {
     LOG: "what the nodes have logged, by time",
     NODES: "the log of each node",
     PLAN: "each operation and fault with its time; you can edit it",
-    HISTORY: "each event of the run",
+    HISTORY: "each event of the run; the line numbers above are those of this file",
     VERDICT: "what the checkers have found",
-    MESSAGES: "the messages between the nodes",
+    MESSAGES: "the messages between the nodes, each as [sent (ns), from, to, text, bytes, fate, arrived (ns)]",
     PACK: "what a replay compares its result with",
 }
 
@@ -161,9 +161,11 @@ def _repair(header: Header, contents: Contents) -> Iterator[str]:
     yield "Put your build where a replay looks for it, in place of the old one, and replay again:"
     has_only_path = all(program.on_path for program in header.programs)
     yield _code("PATH=/directory/of/your/build:$PATH knhk replay ." if has_only_path else "knhk replay .")
+    needed = tries_needed(Tries(contents.packed.tries, contents.packed.failed_tries))
     text = (
         "Another build may pass by chance, because its timing differs. So the replay says that the build differs, and "
-        f"if it passes, tries the schedule {TRIES} more times, with other seeds. The exit code is 1 if any try fails."
+        f"if it passes, tries the schedule up to {needed} more times, with other seeds. The tries also renumber the "
+        "nodes, because the seed decides who leads. The exit code is 1 if any try fails."
     )
     if contents.packed.tries:
         text += f" With the packed build, {contents.packed.failed_tries} of {contents.packed.tries} such tries fail."

@@ -23,7 +23,8 @@ from harness.run.execution import Result
 from harness.shrink.other_leader import turned
 from harness.support.output import say
 
-TRIES = 12
+TRIES, TRIES_MAX = 12, 40
+"""A rare failure gets more tries than the usual ones."""
 SECONDS = 300.0
 """No try begins after this time."""
 CHANCE_MAX = 0.05
@@ -39,11 +40,32 @@ class Tries(NamedTuple):
     unknown: int = 0
 
 
-def make_tries(plan: Plan, anomalies: Sequence[str], run: Callable[[Plan], Result], seconds: float = SECONDS) -> Tries:
+def tries_needed(before: Tries | None) -> int:
+    """Return how many passed tries would speak for a repair.  `before` are those of the build that had the failure."""
+    needed = TRIES
+    if before is not None and before.failed:
+        while needed < TRIES_MAX and _chance_to_pass(needed, before) > CHANCE_MAX:
+            needed += 1
+    return needed
+
+
+def _chance_to_pass(count: int, before: Tries) -> float:
+    return (1 - before.failed / before.made) ** count
+
+
+def make_tries(
+    plan: Plan,
+    anomalies: Sequence[str],
+    run: Callable[[Plan], Result],
+    seconds: float = SECONDS,
+    *,
+    before: Tries | None = None,
+) -> Tries:
     """`run` carries out one plan.  Each try prints a line."""
     tries = Tries()
+    needed = tries_needed(before)
     end = time.monotonic() + seconds
-    for number, (words, variant) in enumerate(variants(plan), 1):
+    for number, (words, variant) in enumerate(variants(plan, needed), 1):
         if time.monotonic() > end:
             break
         verdict = run(variant).verdict
@@ -55,14 +77,14 @@ def make_tries(plan: Plan, anomalies: Sequence[str], run: Callable[[Plan], Resul
         elif verdict.validity == "unknown":
             tries = tries._replace(unknown=tries.unknown + 1)
         tries = tries._replace(made=number)
-        say(f"  try {number} of {TRIES}, {words}: {', '.join(shown) or verdict.validity}", file=sys.stderr)
+        say(f"  try {number} of {needed}, {words}: {', '.join(shown) or verdict.validity}", file=sys.stderr)
     return tries
 
 
-def variants(plan: Plan) -> Iterator[tuple[str, Plan]]:
+def variants(plan: Plan, count: int) -> Iterator[tuple[str, Plan]]:
     """Yield the plan of each try, with what differs in words."""
     turns = plan.cluster.nodes if _can_be_renumbered(plan) else 1
-    for number in range(1, TRIES + 1):
+    for number in range(1, count + 1):
         seeds, by = divmod(number, turns)
         variant = replace(plan, seed=(plan.seed + seeds) % (1 << 63))
         if by:
@@ -105,10 +127,9 @@ def conclusion(tries: Tries, before: Tries | None) -> list[str]:
     if tries.unknown == tries.made:
         return [count, "that proves nothing"]
     if before is None:
-        return [count, "that may be chance, because it is not known how often other seeds had failed: sweep, too"]
-    chance_to_miss = (1 - before.failed / before.made) ** (tries.made - tries.unknown)
-    if chance_to_miss > CHANCE_MAX:
-        return [count, "that proves little, because the packed build could pass so many tries, too: sweep"]
+        return [count, "that may be chance, because it is not known how often other seeds had failed. Run a sweep, too"]
+    if _chance_to_pass(tries.made - tries.unknown, before) > CHANCE_MAX:
+        return [count, "that proves little, because the packed build could pass so many tries, too. Run a sweep"]
     return [count, "so this schedule has probably lost its failure. A sweep looks for other ways to the bug"]
 
 

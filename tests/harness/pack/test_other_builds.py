@@ -14,7 +14,7 @@ from harness.cli.parser import main
 from harness.fit.fit import SIMULATOR, plan_for
 from harness.pack import asked_version
 from harness.pack.other_builds import other_builds
-from harness.pack.tries import Tries, conclusion, variants
+from harness.pack.tries import Tries, conclusion, tries_needed, variants
 from harness.plan.campaign import campaign_from
 from harness.run.programs.builds import sha256_of, version_of
 from harness.run.programs.record import programs_on
@@ -83,7 +83,9 @@ def test_a_build_that_only_passes_the_stored_seed_is_red(project, capsys):
 
 
 def test_the_tries_give_each_node_the_part_of_each_other(plan):
-    tried = [(variant.seed, variant.faults[0].fault.nodes, variant.operations[0].node) for _, variant in variants(plan)]
+    tried = [
+        (variant.seed, variant.faults[0].fault.nodes, variant.operations[0].node) for _, variant in variants(plan, 12)
+    ]
     first = plan.operations[0].node
     expected = [(seed, (by,), (first + by) % 3) for seed in range(5, 10) for by in range(3)]
     assert tried == expected[1:13]
@@ -101,6 +103,20 @@ def test_the_tries_give_each_node_the_part_of_each_other(plan):
 )
 def test_tries_prove_only_as_much_as_they_showed_with_the_faulty_build(tries, before, words):
     assert words in conclusion(tries, before)[-1]
+
+
+@pytest.mark.parametrize(("failed", "needed"), [(0, 12), (1, 35), (2, 17), (3, 12), (12, 12)])
+def test_a_rare_failure_needs_more_tries(failed, needed):
+    assert tries_needed(Tries(12, failed)) == needed
+
+
+def test_a_repair_gets_the_tries_that_its_packed_failure_needs(project, capsys):
+    assert main(["pack", str(project.fail()), "bug"]) == 0
+    pack = Path("bug/pack.json")
+    pack.write_text(json.dumps(json.loads(pack.read_text()) | {"tries": 12, "failed_tries": 6}))
+    project.edit("bug/subject/ids/counting.py", "next(self.ids)", "__import__('uuid').uuid4().hex")
+    code, record, output = replayed(Path("bug"), capsys)
+    assert (code, record["tries"]["made"]) == (0, 5) and "probably lost its failure" in output
 
 
 def test_the_jars_of_a_class_path_are_programs_and_the_command_has_no_secret(plan, tmp_path):
