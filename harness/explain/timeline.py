@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from typing import Literal, NamedTuple
 
 from checkers.history import FIRST_LINE, Element, FaultEvent, NodeEvent
-from checkers.words import clip
+from checkers.words import clip, counted, duration
 from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.messages import Message, Messages
 from harness.backends.simulator.tcpip.stack import shows_content
@@ -26,6 +26,7 @@ CHARACTERS_SHOWN, STACK_LINES = 200, 12
 LATE_ON_REAL_NODES_NS = 100_000_000
 MESSAGES_WITHIN_NS = 1_000_000_000
 """A message is shown only if a cited event is so near."""
+LATE_MESSAGE_NS = 500_000_000
 
 
 class Row(NamedTuple):
@@ -100,10 +101,38 @@ def share_of_log(rows: Sequence[Row], log: Sequence[Line]) -> str:
 
 
 def message_rows(words: EventWords, record: Messages | None, cited: list[int], count: int) -> list[Row]:
-    """Return the readable messages of the cited nodes that are nearest to the cited events, with repeats folded."""
+    """Return at most `count` messages near the cited events.  Up to half of them are shown because they came late."""
     if record is None or not cited:
         return []
     focus = _focus(words, cited, end_ns=0)
+    late = _late_messages(words, record, focus)[: count // 2]
+    return [*late, *_readable_messages(words, record, focus)[: count - len(late)]]
+
+
+def _late_messages(words: EventWords, record: Messages, focus: Focus) -> list[Row]:
+    """Return the oldest message of each link that has reached a cited node just before the contradiction.
+
+    A node may take an old answer for a new one.  So such a message matters even if its content cannot be read.
+    """
+    end_ns = max(focus.cited_ns)
+    by_link: dict[tuple[int, int], list[Row]] = {}
+    for message in record.messages:  # in the order of their sending
+        if message.fate != "delivered" or message.arrived is None or message.target not in focus.nodes:
+            continue
+        arrived_ns = message.arrived - words.begin_ns
+        age_ns = message.arrived - message.sent
+        if age_ns >= LATE_MESSAGE_NS and end_ns - MESSAGES_WITHIN_NS <= arrived_ns <= end_ns:
+            text = f"{_way(words, message)} (arrives after {duration(age_ns / 1e9)}): {message.label}"
+            by_link.setdefault((message.source, message.target), []).append(Row(arrived_ns, "message", text))
+    rows = []
+    for oldest, *others in by_link.values():
+        more = f"  (and {counted(len(others), 'more late message')})" if others else ""
+        rows.append(oldest._replace(text=oldest.text + more))
+    return sorted(rows, key=lambda row: row.at_ns, reverse=True)
+
+
+def _readable_messages(words: EventWords, record: Messages, focus: Focus) -> list[Row]:
+    """Return those of the cited nodes, the nearest to a cited event first, with repeats folded."""
     end_ns = max(focus.cited_ns)
 
     def distance(message: Message) -> int:
@@ -118,11 +147,15 @@ def message_rows(words: EventWords, record: Messages | None, cited: list[int], c
             groups.setdefault(key, []).append(message)
     folded = [(min(group, key=distance), len(group)) for group in groups.values()]
     rows = []
-    for message, times in sorted(folded, key=lambda pair: distance(pair[0]))[:count]:
-        way = f"{words.names.of(message.source)} → {words.names.of(message.target)}"
+    for message, times in sorted(folded, key=lambda pair: distance(pair[0])):
+        way = _way(words, message)
         fate = "" if message.fate == "delivered" else f" ({message.fate})"
         rows.append(Row(message.sent - words.begin_ns, "message", f"{way}{fate}: {message.label}{_repeats(times)}"))
     return rows
+
+
+def _way(words: EventWords, message: Message) -> str:
+    return f"{words.names.of(message.source)} → {words.names.of(message.target)}"
 
 
 def _time(words: EventWords, line: int) -> int:

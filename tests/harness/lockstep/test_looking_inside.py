@@ -2,7 +2,10 @@
 
 import pytest
 
+from harness.backends.simulator.messages import Message, Messages
+from harness.explain.event_words import EventWords
 from harness.explain.show import explanation
+from harness.explain.timeline import message_rows
 from harness.report.run_page import run_page
 from harness.report.stored import read_run
 from harness.run.execution import execute
@@ -39,6 +42,23 @@ def test_show_has_the_log_between_the_fault_and_the_crash(crashed):
     places = [text.index(part) for part in parts]
     assert places == sorted(places) and text.index("node 0 crashed: exit", places[-1])
     assert "node 1 → node 0: UDP [" in text and text.count("created by main") < 20
+
+
+def test_an_unreadable_message_is_shown_if_it_came_late_to_the_cited_node(crashed):
+    (crash,) = [one for result in crashed.verdict.results for one in result.anomalies if one.name == "node-crashed"]
+    words = EventWords(crashed.history)
+    line = max(crash.events)
+    crash_ns = words.begin_ns + round(words.seconds(line) * 1e9)
+
+    def message(size, sent_ms, arrived_ms, target=0):
+        sent, arrived = (crash_ns + ms * 10**6 for ms in (sent_ms, arrived_ms))
+        return Message(sent, 1 - target, target, f"TCP to 7000: {size} bytes", size, "delivered", arrived)
+
+    to_another_node, afterwards, prompt = message(1, -590, -1, target=1), message(2, -580, 1), message(3, -2, -1)
+    record = Messages([to_another_node, afterwards, message(72, -551, -1), message(73, -540, -1), prompt])
+    (row,) = message_rows(words, record, [line], 6)
+    assert row.text == "node 1 → node 0 (arrives after 550 ms): TCP to 7000: 72 bytes  (and 1 more late message)"
+    assert row.at_ns == crash_ns - words.begin_ns - 10**6
 
 
 def test_the_page_has_the_log_as_text(crashed):
