@@ -37,12 +37,13 @@ def subject_of(directory, adapter, retry, *, roles=False):
     return read_subject(directory / "subject.toml")
 
 
-def run_with(directory, adapter, retry, fault, backend="sim"):
-    return run(subject_of(directory, adapter, retry), fault, nodes=2, seconds=1, deadline_s=2, backend=backend)
+def run_with(directory, adapter, retry, fault, backend="sim", seconds=1):
+    return run(subject_of(directory, adapter, retry), fault, nodes=2, seconds=seconds, deadline_s=2, backend=backend)
 
 
 def anomalies(outcome):
-    assert outcome.verdict.validity != "unknown"
+    doubts = [result.notes for result in outcome.verdict.results if result.validity == "unknown"]
+    assert outcome.verdict.validity != "unknown", doubts
     return {anomaly.name for result in outcome.verdict.results for anomaly in result.anomalies}
 
 
@@ -66,7 +67,9 @@ def test_a_client_of_a_simulated_server_that_retries(tmp_path, fault, retry, exp
 def test_a_client_of_a_real_server_that_retries(tmp_path, fault, retry, expected):
     if fault == LOST_REPLY and (reason := why_no_lost_replies()):
         pytest.skip(reason)
-    assert anomalies(run_with(tmp_path, "server", retry, fault, "local")) == expected
+    # A busy machine can take half a second to put a packet filter in place.
+    longer = fault.replace("duration_s = 0.5", "duration_s = 2")
+    assert anomalies(run_with(tmp_path, "server", retry, longer, "local", seconds=2.5)) == expected
 
 
 @both_faults
