@@ -1,6 +1,7 @@
 """The subject's file decides what is claimed, the opening tests each claim, and what is not claimed cannot be red."""
 
 import json
+from collections import Counter
 from pathlib import Path
 from typing import get_args
 
@@ -147,6 +148,17 @@ def test_correct_examples_fail_over(name, types):
 def test_without_a_leader_three_seeds_in_a_row_have_each_node_away(store):
     plans = [plan_for(campaign("opening-failover"), seed, store("nodes = 3"), source="-") for seed in (7, 8, 9)]
     assert sorted(plan.faults[0].fault.nodes for plan in plans) == [(0,), (1,), (2,)]
+
+
+@pytest.mark.parametrize("name", ["opening-failover", "opening-leave"])
+def test_any_leader_gets_the_needed_writes_before_it_goes_away(store, name):
+    """Followers may refuse each write, and the load may end before they have elected another leader."""
+    where = store('majority = true\ntolerates = ["leaves"]')
+    for seed in range(20):
+        plan = plan_for(campaign(name), seed, where, source=name)
+        before = [op for op in plan.operations if op.at_ns < plan.faults[0].start.at_ns]
+        writes = Counter(op.node for op in before if op.action != "read")
+        assert min(writes[node] for node in plan.core) >= 3
 
 
 def test_a_node_leaves_for_good_only_if_the_file_says_so(store):
