@@ -43,6 +43,7 @@ _IN_SETTINGS = (
     rf"\$\{{{_NAME}:?[-=](?P<bare>[^}}\s]+)\}}",  # the default of a variable
     rf"<{_NAME}>(?P<bare>[^<\s]+)</",
 )
+_IN_GRADLE = (rf"{_NAME}[ \t(]+{_QUOTED}",)  # password 'x'; in other files, that is often prose
 _CODE = {".py", ".js", ".mjs", ".ts", ".go", ".rs", ".java", ".kt", ".rb", ".c", ".cc", ".cpp", ".cs", ".clj", ".exs"}
 """In such a file, a bare word behind a name is a variable."""
 _NO_VALUE = re.compile(
@@ -92,6 +93,8 @@ class Secrets:
     def find_in_file(self, text: str, source: str) -> None:
         suffix = PurePath(source).suffix
         self._search(text, _IN_CODE if suffix in _CODE else _IN_CODE + _IN_SETTINGS, source)
+        if suffix in (".gradle", ".kts"):
+            self._search(text, _IN_GRADLE, source)
         if suffix == ".py":  # an adapter has commands and settings in its strings
             for literal in _strings_in(text):
                 self._search(literal, _IN_SETTINGS, source)

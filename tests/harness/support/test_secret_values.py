@@ -30,6 +30,9 @@ def secrets_in(file, text, public=()):
         ("compose.yaml", "    environment:\n      - ROOT_SECRET=hunter2\n"),
         ("compose.yaml", "      URL: db/${PASSWORD:-hunter2}\n"),
         ("node.json", '{"secretKey": "hunter2"}'),
+        ("build.gradle", "credentials { username 'u'; password 'hunter2' }"),
+        ("build.gradle", "    password 'hunter2' // of the mirror"),
+        ("build.gradle.kts", 'setPassword("hunter2")'),
         ("stack.xml", "<user><password>hunter2</password></user>"),
     ],
 )
