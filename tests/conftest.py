@@ -15,6 +15,7 @@ import signal
 import sys
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -108,6 +109,15 @@ def _patient_start(request: pytest.FixtureRequest) -> None:
     if request.node.get_closest_marker("containers"):
         monkeypatch = request.getfixturevalue("monkeypatch")
         monkeypatch.setattr("harness.backends.real.readiness.READY_SECONDS", PATIENCE_S)
+
+
+@pytest.fixture
+def own_cache(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A new cache of images, also for child processes.  Without it, `clean` would empty the developer's cache."""
+    home = tmp_path_factory.mktemp("cache")
+    monkeypatch.setenv("XDG_CACHE_HOME", str(home))
+    monkeypatch.delenv("KNHK_IMAGE_ARCHIVES", raising=False)
+    return home / "knhk"
 
 
 @pytest.fixture

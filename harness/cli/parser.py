@@ -417,7 +417,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
         )
     )
 
-    clean = parser.add("clean", "remove what a killed harness left on this machine")
+    clean = parser.add("clean", "remove what a killed harness left, and empty the cache of images")
     clean.add_argument(
         "--all",
         action="store_true",

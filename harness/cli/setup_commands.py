@@ -9,7 +9,7 @@ from pathlib import Path
 
 from harness.backends.registry import BACKENDS
 from harness.plan.campaign import Transport
-from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, HostError
 from harness.support.output import say
 
 
@@ -27,7 +27,7 @@ def init(
 
 
 def clean(*, everything: bool = False) -> int:
-    """Remove what killed harnesses left on this machine and in its Docker engine.
+    """Remove what killed harnesses left on this machine and in its Docker engine, and empty the user's cache.
 
     With `everything`, also remove what harnesses in other PID namespaces, on other machines or before the last boot
     have made.  Such a harness may still run.  Return 1 if a leftover could not be removed, and 2 if an expected Docker
@@ -49,9 +49,28 @@ def clean(*, everything: bool = False) -> int:
             say(f"could not look for {line}", file=sys.stderr)
     if not (removed or stays or elsewhere or missed):
         say("nothing was left behind")
-    if stays:
+    cache_has_failed = not _clean_cache()
+    if stays or cache_has_failed:
         return EXIT_INVALID
     return EXIT_UNKNOWN if missed else EXIT_VALID
+
+
+def _clean_cache() -> bool:
+    """Return False if something could not be removed.  A cache that is in use stays, and that is no failure."""
+    from harness.subjects.images.directory import Emptying, cache_path, empty_cache
+
+    try:
+        emptying = empty_cache()
+    except HostError:  # a user without a home has no cache
+        return True
+    except OSError as error:
+        say(f"STAYS: {error.filename or cache_path()}, in the cache: {error.strerror}")
+        return False
+    if emptying is Emptying.DONE:
+        say(f"emptied the cache of images and starts, {cache_path()}")
+    elif emptying is Emptying.IN_USE:
+        say(f"not emptied, because a running harness uses it: the cache {cache_path()}")
+    return True
 
 
 def doctor() -> int:

@@ -7,16 +7,25 @@ lock.  The lock's file is never removed, because two processes could then lock t
 from __future__ import annotations
 
 import os
+import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from enum import Enum, auto
 from pathlib import Path
 
+from harness.support import confined
 from harness.support.errors import HostError
 
 LOCK = "lock"
 
 _held: dict[Path, int] = {}
 """The descriptor of each shared lock that this process holds."""
+
+
+class Emptying(Enum):
+    DONE = auto()
+    WAS_EMPTY = auto()
+    IN_USE = auto()
 
 
 def cache_path() -> Path:
@@ -42,6 +51,44 @@ def cache_directory() -> Path:
             fcntl.flock(descriptor, fcntl.LOCK_SH)
         _held[path] = descriptor
     return path
+
+
+def empty_cache() -> Emptying:
+    """Remove all that the cache has, unless a process uses it.  Raises HostError and OSError."""
+    path = cache_path()
+    if not path.is_dir() or not _contents(path):
+        return Emptying.WAS_EMPTY
+    import fcntl
+
+    descriptor = _open_lock(path / LOCK)
+    try:
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return Emptying.IN_USE
+        # If the removal is interrupted, no run may take half an image for a whole one.  So all is first moved away.
+        contents = _contents(path)
+        removed = Path(tempfile.mkdtemp(prefix="removed-", dir=path))
+        for child in contents:
+            child.rename(removed / child.name)
+        _open_folders(removed)
+        confined.remove(removed)
+        return Emptying.DONE
+    finally:
+        os.close(descriptor)
+
+
+def _contents(path: Path) -> list[Path]:
+    return [child for child in path.iterdir() if child.name != LOCK]
+
+
+def _open_folders(top: Path) -> None:
+    """The kept files of a subject may have folders that their owner can neither read nor change."""
+    for parent, names, _ in os.walk(top):
+        for folder in (Path(parent, name) for name in names):
+            if not folder.is_symlink() and not os.access(folder, os.R_OK | os.W_OK | os.X_OK):
+                with suppress(OSError):  # the removal reports it
+                    folder.chmod(0o700)
 
 
 @contextmanager

@@ -109,6 +109,7 @@ def test_stale_images_are_named_before_anything_runs(monkeypatch: pytest.MonkeyP
 
 @pytest.mark.parametrize("command", ["clean", "doctor"])
 @pytest.mark.parametrize("address", ["tcp://127.0.0.1:abc", "unix:///nonexistent"])
+@pytest.mark.usefixtures("own_cache")
 def test_no_command_takes_an_engine_that_was_named_and_is_not_there_for_all_well(
     command: str, address: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -124,6 +124,7 @@ def test_a_harness_that_is_interrupted_while_it_starts_ends_and_leaves_nothing(
         remove_leftovers()
 
 
+@pytest.mark.usefixtures("own_cache")
 def test_what_a_killed_harness_left_is_removed_and_nothing_else(running: subprocess.Popen) -> None:
     client = connect()
     bystander = client.containers.run(NODE_IMAGE, entrypoint=["sleep"], command=[str(LONG_S)], detach=True)

@@ -166,6 +166,7 @@ def test_what_was_made_elsewhere_is_left_alone_unless_everything_is_meant(
     ],
     ids=["nothing", "removed", "stays", "elsewhere", "an engine that should answer", "a machine without Docker"],
 )
+@pytest.mark.usefixtures("own_cache")
 def test_clean_tells_apart_nothing_left_something_left_and_not_looked(
     found: Cleaned,
     expected: bool,

@@ -171,6 +171,7 @@ def test_a_sweep_that_ends_takes_the_runs_of_its_pool_with_it(number: signal.Sig
         remove_leftovers()
 
 
+@pytest.mark.usefixtures("own_cache")
 def test_what_a_killed_harness_left_is_found_and_removed_and_nothing_else(running: subprocess.Popen) -> None:
     bystander = subprocess.Popen(
         [sys.executable, "-c", "import time; time.sleep(60)"], env={**os.environ, OWNER: owner_mark()}
