@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from harness.backends.docker.engine import OWN_IMAGES, connect, engine_errors, problem_here, remedy
 from harness.backends.docker.filter import try_filter
 from harness.backends.kind import Finding
+from harness.subjects.compose.config import compose_program
 from harness.support.errors import HostError
 from harness.support.places import in_checkout
 
@@ -44,7 +45,7 @@ def _docker() -> Iterator[Finding]:
 def _compose() -> Finding:
     remedy = "compose/install-compose" if in_checkout() else "a compose project needs Docker's plugin Compose"
     try:
-        done = subprocess.run(["docker", "compose", "version", "--short"], capture_output=True, text=True, timeout=10)
+        done = subprocess.run([*compose_program(), "version", "--short"], capture_output=True, text=True, timeout=10)
     except (OSError, subprocess.TimeoutExpired) as error:
         return Finding(False, "compose", type(error).__name__, remedy)
     ok = done.returncode == 0

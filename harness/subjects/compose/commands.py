@@ -1,7 +1,8 @@
 """Finds the test commands of a compose project, and gives the load to the roles that have some.
 
 A command may come from a service's image or from one of its binds, and the image may have no shell.  So the engine
-makes a container that never starts, and sends its test directory as an archive.
+makes a container that never starts, and sends its test directory as an archive.  That is far cheaper than to unpack the
+image, which real containers never need.  Only an image from the user's archives is unpacked, and needs no engine.
 """
 
 from __future__ import annotations
@@ -25,10 +26,15 @@ from msgspec.structs import replace
 from checkers.words import clip
 from harness.plan.commands import DIRECTORY, DRIVERS, PREFIXES, Command
 from harness.subjects.compose import guesses
+from harness.subjects.compose.config import compose_program
 from harness.subjects.compose.project import ComposeProject, Container
 from harness.subjects.compose.services import TAKES_THE_LOAD
+from harness.subjects.compose.unpacked_listing import Bind, entries_below
+from harness.subjects.images.archives import VARIABLE as ARCHIVES
+from harness.subjects.images.archives import named_paths
+from harness.subjects.images.cache import is_in_archive, unpacked
 from harness.subjects.roles import RoleTable
-from harness.support.errors import BadInput, require
+from harness.support.errors import BadInput, HostError, require
 from harness.support.output import say
 
 NO_CLIENT = Path(__file__).with_name("no_client.py")
@@ -37,7 +43,7 @@ COMMANDS_MAX = 1000
 LABEL = "knhk.listing"
 """Its value is the time at which the container was made."""
 TIMEOUT_S, BUILD_TIMEOUT_S = 120, 3600
-_UNREADABLE = (OSError, subprocess.SubprocessError, tarfile.TarError, ValueError)
+_UNREADABLE = (OSError, subprocess.SubprocessError, tarfile.TarError, ValueError, HostError)
 _NO_DIRECTORY = re.compile("No such container:path|Could not find the file")
 
 
@@ -59,7 +65,7 @@ def has_commands(project: ComposeProject) -> bool:
         if _build_has_commands(node):
             return True
         with suppress(*_UNREADABLE):
-            if _listed(_image_name(project, node), _binds(node)):
+            if _listed(project.image_of(node), _binds(node)):
                 return True
     return False
 
@@ -87,6 +93,9 @@ def _find_commands(project: ComposeProject, files: Sequence[Path], source: str) 
                 listed[container.name] = _listed(image, _binds(container))
         except _UNREADABLE as error:
             problem = clip(str(getattr(error, "stderr", None) or error), 300)
+            image = project.image_of(container)
+            if named_paths() and not is_in_archive(image):
+                problem = f"no archive in {ARCHIVES} has the image {image}; {problem}"
             raise BadInput(source, "", f"the test commands of {container.service} cannot be read: {problem}") from None
     commands = [
         Command(template, name, number)
@@ -127,47 +136,56 @@ def _only_tests(role: str, project: ComposeProject) -> bool:
     return not any(role in guesses.needs_of(other, members) for other in members)
 
 
-def _docker(*arguments: str, timeout_s: float = TIMEOUT_S) -> str:
-    command = ["docker", *arguments]
+def _docker(*arguments: str) -> str:
+    return _run(["docker", *arguments], TIMEOUT_S)
+
+
+def _run(command: Sequence[str], timeout_s: float) -> str:
     done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout_s)
     done.check_returncode()
     return done.stdout
 
 
-def _image_name(project: ComposeProject, node: Container) -> str:
-    return str(node.spec.get("image") or f"{project.name}-{node.service}")
-
-
 def _image(project: ComposeProject, node: Container, files: Sequence[Path]) -> str:
     """Return the node's image.  A missing one is built, as by `docker compose up`."""
-    image = _image_name(project, node)
-    if "build" in node.spec and not _docker("images", "--quiet", image):
+    image = project.image_of(node)
+    if "build" in node.spec and not is_in_archive(image) and not _docker("images", "--quiet", image):
         say(f"building {image}", file=sys.stderr)
-        _docker("compose", *(f"--file={file}" for file in files), "build", node.service, timeout_s=BUILD_TIMEOUT_S)
+        _run([*compose_program(), *(f"--file={file}" for file in files), "build", node.service], BUILD_TIMEOUT_S)
     return image
 
 
-def _binds(node: Container) -> tuple[str, ...]:
-    """Return the options for those binds that lie in the test directory, or contain it."""
-    options = []
+def _binds(node: Container) -> tuple[Bind, ...]:
+    """Return those binds that lie in the test directory, or contain it."""
+    binds = []
     for mount in node.spec.get("volumes", ()):
         target = PurePosixPath(mount["target"])
         if mount["type"] == "bind" and (
             target.is_relative_to(DIRECTORY) or PurePosixPath(DIRECTORY).is_relative_to(target)
         ):
-            origin = mount["source"].replace("$$", "$").replace('"', '""')
-            options.append(f'--mount=type=bind,readonly,"source={origin}","target={target}"')
-    return tuple(options)
+            binds.append(Bind(Path(mount["source"].replace("$$", "$")), target))
+    return tuple(binds)
+
+
+def _listed(image: str, binds: tuple[Bind, ...]) -> list[tuple[str, str]]:
+    """Return the template and the name of each command."""
+    if is_in_archive(image):
+        return list(commands_in(entries_below(PurePosixPath(DIRECTORY), unpacked(image).root, binds)))
+    return _listed_by_engine(image, binds)
+
+
+def _mount_option(bind: Bind) -> str:
+    source = str(bind.source).replace('"', '""')
+    return f'--mount=type=bind,readonly,"source={source}","target={bind.target}"'
 
 
 @cache
-def _listed(image: str, binds: tuple[str, ...]) -> list[tuple[str, str]]:
-    """Return the template and the name of each command."""
+def _listed_by_engine(image: str, binds: tuple[Bind, ...]) -> list[tuple[str, str]]:
     _remove_abandoned()
     name = f"knhk-listing-{secrets.token_hex(6)}"
     options = [f"--name={name}", f"--label={LABEL}={time.time():.0f}", "--network=none", "--pull=never"]
     try:
-        _docker("create", *options, *binds, "--entrypoint=never-started", "--", image)
+        _docker("create", *options, *map(_mount_option, binds), "--entrypoint=never-started", "--", image)
         copy = ["docker", "cp", "--follow-link", f"{name}:{DIRECTORY}", "-"]
         with subprocess.Popen(copy, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as copying:
             assert isinstance(copying.stdout, BufferedReader) and copying.stderr is not None

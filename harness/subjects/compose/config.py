@@ -9,9 +9,11 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 import subprocess
 from collections.abc import Sequence
-from functools import partial
+from contextlib import suppress
+from functools import cache, partial
 from pathlib import Path
 
 from checkers.words import clip
@@ -24,7 +26,8 @@ UNSET_VARIABLES = "x-knhk-unset"
 """The key under which a project lists the variables that Compose has missed.  Compose ignores keys with `x-`."""
 TIMEOUT_S = 60
 ERROR_CHARACTERS_MAX = 400
-NO_COMPOSE = "needs the program `docker compose`, version 2 or later; install Docker's Compose plugin"
+NO_COMPOSE = "needs `docker compose` or `docker-compose`, version 2 or later; install Docker's Compose plugin"
+PLUGIN, STANDALONE = ("docker", "compose"), ("docker-compose",)
 _WARNING = re.compile(r'time="[^"]*" level=warning|WARN\[')
 _UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set')
 _SECCOMP = re.compile(r"seccomp[=:](.+)")
@@ -48,6 +51,27 @@ def hand_over(file: Path) -> dict[str, str]:
     file.touch(mode=0o600)  # they may hold passwords
     file.write_text(json.dumps(_configs))
     return {HANDED_IN: str(file)}
+
+
+def compose_program() -> tuple[str, ...]:
+    """Return the words that start Compose: Docker's plugin, or else the same program under its own name."""
+    return _program_on(os.environ.get("PATH"))
+
+
+@cache
+def _program_on(path: str | None) -> tuple[str, ...]:
+    if shutil.which(STANDALONE[0], path=path) and not _is_usable(PLUGIN) and _is_usable(STANDALONE):
+        return STANDALONE
+    return PLUGIN
+
+
+def _is_usable(program: Sequence[str]) -> bool:
+    """Version 1 is another program, which cannot print a project as JSON."""
+    with suppress(OSError, subprocess.SubprocessError):
+        command = [*program, "version", "--short"]
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_S, check=True)
+        return not done.stdout.startswith(b"1.")
+    return False
 
 
 def _ask_compose(files: Sequence[Path]) -> Spec:
@@ -100,7 +124,7 @@ def _resolve_seccomp_profiles(config: Spec, directory: Path) -> None:
 def _compose(arguments: Sequence[str], directory: Path, text: str = "") -> subprocess.CompletedProcess[str]:
     """Compose looks for `.env` in its directory, too.  The result must not depend on where the user stands."""
     return subprocess.run(
-        ["docker", "compose", *arguments],
+        [*compose_program(), *arguments],
         cwd=directory,
         input=text,
         capture_output=True,

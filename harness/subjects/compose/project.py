@@ -43,6 +43,10 @@ class ComposeProject:
     def of_role(self, role: str) -> list[Container]:
         return [node for node in self.nodes if node.role == role]
 
+    def image_of(self, container: Container) -> str:
+        """A service that only has `build` gets the name that Compose gives its image."""
+        return str(container.spec.get("image") or f"{self.name}-{container.service}")
+
     def in_build_order(self) -> list[Container]:
         """Return all containers, each after those that it depends on.  Its image may be built from one of theirs."""
         containers = (*self.nodes, *self.jobs)

@@ -17,7 +17,18 @@ VARIABLE = "KNHK_IMAGE_ARCHIVES"
 
 
 def named_paths() -> tuple[Path, ...]:
-    names = os.environ.get(VARIABLE, "").split(os.pathsep)
+    return _absolute_paths(os.environ.get(VARIABLE, ""))
+
+
+def variable_for_child() -> dict[str, str]:
+    """Return the variable for a process that runs in another directory."""
+    return {VARIABLE: os.pathsep.join(map(str, named_paths()))}
+
+
+@cache
+def _absolute_paths(text: str) -> tuple[Path, ...]:
+    """The result is kept, because a run may change the current directory."""
+    names = text.split(os.pathsep)
     return tuple(Path(os.path.expanduser(name)).absolute() for name in names if name)  # noqa: PTH111  (Path may raise)
 
 

@@ -12,15 +12,14 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
 from pathlib import Path
 
-from docker.errors import ImageNotFound
-
 from checkers.words import clip
-from harness.backends.containers.compose.definitions import image_of
-from harness.backends.docker.engine import connect, engine_errors
 from harness.backends.local.processes import OWNER, owner_mark
+from harness.subjects.compose.config import compose_program
 from harness.subjects.compose.project import ComposeProject
 from harness.subjects.compose.refusals import refuse
 from harness.subjects.compose.secret_values import secrets_of
+from harness.subjects.images.archives import VARIABLE as ARCHIVES
+from harness.subjects.images.cache import is_in_archive
 from harness.support.errors import BadInput, HostError
 from harness.support.output import say
 from harness.support.progress import state_of
@@ -41,7 +40,9 @@ def compose(
     tell: Callable[[str], None] | None = None,
 ) -> None:
     """Run a command of Compose on the project `name`.  `tell` gets its last line each second.  Raises HostError."""
-    command = ["docker", "compose", "--progress", "plain", "--project-name", name, "--file", str(file), *words]
+    from harness.backends.docker.engine import engine_errors
+
+    command = [*compose_program(), "--progress", "plain", "--project-name", name, "--file", str(file), *words]
     environment = {key: value for key, value in os.environ.items() if not key.startswith("COMPOSE_")}
     environment |= {**variables, OWNER: owner_mark()}
     until = time.monotonic() + timeout_s
@@ -85,14 +86,15 @@ def _last_line(descriptor: int) -> str:
     return clip(lines[-1].strip(), 300) if lines else "it said nothing"
 
 
-def provide_images(project: ComposeProject, source: str) -> None:
+def provide_images(project: ComposeProject, source: str, *, archives: bool = False) -> None:
     """Build each missing image that has a `build`, as `docker compose up` does.  No service's image is pulled.
 
+    With `archives`, an image in one of the user's archives is not missing.  If they have all, no engine is asked.
     Raises BadInput.  `source` is the file that its message names.
     """
-    refuse(image_refusals(project, source))
-    wanted = _wanted(project)
-    missing = _missing_for(project, source)
+    refuse(image_refusals(project, source, archives=archives))
+    wanted = _from_engine(project, archives=archives)
+    missing = _missing_for(wanted, source, archives=archives)
     builders = _builders(project)
     for image in [image for image in builders if image in missing]:
         try:
@@ -100,12 +102,13 @@ def provide_images(project: ComposeProject, source: str) -> None:
         except HostError as error:
             problem = f"{error}; `docker compose build {builders[image]}` shows all of its output"
             raise BadInput(source, f"services.{builders[image]}.build", problem) from None
-    _provided.update(wanted.values())
+    _provided.update(wanted)
 
 
-def image_refusals(project: ComposeProject, source: str) -> Iterator[BadInput]:
+def image_refusals(project: ComposeProject, source: str, *, archives: bool = False) -> Iterator[BadInput]:
     """Yield a refusal for each service whose image is neither there nor built.  Raises BadInput without an engine."""
-    unobtainable = _missing_for(project, source).difference(_builders(project))
+    missing = _missing_for(_from_engine(project, archives=archives), source, archives=archives)
+    unobtainable = missing.difference(_builders(project))
     for service, image in _wanted(project).items():
         if image in unobtainable:
             problem = f"the engine has no image {image}, and the harness pulls none"
@@ -114,7 +117,7 @@ def image_refusals(project: ComposeProject, source: str) -> Iterator[BadInput]:
 
 def _wanted(project: ComposeProject) -> dict[str, str]:
     """Return the image of each service, in the order of building."""
-    return {container.service: image_of(project, container) for container in project.in_build_order()}
+    return {container.service: project.image_of(container) for container in project.in_build_order()}
 
 
 def _builders(project: ComposeProject) -> dict[str, str]:
@@ -123,17 +126,29 @@ def _builders(project: ComposeProject) -> dict[str, str]:
     return {image: service for service, image in _wanted(project).items() if "build" in services[service]}
 
 
-def _missing_for(project: ComposeProject, source: str) -> set[str]:
-    images = set(_wanted(project).values())
+def _from_engine(project: ComposeProject, *, archives: bool) -> set[str]:
+    """Return the images that the engine must have."""
+    return {image for image in _wanted(project).values() if not (archives and is_in_archive(image))}
+
+
+def _missing_for(images: set[str], source: str, *, archives: bool) -> set[str]:
     if _provided.issuperset(images):
         return set()
     try:
         return _missing(images)
     except HostError as error:
-        raise BadInput(source, "", str(error)) from None
+        problem = str(error)
+        if archives:
+            problem = f"no archive in {ARCHIVES} has {clip(', '.join(sorted(images)), 300)}; {problem}"
+        raise BadInput(source, "", problem) from None
 
 
 def _missing(images: set[str]) -> set[str]:
+    """The library `docker` is slow to import, and the simulator may need no engine."""
+    from docker.errors import ImageNotFound
+
+    from harness.backends.docker.engine import connect, engine_errors
+
     missing = set()
     with closing(connect()) as client, engine_errors("docker"):
         for image in images:

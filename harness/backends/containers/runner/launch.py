@@ -26,6 +26,7 @@ from harness.backends.docker.leftovers import RUNNER_VARIABLE
 from harness.backends.docker.workshop import last_words
 from harness.backends.local.processes import owner_mark
 from harness.subjects.compose.config import hand_over
+from harness.subjects.images.archives import VARIABLE as ARCHIVES
 from harness.support.ending import ending_signals
 from harness.support.errors import HostError
 from harness.support.output import say
@@ -107,6 +108,7 @@ def _request(command: Sequence[str], record: Record, more: Mapping[str, str]) ->
         "DOCKER_CONFIG": str(DOCKER_CONFIG),
     }
     environment.pop("DOCKER_CONTEXT", None)
+    environment.pop(ARCHIVES, None)  # the runner does not see them, and real containers have the engine's images
     request = {"command": list(command), "directory": str(Path.cwd()), "umask": umask, "environment": environment}
     return json.dumps(request).encode() + b"\n"
 
