@@ -19,11 +19,12 @@ from harness.explain import probes
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size, targets
 from harness.fit.fit import Where
-from harness.pack.other_builds import OtherBuild, other_builds
+from harness.pack.other_builds import OtherBuild, other_builds, other_images
 from harness.pack.tries import Tries, conclusion, make_tries
 from harness.plan.plan import Plan, encode_plan
 from harness.run.execution import Result
 from harness.run.packed import read_packed
+from harness.run.programs.images import image_names, images_on
 from harness.run.programs.record import programs_on
 from harness.run.store import HISTORY, PLAN, find, read_verdict, remove_run
 from harness.run.versions import versions
@@ -98,10 +99,13 @@ def _is_edited(run: Path, plan: Plan) -> bool:
 
 
 def _other_builds(run: Path, plan: Plan, where: Where) -> list[OtherBuild]:
-    """Another backend may run other programs of the same build, such as an image."""
+    """Another backend may run other programs of the same build.  So of its programs, only images are compared."""
     header = _header_of(run)
-    if header is None or not header.programs or header.backend != where.backend:
+    if header is None or not header.programs:
         return []
+    if header.backend != where.backend:
+        images = images_on(where.backend, image_names(where.subject, where.backend))
+        return other_images(header.programs, list(images))
     return other_builds(header.programs, programs_on(where.backend, plan, where.subject))
 
 

@@ -99,10 +99,11 @@ class _Packer:
         _write_json(folder / PACK, Packed())
 
         variables = {name: self._secrets.hidden(value) for name, value in copies.variables.items()}
+        project_name = self._name_of_project()
         trial = Trial()
         if has_virtual_time(self._where.backend):
             say("replaying the copy", file=sys.stderr)
-            trial = try_folder(folder, self._anomalies, scratch, variables, TRIES_S)
+            trial = try_folder(folder, self._anomalies, scratch, variables | project_name, TRIES_S)
         if trial.trace_hash is not None:
             for file in _files_of(folder):
                 file.unlink()
@@ -117,6 +118,7 @@ class _Packer:
         )
         _write_json(folder / PACK, packed)
 
+        shown = {name: value if value != copies.variables[name] else None for name, value in variables.items()}
         installed = (program.file for program in self._programs if program.on_path)
         named_programs = filter(copies.is_named, installed)
         contents = Contents(
@@ -127,7 +129,7 @@ class _Packer:
             files=copies.packed,
             left_out=copies.left_out,
             secrets=list(self._secrets.found.values()),
-            variables={name: value if value != copies.variables[name] else None for name, value in variables.items()},
+            variables={**shown, **project_name},
             packages=list(filter(None, map(package_named, sorted(needs.packages)))),
             outside=sorted(map(copies.cleaned, {*map(str, needs.outside), *named_programs})),
             with_senders_paths=copies.with_senders_paths,
@@ -160,6 +162,16 @@ class _Packer:
                 yield from (self._copies.cleaned_json(line, folder) for line in stream if line.endswith(b"}\n"))
             else:
                 yield from (self._copies.cleaned(line.decode(errors="replace"), folder).encode() for line in stream)
+
+    def _name_of_project(self) -> dict[str, str]:
+        """Compose names a project after its directory, and an image that it builds after the project.
+
+        The copy lies in another directory, but an exact replay needs the same images.
+        """
+        project = self._where.subject.compose_project
+        if project is None or not has_virtual_time(self._where.backend):
+            return {}
+        return {"COMPOSE_PROJECT_NAME": project.name}
 
     def _header(self, history: Path, plan: Plan) -> Header:
         header = read_header(history)

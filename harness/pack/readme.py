@@ -19,9 +19,10 @@ from harness.report.markdown import fenced, literal
 from harness.report.stored import StoredRun
 from harness.run.packed import PACK, PAGE, SUBJECT
 from harness.run.programs.commands import RUN
-from harness.run.programs.record import IMAGE
+from harness.run.programs.images import is_image
 from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, messages_if_readable
 from harness.shrink.target import leading_anomaly
+from harness.subjects.images.archives import VARIABLE as ARCHIVES
 
 TEXT_MAX = 2000
 FILES_LISTED = 40
@@ -78,9 +79,10 @@ def _programs(header: Header, contents: Contents) -> Iterator[str]:
     if not header.programs:
         return
     yield "## The programs"
-    rows = [[p.name, p.version or "-", _place(p, contents), p.sha256] for p in header.programs]
+    rows = [[p.name, p.version or "-", _place(p, header, contents), p.sha256] for p in header.programs]
     table = [["program", "version", "where a replay looks for it", "sha256"], ["---"] * 4, *rows]
     yield "\n".join(f"| {' | '.join(map(_text, row))} |" for row in table)
+    yield from _images(header)
     if commands := [shlex.join(program.command) for program in header.programs if program.command]:
         note = f" {RUN} stands for the run's own directory." if any(f"{RUN}/" in line for line in commands) else ""
         yield f"The first node starts so.{note}"
@@ -89,9 +91,22 @@ def _programs(header: Header, contents: Contents) -> Iterator[str]:
         yield f"{_text(header.subject.file)} describes the system under test, and names the code that drives it."
 
 
-def _place(program: ProgramEntry, contents: Contents) -> str:
-    if program.name.startswith(IMAGE):
-        return "in the Docker engine"
+def _images(header: Header) -> Iterator[str]:
+    names = sorted({program.version for program in header.programs if is_image(program)})
+    if not names:
+        return
+    yield "The images are not in this folder, and the harness pulls none. The sender can save them:"
+    yield _code(shlex.join(["docker", "save", "--output", "images.tar", *names]))
+    if has_virtual_time(header.backend):
+        yield "A replay then reads that file, and needs no Docker engine:"
+        yield _code(f"export {ARCHIVES}=/path/of/images.tar")
+    else:
+        yield "`docker load --input images.tar` then gives them to your engine."
+
+
+def _place(program: ProgramEntry, header: Header, contents: Contents) -> str:
+    if is_image(program):
+        return "in an archive, or in the Docker engine" if has_virtual_time(header.backend) else "in the Docker engine"
     if program.on_path:
         return "on PATH; you install it"
     if not program.file:

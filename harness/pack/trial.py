@@ -23,6 +23,7 @@ from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
 from harness.run.store import RunDirectory
 from harness.run.where import read_replay
+from harness.subjects.images.archives import variable_for_child
 from harness.support.ending import end_as_interrupted
 from harness.support.errors import EXIT_INTERRUPTED, BadInput
 from harness.support.output import say
@@ -50,7 +51,7 @@ def try_folder(
 ) -> Trial:
     """The new run is stored in `scratch`.  The replay gets `variables` beside this process's environment."""
     command = [sys.executable, "-m", __name__, str(folder), str(scratch), str(tries_s), *anomalies]
-    environment = {**os.environ, **variables, "PYTHONDONTWRITEBYTECODE": "1"}
+    environment = {**os.environ, **variable_for_child(), **variables, "PYTHONDONTWRITEBYTECODE": "1"}
     with subprocess.Popen(
         command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL
     ) as child:

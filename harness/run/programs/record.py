@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 import re
 import shlex
-import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cache
@@ -23,6 +22,7 @@ from harness.backends.lookups import find_program
 from harness.plan.plan import Plan
 from harness.run.programs.builds import files_below, name_of, sha256_of, version_of
 from harness.run.programs.commands import Start, first_nodes, starts_of
+from harness.run.programs.images import image_names, images_on
 from harness.run.programs.imports import imports_of, place_of_package
 from harness.subjects.own_code import class_modules
 from harness.subjects.subject import Subject, previous_of
@@ -35,9 +35,6 @@ CODE = (
     ".so", ".java", ".go",
 )  # fmt: skip
 LAUNCHERS = ("env", "exec", "nice", "nohup", "stdbuf", "sh", "bash")
-IMAGE = "image "
-"""Begins the name of a program that is a container's image."""
-DOCKER_SECONDS = 10
 
 
 def programs_on(backend: str, plan: Plan, subject: Subject) -> list[ProgramEntry]:
@@ -45,7 +42,7 @@ def programs_on(backend: str, plan: Plan, subject: Subject) -> list[ProgramEntry
     programs: dict[tuple[str, str], ProgramEntry] = {}
     for version in versions_in(plan, subject):
         with suppress(OSError):
-            for program in _programs(plan, version, in_containers=backend == "docker"):
+            for program in _programs(plan, version, backend):
                 programs.setdefault((program.name, program.sha256), program)
     return list(programs.values())
 
@@ -70,20 +67,20 @@ def secrets_in(subject: Subject, starts: Sequence[Start]) -> Secrets:
     return secrets
 
 
-def _programs(plan: Plan, subject: Subject, *, in_containers: bool) -> Iterator[ProgramEntry]:
+def _programs(plan: Plan, subject: Subject, backend: str) -> Iterator[ProgramEntry]:
     assert subject.file is not None
     starts = starts_of(subject, plan.cluster.nodes)
+    images = image_names(subject, backend)
     if subject.compose_project is not None:
+        yield from images_on(backend, images)
         project = subject.compose_project
         specs = {container.service: container.spec for container in (*project.nodes, *project.jobs)}
-        for service, spec in specs.items():
-            if "build" in spec:  # each run builds it, so its sources say what runs
+        for spec in specs.values():
+            if "build" in spec:  # older runs have only the sources of such an image
                 yield from _of_directory(Path(spec["build"]["context"]), ("",))
-            else:
-                yield from _of_image(service, spec["image"])
-    elif subject.image and in_containers:
+    elif images:
         command = _without_secrets(starts[0], subject) if starts else ()
-        yield from (replace(image, command=command) for image in _of_image(subject.name, subject.image))
+        yield from (replace(image, command=command) for image in images_on(backend, images))
     elif starts:
         for start in starts:
             yield from _of_command(start, subject)
@@ -199,10 +196,3 @@ def package_named(module: str) -> ProgramEntry | None:
             return ProgramEntry(module, sha256_of(*files))
         distribution = metadata.distribution(names[0])
     return ProgramEntry(distribution.name, sha256_of(*files), distribution.version)
-
-
-def _of_image(service: str, image: str) -> Iterator[ProgramEntry]:
-    command = ["docker", "image", "inspect", "--format", "{{.Id}}", "--", image]
-    with suppress(OSError, subprocess.SubprocessError):
-        done = subprocess.run(command, capture_output=True, text=True, timeout=DOCKER_SECONDS, check=True)
-        yield ProgramEntry(f"{IMAGE}of {service}", done.stdout.strip().removeprefix("sha256:"), image)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -17,8 +17,9 @@ from harness.subjects.images import engine
 from harness.subjects.images.archive import Archive, StoredImage
 from harness.subjects.images.archives import find_in_archives, named_paths, wrong_platform
 from harness.subjects.images.configuration import read_configuration
-from harness.subjects.images.directory import cache_directory, cache_errors, exclusive
+from harness.subjects.images.directory import cache_directory, cache_errors, cache_path, exclusive
 from harness.subjects.images.layers import read_layers
+from harness.subjects.images.names import DIGEST
 from harness.subjects.images.streams import Damaged
 from harness.subjects.images.tree import merged
 from harness.subjects.images.writing import make_plain_folder, write_tree
@@ -27,7 +28,7 @@ from harness.support.errors import BadInput, HostError
 from harness.support.output import say
 from harness.support.progress import state_of
 
-__all__ = ["Image", "cache_directory", "is_in_archive", "unpacked"]
+__all__ = ["Image", "cache_directory", "configuration_id", "is_in_archive", "unpacked"]
 
 IMAGES = Path("images", "v1")
 """Raise the version if an image would be unpacked differently, because the old tree would give other runs."""
@@ -58,6 +59,17 @@ def unpacked(name: str) -> Image:
     A process gets the same image for a name each time, even if the name moves to another image meanwhile.
     """
     return _unpacked(name, named_paths(), cache_directory() / IMAGES)
+
+
+def configuration_id(engine_id: str) -> str:
+    """Return the id of an image that an engine calls `engine_id`.  The two differ with containerd's image store.
+
+    That is known only for an image that was unpacked from the engine.  Otherwise return `engine_id`.
+    """
+    with suppress(OSError, HostError):
+        if DIGEST.fullmatch(engine_id):
+            return f"sha256:{_folder_of(engine_id, cache_path() / IMAGES).readlink()}"
+    return engine_id
 
 
 @cache
