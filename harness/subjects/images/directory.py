@@ -16,7 +16,7 @@ from pathlib import Path
 from harness.support import confined
 from harness.support.errors import HostError
 
-LOCK = "lock"
+LOCK = "in-use.lock"
 
 _held: dict[Path, int] = {}
 """The descriptor of each shared lock that this process holds."""

@@ -68,4 +68,4 @@ def test_clean_empties_the_cache_unless_it_is_in_use(own_cache, tmp_path, capsys
         assert setup_commands.clean() == 0 and "not emptied" in capsys.readouterr().out
         assert left_in(own_cache) == [APP.id[7:]]
     assert setup_commands.clean() == 0 and "emptied the cache" in capsys.readouterr().out
-    assert [path.name for path in own_cache.iterdir()] == ["lock"] and any(tmp_path.iterdir())
+    assert [path.name for path in own_cache.iterdir()] == ["in-use.lock"] and any(tmp_path.iterdir())
