@@ -9,7 +9,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from harness.backends.containers.compose import control, health_monitor, start_order
+from harness.backends.containers.compose import control, health_monitor
 from harness.backends.containers.compose.control import ComposeControl
 from harness.backends.containers.compose.health_check import Health, HealthCheck, health_check
 from harness.backends.containers.container import Executed
@@ -79,7 +79,7 @@ class Project:
         self._loop, self._passes, self._job_code = loop, passes, job_code
         depends_on = {"db": {"condition": "service_healthy", **depends}} if depends is not None else {}
         specs = {"db": {}, "app": {"depends_on": depends_on}, "job": {}}
-        self.members = [Container(name, name, 1, name, spec) for name, spec in specs.items()]
+        self.members = [Container(name, name, 1, "" if name == "job" else name, spec) for name, spec in specs.items()]
         self.started = {}
         services = Mock(members=self.members, started=self.started, launch=self.launch, health_check={0: check}.get)
         services.is_job = lambda number: number == 2
@@ -115,7 +115,7 @@ class Project:
     def start(self):
         """Return the second in which the load could begin."""
         self._loop.run_until_complete(self.control.start())
-        self.control.is_up = True
+        self.control.readiness.is_up = True
         return round(self._loop.now)
 
     def wait(self, seconds):
@@ -128,7 +128,7 @@ class Project:
 @pytest.fixture
 def project(monkeypatch):
     with closing(VirtualLoop()) as loop:
-        for module in (control, health_monitor, start_order, adapter_control):
+        for module in (control, health_monitor, adapter_control):
             monkeypatch.setattr(module, "time", Mock(time, monotonic=loop.time))
         monkeypatch.setattr(health_monitor, "LOOK_EVERY_S", 0.125)
         calls = Mock(ready_reads=lambda *_: [Mock()], nodes_to_set_up=lambda *_: [])

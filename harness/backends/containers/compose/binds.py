@@ -27,13 +27,13 @@ COPY_FILES_MAX = 50_000
 _STORED_RUN = re.compile(r"\d{8}T\d{6}\.\d{6}Z-\d+")
 
 
-def _entries(path: Path) -> Iterator[tuple[Path, os.stat_result]]:
+def entries_of(path: Path) -> Iterator[tuple[Path, os.stat_result]]:
     """Yield `path` and all below it that is copied, with a directory after its content.  Links are not followed."""
     status = path.lstat()
     if stat.S_ISDIR(status.st_mode):
         for child in sorted(path.iterdir()):
             if not _is_left_out(child):
-                yield from _entries(child)
+                yield from entries_of(child)
     if stat.S_IFMT(status.st_mode) in (stat.S_IFDIR, stat.S_IFREG, stat.S_IFLNK):
         yield path, status
 
@@ -87,24 +87,25 @@ def _why_too_large(source: Path) -> str | None:
     if not source.exists():
         return None
     size = 0
-    for files, (_, status) in enumerate(_entries(source.resolve()), start=1):
+    for files, (_, status) in enumerate(entries_of(source.resolve()), start=1):
         size += status.st_size
         if files > COPY_FILES_MAX:
             return f"it has more than {COPY_FILES_MAX:,} files"
     return f"it has {size >> 20:,} MiB, and the limit is {COPY_BYTES_MAX >> 20}" if size > COPY_BYTES_MAX else None
 
 
-def copy(source: Path, target: Path) -> None:
+def copy(source: Path, target: Path, *, with_owners: bool = True) -> None:
     """Copy a file, or the content of a directory.  Raises OSError."""
     source = source.resolve()
-    for path, status in _entries(source):
+    for path, status in entries_of(source):
         new = target / path.relative_to(source)
         new.parent.mkdir(parents=True, exist_ok=True)
         if stat.S_ISDIR(status.st_mode):
             new.mkdir(exist_ok=True)
         else:
             shutil.copyfile(path, new, follow_symlinks=False)
-        os.chown(new, status.st_uid, status.st_gid, follow_symlinks=False)
+        if with_owners:
+            os.chown(new, status.st_uid, status.st_gid, follow_symlinks=False)
         if not stat.S_ISLNK(status.st_mode):
             new.chmod(stat.S_IMODE(status.st_mode))
             os.utime(new, ns=(status.st_atime_ns, status.st_mtime_ns))

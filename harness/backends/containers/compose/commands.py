@@ -1,11 +1,4 @@
-"""Runs the test commands of a compose project in their containers.  The project then has no client of ours.
-
-An operation's object is the template, and its action the command.  Its answer is:
-
-    ok      the command ran to its end.  The value is None after exit code 0, and else the code and the last output
-    fail    it was not started, as when its container is down or paused
-    info    its container ended meanwhile, or its time was over
-"""
+"""Runs the test commands of a compose project in real containers.  The project then has no client of ours."""
 
 from __future__ import annotations
 
@@ -20,6 +13,7 @@ from itertools import count
 
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S
 from harness.backends.backend import Answer, Op
+from harness.backends.containers.compose import command_rules as rules
 from harness.backends.containers.compose.control import ComposeControl
 from harness.backends.containers.compose.services import Services
 from harness.backends.containers.container import Executed
@@ -29,23 +23,14 @@ from harness.backends.namespaces.network import SwitchNetwork
 from harness.plan.commands import Command
 from harness.subjects.adapter.adapter import READY
 from harness.subjects.subject import Subject
-from harness.support.errors import HostError, NotReady
+from harness.support.errors import HostError
 
 COMMANDS_LOG = "commands.log"
-OUTPUT_KEPT, LINES_SHOWN = 2000, 8
 AT_ONCE_MAX = 16
 KILLED = 128 + signal.SIGKILL
 """The exit code of a command whose container has ended."""
 END_SHOWS_S = 10.0
 """A busy engine may report the end of a container so much later than the end of a command in it."""
-TIME_SHARE = 0.98
-"""A command is ended a little before its client's time-out, so that the client's next command does not overlap it."""
-SETUP_COMPLETE = b'"antithesis_setup"'
-SIGNAL_BYTES_MAX = 64 << 20
-NO_SIGNAL = (
-    "no container has signalled setup_complete after {seconds:g} s (start_s); when the system is ready, let one run: "
-    """echo '{{"antithesis_setup": {{"status": "complete"}}}}' >>"$ANTITHESIS_OUTPUT_DIR/sdk.jsonl\""""
-)
 MARK = "KNHK_COMMAND"
 """This variable has another number for each command, and the command's children inherit it."""
 KILL_MARKED = 'for _ in 1 2 3; do grep -lzxF "$0" /proc/[0-9]*/environ | cut -d/ -f3 | xargs -r kill -KILL; done'
@@ -64,7 +49,6 @@ class CommandControl(ComposeControl):
         self._threads = ThreadPoolExecutor(AT_ONCE_MAX)  # commands must not hold up the threads in which faults run
         self._kills: list[asyncio.Task[None]] = []
         """Nothing starts until these have ended."""
-        self._asked_if_ready: set[int] = set()
         machines.logs.append(COMMANDS_LOG)
 
     def _has_client(self, node: int) -> bool:
@@ -75,55 +59,33 @@ class CommandControl(ComposeControl):
         await self._await_setup_complete()
         commands = self._machines.plan.commands
         if commands is not None and commands.first is not None:
-            await self._run_first(commands.first)
+            rules.check_first(commands.first, await self._run(commands.first))
 
     async def _await_setup_complete(self) -> None:
-        until = time.monotonic() + self._subject.start_s
-        while not await asyncio.to_thread(self._is_setup_complete):
+        outputs = [self._services.assertions(number) for number in range(len(self._services.members))]
+        is_complete = partial(rules.is_setup_complete, outputs, start_s=self._subject.start_s)
+        began_at = time.monotonic()
+        while not await asyncio.to_thread(is_complete, waited_s=time.monotonic() - began_at):
             for node, process in self._machines.processes.items():
                 if (code := process.exit_code()) is not None:
                     raise process.failed_start(f"node {node}", code)
-            if time.monotonic() > until:
-                raise NotReady(NO_SIGNAL.format(seconds=self._subject.start_s))
             await asyncio.sleep(ATTEMPT_EVERY_S)
-
-    def _is_setup_complete(self) -> bool:
-        for number in range(len(self._services.members)):
-            with suppress(OSError), self._services.assertions(number).open("rb") as file:
-                if SETUP_COMPLETE in file.read(SIGNAL_BYTES_MAX):
-                    return True
-        return False
-
-    async def _run_first(self, command: Command) -> None:
-        answer = await self._run(command)
-        which = f"{command.template}/{command.name} on node {command.node}"
-        if answer.outcome != "ok":
-            raise NotReady(f"{which} did not run to its end: {answer.error}")
-        if answer.value is not None:
-            last_lines = answer.value["output"].splitlines()[-LINES_SHOWN:]
-            raise NotReady(f"{which} exited with {answer.value['exit']}", last_lines)
 
     async def invoke(self, instance: int, op: Op) -> Answer:
         if op.object:
             return await self._run(Command(op.object, op.action, instance))
         if op.action == READY and self._machines.runs(instance):
             await asyncio.gather(*self._kills)  # the wait for them must not take the final command's time
-            self._forget_old_pass(instance)
+            self.readiness.forget_old_pass(instance)
             return Answer("ok", await self._why_not_ready(instance) is None)
         return await super().invoke(instance, op)
 
-    def _forget_old_pass(self, node: int) -> None:
-        """A node is first asked after the heal.  A health check from before that says nothing about its recovery."""
-        if node in self._monitors and node not in self._asked_if_ready:
-            self._asked_if_ready.add(node)
-            self._monitors[node].forget_pass()
-
     async def _run(self, command: Command) -> Answer:
-        until = time.monotonic() + TIME_SHARE * self._timeout_s
+        until = time.monotonic() + rules.TIME_SHARE * self._timeout_s
         await asyncio.gather(*self._kills)
         process = self._containers.containers_of(command.node)
         if self._life(command.node) is None or await asyncio.to_thread(process.stopped):
-            return Answer("fail", error="its container is down or paused")
+            return rules.NOT_STARTED
         if time.monotonic() >= until:
             return Answer("fail", error="an earlier command was still being killed")
         life, mark = self._life(command.node), str(next(self._numbers))
@@ -133,15 +95,15 @@ class CommandControl(ComposeControl):
         await asyncio.wait([execution], timeout=until - time.monotonic())
         if not execution.done():
             self._kills.append(asyncio.create_task(self._kill(command, life, mark, execution)))
-            return Answer("info", error=f"it has not ended within {self._timeout_s:g} s (timeout_s)")
+            return rules.timed_out(self._timeout_s)
         executed = execution.result()
         self._log(command, executed)
-        if executed.code == 0:
-            return Answer("ok")
+        if not executed.code:
+            return rules.answer_to(executed)
         wait_s = END_SHOWS_S if executed.code == KILLED or executed.output.startswith(REFUSED) else 0
-        if executed.code is None or _met_a_pause(executed) or await self._ends(command.node, life, wait_s):
-            return Answer("info", error="its container ended or was paused meanwhile")
-        return Answer("ok", {"exit": executed.code, "output": executed.output[-OUTPUT_KEPT:]})
+        if _met_a_pause(executed) or await self._ends(command.node, life, wait_s):
+            return rules.INTERRUPTED
+        return rules.answer_to(executed)
 
     async def _kill(self, command: Command, life: Life, mark: str, execution: Awaitable[Executed]) -> None:
         """The engine cannot end a command, and the image may have no program that could.  So a sidecar does it."""
@@ -168,10 +130,8 @@ class CommandControl(ComposeControl):
         return True
 
     def _log(self, command: Command, executed: Executed) -> None:
-        how = "no end" if executed.code is None else f"exit {executed.code}"
-        lines = [f"--- {command.template}/{command.name}: {how}", *executed.output[-OUTPUT_KEPT:].splitlines()]
         with suppress(OSError), (self._machines.home(command.node) / COMMANDS_LOG).open("a") as log:
-            log.writelines(f"{line}\n" for line in lines)
+            log.write(rules.log_text(command, executed))
 
     async def stop(self) -> None:
         try:

@@ -1,12 +1,6 @@
 """Controls the services of a compose project.  The clients are those of any adapter, in the networks of the nodes.
 
-An exit under a restart policy becomes the event "exited", and `checkers.service.crashes` judges it.  Many services end
-until their database is up, so an exit before the service is ready is marked as part of its start.  A service without a
-health check and without a client shows no readiness; it counts as ready when it has run for STEADY_S.
-
-The load waits for each node's health check, also if no service depends on it.  But Compose starts a project even if
-such a check never passes.  So that wait only has an end, and never fails.  If the node's client has got an answer,
-the service is up, and its first check need not wait for the interval.
+`start_order.py` and `readiness.py` have the rules, which the simulator follows too.
 """
 
 from __future__ import annotations
@@ -14,13 +8,15 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
+from collections.abc import Callable
 from functools import cache, partial
 from pathlib import Path
 
 from checkers.service.restarts import EXITED, STAYS_DOWN
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S
 from harness.backends.containers.compose.definitions import RESOLVER
-from harness.backends.containers.compose.health_monitor import PATIENCE_S_MAX, HealthMonitor
+from harness.backends.containers.compose.health_monitor import HealthMonitor
+from harness.backends.containers.compose.readiness import BETWEEN_STARTS, LastLook, Readiness, has_client, unknown_job
 from harness.backends.containers.compose.services import Services
 from harness.backends.containers.compose.start_order import StartOrder
 from harness.backends.containers.machines import ContainerMachines
@@ -33,10 +29,6 @@ from harness.subjects.subject import Subject
 from harness.support.errors import NotReady
 from harness.support.output import say
 
-STEADY_S = 3.0
-"""A service that has run for so long has come up."""
-LAST_TRIES = 5
-"""A service stays down if it ends so often after the run, and never comes up."""
 RESOLV_CONF = Path("/etc/resolv.conf")
 
 
@@ -46,21 +38,18 @@ class ComposeControl(AdapterControl):
     ) -> None:
         super().__init__(machines, network, subject, make_clock=machines.clock)
         self._containers, self._services, self._subject = machines, services, subject
-        self.is_up = False
-        """Whether the start is over."""
-        self._came_up: set[int] = set()
-        self._last_exits: dict[int, Exit] = {}
         self._monitors: dict[int, HealthMonitor] = {}
-        self._unawaited: set[int] = set()
-        """The nodes whose health checks did not pass at the start, and so say nothing about them."""
+        self.readiness = Readiness(
+            services.members, self._monitors, start_s=subject.start_s, warn=lambda node, line: _warn_once(line)
+        )
 
     async def start(self) -> None:
         await asyncio.to_thread(self._services.serve_names)
         for node in range(self._nodes):
             await self.install(node)
         self._start_monitors()
-        order = StartOrder(self._services, self._launch_container, self._monitors, self._subject.start_s)
-        steps = [partial(order.start, number) for number in range(len(self._services.members))]
+        order = StartOrder(self._services.members, self._monitors, self._subject.start_s)
+        steps = [partial(self._start_in_order, order, number) for number in range(len(self._services.members))]
         steps += [partial(self._open_client, node) for node in range(self._nodes)]
         try:
             await together(steps)
@@ -82,33 +71,29 @@ class ComposeControl(AdapterControl):
     def _answers_clients(self, node: int) -> bool:
         return node in self._clients and node not in self._idle
 
+    async def _start_in_order(self, order: StartOrder, number: int) -> None:
+        await self._wait_while(partial(order.why_not_due, number))
+        await self._launch_container(number)
+        order.note_start(number, self._services.started[number])
+        await self._wait_while(partial(order.why_not_over, number))
+
     async def _await_health(self, node: int) -> None:
-        """Wait while a check is due within `start_s`, or within its start period.  Raises NotReady if the node ends."""
-        monitor, process = self._monitors[node], self._services.started[node]
-        if self._answers_clients(node):
-            monitor.hurry()
-        until = time.monotonic() + max(self._subject.start_s, min(monitor.check.start_period_s, PATIENCE_S_MAX))
-        while problem := monitor.health.problem():
-            process.trim_log()
-            if (code := process.exit_code()) is not None:
-                raise process.failed_start(f"node {node}", code)
-            keeps_ending = process.restarts and time.monotonic() > until
-            if monitor.due_at > until or monitor.health.cannot_run or keeps_ending:
-                self._unawaited.add(node)
-                service = self._services.members[node].service
-                _warn_once(f"the load does not wait longer for {service} to become healthy: {problem}")
-                return
+        life, has_answered = self._services.started[node], self._answers_clients(node)
+        await self._wait_while(partial(self.readiness.why_load_waits, node, life, has_answered=has_answered))
+
+    async def _wait_while(self, problem_at: Callable[[float], str | None]) -> None:
+        while problem_at(time.monotonic()):
+            for process in list(self._services.started.values()):  # a thread may be starting another one
+                process.trim_log()
             await asyncio.sleep(ATTEMPT_EVERY_S)
 
     def _may_need_longer(self, node: int) -> bool:
-        return node in self._monitors and self._monitors[node].is_starting()
+        return self.readiness.may_need_longer(node, time.monotonic())
 
     def _refuse_unknown_job(self) -> None:
         for node, process in self._machines.processes.copy().items():
             if process.exit_code() == 0:
-                service = self._services.members[node].service
-                remedy = f'if it shall run only once, put jobs = ["{service}"] into the subject\'s file'
-                raise NotReady(f"{service} ended while starting (exit 0); {remedy}", process.log_tail()) from None
+                raise NotReady(unknown_job(self._services.members[node].service), process.log_tail()) from None
 
     async def _boot(self, instance: int) -> None:
         await self._launch_container(instance)
@@ -122,11 +107,8 @@ class ComposeControl(AdapterControl):
         await asyncio.to_thread(launch)
 
     def _has_client(self, node: int) -> bool:
-        """The subject's client is written for the services that take the load.  Another role may name its own."""
-        if node not in self._idle:
-            return self._recipe(node).has_client(needed=True)
         has_own_adapter = self._machines.subjects[node].adapter_file != self._subject.adapter_file
-        return has_own_adapter and self._recipe(node).has_client(needed=False)
+        return has_client(self._recipe(node), takes_load=node not in self._idle, has_own_adapter=has_own_adapter)
 
     async def _open_client(self, node: int) -> None:
         if not self._has_client(node):
@@ -146,42 +128,26 @@ class ComposeControl(AdapterControl):
 
     async def _why_not_ready(self, instance: int) -> str | None:
         if not self._services.started[instance].up_for_s():
-            return "it has ended, and its restart policy starts it again"
+            return BETWEEN_STARTS
         if problem := await super()._why_not_ready(instance):
             return problem
-        if not self.is_up or instance not in self._monitors or instance in self._unawaited:
-            return None
-        if self._answers_clients(instance):
-            self._monitors[instance].hurry()
-        return self._monitors[instance].health.problem()
+        return self.readiness.why_not_healthy(instance, has_answered=self._answers_clients(instance))
 
     def _exited(self, number: int, exit: Exit) -> None:
-        if self._services.is_job(number):
-            return
-        was_healthy = number in self._monitors and self._monitors[number].has_ever_passed
-        if number in self._clients or was_healthy or exit.after_s >= STEADY_S:
-            self._came_up.add(number)
-        is_starting = not self.is_up or number not in self._came_up
-        self._last_exits[number] = exit
-        self._containers.tell(number, EXITED, {"error": exit.reason, "starting": is_starting})
+        if not self._services.is_job(number):
+            data = self.readiness.note_exit(number, exit, has_client=number in self._clients)
+            self._containers.tell(number, EXITED, data)
 
     async def last_look(self) -> None:
-        if self._all_should_run():
-            await for_all(list(self._last_exits), self._see_whether_it_stays_down)
-
-    def _all_should_run(self) -> bool:
-        """A service may well keep ending while another one is down."""
-        return all(self._machines.runs(node) and not self._machines.paused(node) for node in range(self._nodes))
+        if all(self._machines.runs(node) and not self._machines.paused(node) for node in range(self._nodes)):
+            await for_all(list(self.readiness.last_exits), self._see_whether_it_stays_down)
 
     async def _see_whether_it_stays_down(self, node: int) -> None:
-        """The run may have ended between two exits, so wait until the service has come up."""
-        process = self._services.started[node]
-        restarts, until = process.restarts, time.monotonic() + 2 * LAST_TRIES * STEADY_S
-        while process.restarts and process.up_for_s() < STEADY_S and time.monotonic() < until:
-            if process.restarts - restarts >= LAST_TRIES or process.exit_code() is not None:
-                self._containers.tell(node, STAYS_DOWN, {"error": self._last_exits[node].reason})
-                return
+        look = LastLook(self._services.started[node], time.monotonic())
+        while not look.is_over(time.monotonic()):
             await asyncio.sleep(ATTEMPT_EVERY_S)
+        if look.stays_down:
+            self._containers.tell(node, STAYS_DOWN, {"error": self.readiness.last_exits[node].reason})
 
     async def stop(self) -> None:
         """A job runs only if the start has failed."""

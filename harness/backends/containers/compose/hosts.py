@@ -38,7 +38,7 @@ class ComposeHosts(Hosts):
             await self.services.prepare()
             await together([partial(asyncio.to_thread, self.services.create), self._start_network])
             await self.control.start()
-        self.control.is_up = True
+        self.control.readiness.is_up = True
 
     async def _start_network(self) -> None:
         await self.services.start_holders()

@@ -37,12 +37,13 @@ class Zone(NamedTuple):
     ips: Sequence[Sequence[str]]
     hostnames: Sequence[str]
     runs: Callable[[int], bool]
+    shuffle: Callable[[list[int]], None] = random.shuffle
 
     def records(self, name: str, type: int) -> list[bytes] | None:
         """Return the data of each record, or None if there is no such name."""
         if numbers := self.names.get(name):
             chosen = list(filter(self.runs, numbers)) or list(numbers)
-            random.shuffle(chosen)
+            self.shuffle(chosen)
             return [socket.inet_aton(self.ips[number][0]) for number in chosen] if type == TYPE_A else []
         for ips, hostname in zip(self.ips, self.hostnames, strict=True):
             if any(IPv4Address(ip).reverse_pointer == name for ip in ips):

@@ -1,4 +1,4 @@
-"""Starts a project's containers in the order of `depends_on`: each as soon as what it depends on is there.
+"""Decides when each container of a project starts: as soon as what it `depends_on` is there.  It reads no clock.
 
 A wait lasts `start_s`.  That for a health check goes on while Compose would wait, which is until the container is
 unhealthy.  Unlike Compose, it does not fail before `start_s`, because our other clusters may slow the container down.
@@ -8,74 +8,94 @@ The start includes the end of each job, even if no service waits for it.  A faul
 
 from __future__ import annotations
 
-import asyncio
-import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
-from harness.backends.containers.compose.health_monitor import LOOK_EVERY_S, HealthMonitor
-from harness.backends.containers.compose.services import Services
+from harness.backends.containers.compose.health_watch import HealthWatch
+from harness.backends.containers.compose.life import Life
+from harness.subjects.compose.project import Container
 from harness.support.errors import NotReady
 
 HEALTHY, COMPLETED = "service_healthy", "service_completed_successfully"
 
 
+@dataclass
+class _Wait:
+    """For the container with this `number`.  It has no end until that container is started."""
+
+    number: int
+    condition: str
+    required: bool
+    until: float | None = None
+
+
 class StartOrder:
-    """`launch` starts the container with a number.  `monitors` has one for each container with a health check."""
+    """Containers are known by their place in `members`.  `watches` has one for each with a health check.
 
-    def __init__(
-        self,
-        services: Services,
-        launch: Callable[[int], Awaitable[None]],
-        monitors: Mapping[int, HealthMonitor],
-        start_s: float,
-    ) -> None:
-        self._services, self._launch, self._monitors, self._start_s = services, launch, monitors, start_s
-        self._launched = [asyncio.Event() for _ in services.members]
+    A backend asks again and again.  Each question returns what is still awaited, or raises NotReady.
+    """
 
-    async def start(self, number: int) -> None:
-        """Call this for all containers at once.  Raises NotReady."""
-        members = self._services.members
-        for service, dependency in members[number].spec.get("depends_on", {}).items():
-            for other, member in enumerate(members):
-                if member.service == service:
-                    await self._await(other, dependency["condition"], required=dependency.get("required", True))
-        await self._launch(number)
-        self._launched[number].set()
-        if self._services.is_job(number):
-            await self._await(number, COMPLETED, required=not self._is_optional(members[number].service))
+    def __init__(self, members: Sequence[Container], watches: Mapping[int, HealthWatch], start_s: float) -> None:
+        self._members, self._watches, self._start_s = members, watches, start_s
+        self._started: dict[int, Life] = {}
+        self._before_start = [self._dependencies_of(member) for member in members]
+        self._after_start = [self._own_end(number) for number in range(len(members))]
 
-    def _is_optional(self, service: str) -> bool:
-        dependencies = [member.spec.get("depends_on", {}).get(service) for member in self._services.members]
-        required = [dependency.get("required", True) for dependency in dependencies if dependency]
-        return bool(required) and not any(required)
+    def _dependencies_of(self, member: Container) -> list[_Wait]:
+        return [
+            _Wait(number, dependency["condition"], dependency.get("required", True))
+            for service, dependency in member.spec.get("depends_on", {}).items()
+            for number, other in enumerate(self._members)
+            if other.service == service
+        ]
 
-    async def _await(self, number: int, condition: str, *, required: bool) -> None:
-        await self._launched[number].wait()
-        try:
-            await self._until(number, condition, required=required)
-        except NotReady:
-            if required:
-                raise
+    def _own_end(self, number: int) -> list[_Wait]:
+        if self._members[number].role:  # only a job has none
+            return []
+        waits = [wait for own in self._before_start for wait in own if wait.number == number]
+        is_optional = bool(waits) and not any(wait.required for wait in waits)
+        return [_Wait(number, COMPLETED, required=not is_optional)]
 
-    async def _until(self, number: int, condition: str, *, required: bool) -> None:
-        name, process = self._services.members[number].name, self._services.started[number]
-        monitor = self._monitors.get(number) if condition == HEALTHY else None
-        until = time.monotonic() + self._start_s
-        while problem := self._why_not(number, condition):
-            process.trim_log()
-            if (code := process.exit_code()) is not None and self._why_not(number, condition):
-                raise process.failed_start(name, code)
-            if monitor and monitor.health.is_unhealthy and not required:
-                return
-            if time.monotonic() > until and not (monitor and monitor.is_starting()):
-                message = f"{name} is not ready after {self._start_s:g} s (start_s): {problem}"
-                raise NotReady(message, process.log_tail())
-            await asyncio.sleep(LOOK_EVERY_S)
+    def why_not_due(self, number: int, now: float) -> str | None:
+        return self._first_problem(self._before_start[number], now)
 
-    def _why_not(self, number: int, condition: str) -> str | None:
-        if condition == HEALTHY and number in self._monitors:
-            monitor = self._monitors[number]
-            return None if monitor.has_ever_passed else monitor.health.problem()
-        if condition == COMPLETED and self._services.started[number].exit_code() != 0:
-            return "it is a job, and has not ended; a table in [roles] makes a service a node"
+    def note_start(self, number: int, life: Life) -> None:
+        self._started[number] = life
+
+    def why_not_over(self, number: int, now: float) -> str | None:
+        """For a container that is started.  The start of a job is over only with its end."""
+        return self._first_problem(self._after_start[number], now)
+
+    def _first_problem(self, waits: list[_Wait], now: float) -> str | None:
+        """A wait that is over leaves the list."""
+        while waits:
+            try:
+                if problem := self._problem_of(waits[0], now):
+                    return f"{self._members[waits[0].number].name}: {problem}"
+            except NotReady:
+                if waits[0].required:
+                    raise
+            del waits[0]
         return None
+
+    def _problem_of(self, wait: _Wait, now: float) -> str | None:
+        life, name = self._started.get(wait.number), self._members[wait.number].name
+        if life is None:
+            return "it has not started"
+        if wait.until is None:
+            wait.until = now + self._start_s
+        watch = self._watches.get(wait.number) if wait.condition == HEALTHY else None
+        code = life.exit_code()
+        if watch is not None and not watch.has_ever_passed:
+            problem = watch.health.problem()
+        elif wait.condition == COMPLETED and code != 0:
+            problem = "it is a job, and has not ended; a table in [roles] makes a service a node"
+        else:
+            return None
+        if code is not None:
+            raise life.failed_start(name, code)
+        if watch is not None and watch.health.is_unhealthy and not wait.required:
+            return None
+        if now > wait.until and not (watch is not None and watch.is_starting(now)):
+            raise NotReady(f"{name} is not ready after {self._start_s:g} s (start_s): {problem}", life.log_tail())
+        return problem

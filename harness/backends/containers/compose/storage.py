@@ -90,6 +90,9 @@ class Storage:
         """Return the key `volumes` for a container."""
         return [mount if store is None else _redirected(mount, store) for mount, store in self._mounts[number]]
 
+    def mounts_with_stores(self, number: int) -> list[tuple[Spec, Store | None]]:
+        return self._mounts[number]
+
     def volumes(self) -> Mapping[str, Spec]:
         """Return the key `volumes` for the project.  Compose leaves an external volume as it is."""
         return {store.source: {"external": True} for store in self.stores if not store.is_file}
