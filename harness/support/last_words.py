@@ -45,8 +45,11 @@ class Output:
         while self._size - len(self._pieces[0]) >= OUTPUT_MAX:
             self._size -= len(self._pieces.popleft())
 
+    def text(self) -> str:
+        return "".join(self._pieces)
+
     def last_words(self) -> str:
-        return last_words("".join(self._pieces))
+        return last_words(self.text())
 
 
 def last_words(output: str) -> str:

@@ -6,10 +6,13 @@ from functools import partial
 from pathlib import Path
 from random import Random
 from textwrap import dedent
+from unittest.mock import Mock
 
 import pytest
 
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTimes
+from harness.backends.simulator.lockstep.kernel.machine.file_identities import FileIdentities
+from harness.backends.simulator.lockstep.kernel.machine.named_pipes import NamedPipes
 from harness.backends.simulator.lockstep.kernel.program import Stuck
 from harness.backends.simulator.lockstep.network import Interface
 from harness.backends.simulator.lockstep.servers.disk import Directory
@@ -50,7 +53,8 @@ class TwoMachines:
             place = cluster_of(2, (), directory, None, {})[number]
             network = Interface(self.loop, place, lan, Random(number), transmit=partial(self._transmit, number))
             disk = Directory(Random(0), place.data, self.loop, sync_ns_max=0, follows_changes=False)
-            self.machines.append(Machine(self.loop, place, network, disk, FileTimes(place.data), log, Random(0)))
+            files = FileIdentities(disk.path.stat().st_dev, Mock(device=None)), FileTimes(), NamedPipes()
+            self.machines.append(Machine(self.loop, place, network, disk, *files, log, Random(0)))
 
     def _transmit(self, sender, agent, frame):
         name = self.machines[sender].place.name.encode()

@@ -14,14 +14,14 @@ from harness.backends.lookups import search_path
 from harness.backends.simulator.lockstep.kernel.go_code import processors_variable
 from harness.plan.scheduling import Scheduling
 
+WORKERS = {"TOKIO_WORKER_THREADS": "4", "ASYNC_STD_THREAD_COUNT": "4"}
+"""A program sees one processor.  With one worker, a Rust task that blocks would stop all others."""
 FIXED = {
     "LANG": "C.UTF-8",
     "TZ": "UTC",
     # With a cache of bytecode, the second run of a Python program would differ from the first.
     "PYTHONDONTWRITEBYTECODE": "1",
-    # A program sees one processor.  With one worker, a Rust task that blocks would stop all others.
-    "TOKIO_WORKER_THREADS": "4",
-    "ASYNC_STD_THREAD_COUNT": "4",
+    **WORKERS,
 }
 SEARCH_PATHS = (
     "LD_LIBRARY_PATH", "PYTHONPATH", "PYTHONUSERBASE", "NODE_PATH", "RUBYLIB", "GEM_HOME", "GEM_PATH", "PERL5LIB",

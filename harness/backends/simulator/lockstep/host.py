@@ -15,6 +15,7 @@ from harness.backends.simulator.lockstep.kernel.stalls import ThreadStop
 from harness.backends.simulator.lockstep.kernel.waits import NameFiles
 from harness.backends.simulator.messages import text_label
 from harness.backends.simulator.view import ThreadsView
+from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.plan.scheduling import Scheduling
 from harness.subjects.adapter.adapter import name_of
@@ -185,8 +186,16 @@ class LockstepMesh(Mesh):
         """Is called before any host is made."""
         self.backend = backend
 
+    def is_late(self, node: int, now: int) -> bool:
+        """Whether a node that is not ready yet has had its time."""
+        return now > self.subject.start_s * SECOND
+
     def end_set_up(self) -> None:
         """Is called when all nodes are ready, and the load begins."""
+
+    def last_look(self, done: Callable[[], None]) -> None:
+        """Is called when the run is over, before the nodes end."""
+        done()
 
     def to_request(self, ask: Op) -> Op:
         return ask

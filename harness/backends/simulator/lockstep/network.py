@@ -6,10 +6,11 @@ connections to a dead one.  Only a machine without power is silent.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from random import Random
 from typing import Protocol
 
+from harness.backends.simulator.lockstep.kernel.interfaces import NetworkNamespace
 from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pairs
 from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
 from harness.backends.simulator.loop import Loop
@@ -30,11 +31,25 @@ class Resident(Protocol):
 
 
 class Interface:
-    """The `tcpip.stack.Node` of a machine.  It also wakes the machine's `programs` when they have input."""
+    """The `tcpip.stack.Node` of a machine.  It also wakes the machine's `programs` when they have input.
+
+    `peers` are all that it can reach, if these are more than the nodes.  `neighbours` are the machines with which it
+    shares a directory, where their programs may meet at a Unix socket or a named pipe.
+    """
 
     def __init__(
-        self, loop: Loop, place: Host, lan: Lan, entropy: Random, *, transmit: Callable[[bytes, bytes], None]
+        self,
+        loop: Loop,
+        place: Host,
+        lan: Lan,
+        entropy: Random,
+        *,
+        transmit: Callable[[bytes, bytes], None],
+        namespace: NetworkNamespace | None = None,
+        peers: Sequence[Host] = (),
     ) -> None:
+        self.namespace = namespace
+        self.neighbours: list[Interface] = []
         self.place = place
         self.entropy = entropy
         self.has_power = True
@@ -42,10 +57,10 @@ class Interface:
         self._simulator = loop
         self._transmit = transmit
         self._wakes_soon = False
-        agents = {node.ip: node.name.encode() for node in place.nodes}
+        agents = {node.ip: node.name.encode() for node in peers or place.nodes}
         self._addresses = {agent: ip for ip, agent in agents.items()}
         self.stack = Stack(self, lan, agents, accepted=set(), supervised=True)
-        self.pairs = Pairs(self.stack)
+        self.pairs = Pairs(self.stack, namespace)
 
     def switch_on(self) -> None:
         """After a power loss, the kernel knows nothing of the server's connections, and so does not close them."""
@@ -58,12 +73,20 @@ class Interface:
 
         The other one runs a moment later.  Otherwise two programs that answer each other could stop the clock.
         """
+        self._wake_those_with_input(program)
+        for neighbour in self.neighbours:
+            neighbour._wake_those_with_input(program)
+
+    def _wake_those_with_input(self, writer: Resident) -> None:
         for other in self.programs:
-            if other is not program and (other.wires.has_news or other.has_input()):
-                other.wires.has_news = True
-                if not self._wakes_soon:
-                    self._wakes_soon = True
-                    self.at(self.now + LOOPBACK_NS, self._end_moment)
+            if other is not writer and (other.wires.has_news or other.has_input()):
+                self.wake_soon(other)
+
+    def wake_soon(self, program: Resident) -> None:
+        program.wires.has_news = True
+        if not self._wakes_soon:
+            self._wakes_soon = True
+            self.at(self.now + LOOPBACK_NS, self._end_moment)
 
     def _end_moment(self) -> None:
         self._wakes_soon = False

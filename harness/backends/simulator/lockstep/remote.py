@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import resource
+from collections.abc import Callable
+from functools import partial
 from typing import NoReturn, cast
 
 from harness.backends.simulator.forked.channel import RunEnd
@@ -10,7 +12,6 @@ from harness.backends.simulator.forked.remote import Remote
 from harness.backends.simulator.forked.trace import KeepingLoop
 from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
 from harness.backends.simulator.lockstep.kernel.program import Stuck
-from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.plan.scheduling import Scheduling
 from harness.subjects.subject import Subject
@@ -37,8 +38,9 @@ class LockstepRemote(Remote):
             late = [host for host in self._hosts if not host.killed and host.why_not_ready()]
             if not late:
                 break
-            if self._loop.now > start_s * SECOND:
-                self._fail_to_start(late[0], f"is not ready after {start_s:g} s (start_s): {late[0].why_not_ready()}")
+            for host in late:
+                if self._mesh.is_late(host.number, self._loop.now):
+                    self._fail_to_start(host, f"is not ready after {start_s:g} s (start_s): {host.why_not_ready()}")
             self._wait_a_little()
         self._mesh.end_set_up()
         plan = self._mesh.plan
@@ -51,6 +53,9 @@ class LockstepRemote(Remote):
         super().end_load()
         if scheduling := self.plan.scheduling:
             self._set_scheduling(scheduling.without_stalls())
+
+    def hear(self, done: Callable[[], None]) -> None:
+        self._mesh.last_look(partial(super().hear, done))
 
     def _set_scheduling(self, scheduling: Scheduling) -> None:
         for host in self._hosts:

@@ -202,7 +202,7 @@ class Stack:
         raise os_error(errno.EADDRNOTAVAIL)
 
     def check_route(self, ip: str) -> None:
-        if not (ip.startswith(SUBNETS) or self.is_own(ip) or is_for_all(ip)):
+        if not (ip.startswith(SUBNETS) or ip in self.agents or self.is_own(ip) or is_for_all(ip)):
             raise os_error(errno.ENETUNREACH)
 
     def send(self, ip: str, frame: bytes, source: str) -> None:

@@ -13,6 +13,8 @@
     go_waits.py    makes one wait out of several short ones of Go's runtime
     go_code.py     takes the cycle counter and a busy loop out of Go's runtime
     project_path.py   shows the user's project at one path, so that a run repeats in a copy of it
+    container.py   the namespaces of a container, and root.py its files
+    interfaces.py  the network interfaces of a machine, and own_tmp.py its /tmp
 
 To hold another call, move its name to a held row of `decisions/by_call.py`, and add a function with `@handles` to a
 module of `calls/`.

@@ -33,7 +33,9 @@ HOST_NAME = "knhk"
 
 CLONE_NEWNS, CLONE_NEWUTS, CLONE_NEWIPC = 0x20000, 0x4000000, 0x8000000
 CLONE_NEWUSER, CLONE_NEWPID, CLONE_NEWNET = 0x10000000, 0x20000000, 0x40000000
-MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_BIND, MS_REC, MS_PRIVATE = 2, 4, 8, 0x1000, 0x4000, 0x40000
+MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_BIND, MS_REC, MS_PRIVATE = 1, 2, 4, 8, 0x1000, 0x4000, 0x40000
+MNT_DETACH = 2
+MOUNT_SETATTR, AT_FDCWD, AT_RECURSIVE = 442, -100, 0x8000
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 
@@ -102,24 +104,61 @@ def furnish_namespaces(needed: Iterable[Path] = ()) -> None:
 def _cover_directory(needed: Iterable[Path]) -> None:
     names = {path.relative_to(COVERED).parts[0] for path in needed if COVERED in path.parents and path.exists()}
     covered = os.open(COVERED, os.O_PATH)
-    _mount("tmpfs", COVERED, MS_NOSUID | MS_NODEV, f"size={DIRECTORY_BYTES_MAX}")
+    mount_memory(COVERED)
     DIRECTORY.mkdir()
     # A device of its own, because MariaDB takes a file on that of /dev/shm for persistent memory, and never syncs it.
-    _mount("tmpfs", DIRECTORY, MS_NOSUID | MS_NODEV, f"size={DIRECTORY_BYTES_MAX}")
+    mount_memory(DIRECTORY)
     for name in sorted(names):
         original = Path(f"/proc/self/fd/{covered}", name)
         if original.is_dir():
             (COVERED / name).mkdir()
         else:
             (COVERED / name).touch()
-        _mount(str(original), COVERED / name, MS_BIND | MS_REC)
+        bind(original, COVERED / name)
     os.close(covered)
 
 
 def cover(target: Path, source: Path) -> None:
     """Show the file or directory `source` in place of `target`, to this run alone.  Raises OSError."""
     assert os.getpid() == 1  # or the mounts may be those of the machine
+    bind(source, target)
+
+
+def bind(source: Path, target: Path) -> None:
+    """This and the following functions need a mount namespace of the run.  They raise OSError."""
     _mount(str(source), target, MS_BIND | MS_REC)
+
+
+def mount_memory(target: Path, *options: str) -> None:
+    _mount("tmpfs", target, MS_NOSUID | MS_NODEV, ",".join([f"size={DIRECTORY_BYTES_MAX}", *options]))
+
+
+def mount_read_only_proc(target: Path) -> None:
+    """It shows the PID namespace of the caller."""
+    _mount("proc", target, MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC)
+
+
+def mount_overlay(target: Path, *, lower: Path, upper: Path, work: Path) -> None:
+    """`userxattr` lets a user without root mount it.  `lower` goes by a descriptor, because it may have any name."""
+    descriptor = os.open(lower, os.O_PATH)
+    try:
+        options = f"lowerdir=/proc/self/fd/{descriptor},upperdir={upper},workdir={work},userxattr"
+        _mount("overlay", target, MS_NOSUID | MS_NODEV, options)
+    finally:
+        os.close(descriptor)
+
+
+def make_read_only(target: Path, *, with_mounts_below: bool) -> None:
+    """See mount_setattr(2)."""
+    attributes = struct.pack("<4Q", MS_RDONLY, 0, 0, 0)
+    numbers = map(ctypes.c_long, (MOUNT_SETATTR, AT_FDCWD, AT_RECURSIVE if with_mounts_below else 0, len(attributes)))
+    call, directory, flags, size = numbers
+    _check(f"mount {target} read-only", _libc.syscall(call, directory, bytes(target), flags, attributes, size))
+
+
+def unmount(target: Path) -> None:
+    """It also unmounts all below."""
+    _check(f"umount {target}", _libc.umount2(bytes(target), MNT_DETACH))
 
 
 def allow_descriptors() -> None:

@@ -11,7 +11,7 @@ import os
 
 from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.calls import Handler
-from harness.backends.simulator.lockstep.kernel.paths import AT, FIRST, PathArgument, reach
+from harness.backends.simulator.lockstep.kernel.paths import AT, FIRST, PathArgument, reach, read_path
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import WAITS
 from harness.backends.simulator.lockstep.kernel.tree import Tree
@@ -43,7 +43,7 @@ class PathSearch:
 
     def _is_miss(self, thread: Thread) -> bool:
         argument = LOOKUPS.get(thread.number)
-        if argument is None or not thread.arguments[argument.path]:
+        if argument is None:
             return False
-        path = reach(thread, argument)
-        return path.rpartition("/")[0].rstrip("/") in self._directories and not os.path.lexists(path)
+        directory = read_path(thread, argument).rpartition("/")[0].rstrip("/")
+        return directory in self._directories and not os.path.lexists(reach(thread, argument))

@@ -8,9 +8,10 @@ from typing import NamedTuple
 
 from harness.backends.simulator.lockstep.kernel.abi import as_int
 from harness.backends.simulator.lockstep.kernel.process import Thread
+from harness.backends.simulator.lockstep.kernel.root import Root
 from harness.backends.vdso import PAGE_BYTES
 
-AT_FDCWD = -100
+AT_FDCWD, AT_SYMLINK_NOFOLLOW, AT_EMPTY_PATH = -100, 0x100, 0x1000
 PATH_BYTES_MAX = 4096
 OWN_PROCESS = re.compile(r"^(/proc/self/|/proc/thread-self/|/dev/(?=fd/))")
 """Such a path would lead us to our own descriptors."""
@@ -26,14 +27,59 @@ class PathArgument(NamedTuple):
 FIRST, SECOND, AT = PathArgument(0), PathArgument(1), PathArgument(1, 0)
 
 
-def reach(thread: Thread, argument: PathArgument) -> str:
-    """Return the path by which we reach the file that the thread means, or "" if it names none."""
-    path = _read_string(thread, thread.arguments[argument.path])
-    own = f"/proc/{thread.process.pid}"
+def read_path(thread: Thread, argument: PathArgument) -> str:
+    """Return the path as the thread has written it, or "" if it names none."""
+    address = thread.arguments[argument.path]
+    return _read_string(thread, address) if address else ""
+
+
+def reach(thread: Thread, argument: PathArgument, *, follows: bool = False) -> str:
+    """Return the path by which we reach the file that the thread means, or "" if there is no such way.
+
+    A link in a container means another file to us.  So there it matters whether the call `follows` a last link.
+    """
+    process = thread.process
+    if process.container is not None:
+        return _reach_in(process.container.root, inner_path(thread, argument), follows=follows)
+    path = read_path(thread, argument)
+    if not path:
+        return ""
+    if not path.startswith("/"):
+        return f"{_start_of(thread, argument)}/{path}"
+    path = OWN_PROCESS.sub(f"/proc/{process.pid}/", path)
+    return process.tmp.outer_of(path) if process.tmp else path
+
+
+def inner_path(thread: Thread, argument: PathArgument) -> str:
+    """Return the absolute path in the thread's container, or "" if there is none."""
+    assert thread.process.container is not None
+    path = read_path(thread, argument)
     if not path or path.startswith("/"):
-        return OWN_PROCESS.sub(f"{own}/", path)
+        return path
+    try:
+        start = thread.process.container.root.inner_of(os.readlink(_start_of(thread, argument)))  # noqa: PTH115
+    except OSError:
+        return ""
+    return "" if start is None else f"{start}/{path}"
+
+
+def _reach_in(root: Root, inner: str, *, follows: bool) -> str:
+    """A file of a volume is reached on its disk."""
+    try:
+        return inner and root.source_of(root.outer_of(inner, follows=follows))
+    except OSError:
+        return ""
+
+
+def _start_of(thread: Thread, argument: PathArgument) -> str:
+    """Return a link to the directory from which a relative path starts."""
     directory = AT_FDCWD if argument.directory is None else as_int(thread.arguments[argument.directory])
-    return f"{own}/cwd/{path}" if directory == AT_FDCWD else f"{own}/fd/{directory}/{path}"
+    return link_to(thread, directory)
+
+
+def link_to(thread: Thread, descriptor: int) -> str:
+    own = f"/proc/{thread.process.pid}"
+    return f"{own}/cwd" if descriptor == AT_FDCWD else f"{own}/fd/{descriptor}"
 
 
 def _read_string(thread: Thread, address: int) -> str:

@@ -12,8 +12,10 @@ from functools import partial
 
 from harness.backends.simulator.lockstep.kernel.abi import P_PIDFD, Call, open_pidfd, system_call
 from harness.backends.simulator.lockstep.kernel.clock_loop import ClockLoop
+from harness.backends.simulator.lockstep.kernel.container import Ids
 from harness.backends.simulator.lockstep.kernel.memory import Memory
-from harness.backends.simulator.lockstep.kernel.spawn import tie_to_this_process
+from harness.backends.simulator.lockstep.kernel.procfs import own_id
+from harness.backends.simulator.lockstep.kernel.spawn import Launch, tie_to_this_process
 
 RANDOM_DEVICES = (os.makedev(1, 8), os.makedev(1, 9))
 EXIT_PATIENCE_MS = 60_000
@@ -73,10 +75,18 @@ def _kind_of(status: os.stat_result) -> str:
 
 
 class Process:
-    """`descriptors` caches our copies.  A copy keeps its file open, so each call that closes a descriptor is held."""
+    """`descriptors` caches our copies.  A copy keeps its file open, so each call that closes a descriptor is held.
 
-    def __init__(self, pid: int, parent: Process | None) -> None:
+    `own_pid` is the id by which its program knows it.  `ids` count only in a container.
+    """
+
+    def __init__(self, pid: int, parent: Process | None, launch: Launch) -> None:
         self.pid, self.parent = pid, parent
+        self.container, self.tmp = launch.container, launch.tmp
+        self.own_pid = own_id(pid) if self.container else pid
+        self.ids = self.container.ids if self.container else Ids()
+        if parent is not None:
+            self.ids = parent.ids
         with ExitStack() as opened:
             self.pidfd = open_pidfd(pid)
             opened.callback(os.close, self.pidfd)
@@ -91,6 +101,9 @@ class Process:
         self.clock_loop = ClockLoop(pid)
         self.has_ended = False
         self.vfork_caller: Thread | None = None  # the kernel suspends it until this process execs or ends
+
+    def own_group(self) -> int:
+        return own_id(self.pid, "NSpgid") if self.container else os.getpgid(self.pid)
 
     def descriptor(self, number: int) -> Descriptor:
         """Raises OSError, with EBADF if the process has no such descriptor."""
@@ -117,7 +130,13 @@ class Process:
     def await_end(self) -> None:
         poller = select.poll()
         poller.register(self.pidfd, select.POLLIN)
-        poller.poll(EXIT_PATIENCE_MS)
+        if self.container is None or self.pid != self.container.first_pid:
+            poller.poll(EXIT_PATIENCE_MS)
+            return
+        for _ in range(EXIT_PATIENCE_MS):
+            if poller.poll(1):
+                return
+            self.container.reap_visitors()
 
     def reap(self) -> os.waitid_result | None:
         """Return how the process ended, if it is our child: a program's first process, or an orphan."""
@@ -155,6 +174,7 @@ class Thread:
         "notice",
         "number",
         "on_wall_clock",
+        "own_tid",
         "process",
         "sleep_ns",
         "tid",
@@ -166,6 +186,7 @@ class Thread:
 
     def __init__(self, tid: int, process: Process) -> None:
         self.tid, self.process = tid, process
+        self.own_tid = process.own_pid if tid == process.pid else _own_tid(tid, process)
         self.notice: int | None = None  # None while it runs
         self.number = -1
         self.arguments: tuple[int, ...] = ()
@@ -183,3 +204,7 @@ class Thread:
         self.looks: tuple[int | None, int | None] = (None, None)  # its last two notices that Go's monitor has seen
         self.written = 0  # by a write that had to wait in its middle
         self.yields = 0  # since it last waited for something, or opened a file
+
+
+def _own_tid(tid: int, process: Process) -> int:
+    return own_id(tid) if process.container else tid

@@ -65,6 +65,12 @@ def status_of(pid: int, tid: int) -> Status:
     return Status(state, for_thread | for_process, blocked, caught, int(parent))
 
 
+def own_id(tid: int, kind: str = "NSpid") -> int:
+    """Return an id as the thread's own PID namespace has it, or -1.  "NSpgid" is the id of its process group."""
+    found = re.search(rf"\n{kind}:.*\t(\d+)\n", _read(f"/proc/{tid}/status"))
+    return int(found[1]) if found else -1
+
+
 def await_state(pid: int, tid: int, states: tuple[str, ...]) -> Status:
     """Wait while the kernel does a short piece of work for a thread, such as its exit.  Raises TimeoutError."""
     for look in range(int(PATIENCE_S / LOOK_EVERY_S)):

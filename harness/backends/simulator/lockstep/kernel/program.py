@@ -33,7 +33,7 @@ from harness.backends.simulator.lockstep.kernel.stalls import ClockStalls, Threa
 from harness.backends.simulator.lockstep.kernel.stuck import Stuck
 from harness.backends.simulator.lockstep.kernel.tree import Killed, Tree
 from harness.backends.simulator.lockstep.kernel.waits import NameFiles, waits_in
-from harness.backends.simulator.loop import Loop
+from harness.backends.simulator.loop import Loop, do_nothing
 from harness.backends.simulator.view import ThreadsView
 from harness.plan.scheduling import Scheduling
 
@@ -59,8 +59,9 @@ class Program:
 
     `on_idle` is called when the program has stopped for now: read its output there, and give it more input.
     `on_exit` gets words such as "exit code 2" or "signal SIGSEGV", after a last `on_idle`.  It tells of the first
-    process, whose end also ends its children.  `calls` adds handlers, or replaces ours.  `on_absent` gets the name of
-    each absent call or flag that the program uses.
+    process, whose end also ends its children unless the launch `outlives_first`.  `calls` adds handlers, or replaces
+    ours.  `on_absent` gets the name of each absent call or flag that the program uses.  `wake_soon` must lead to a
+    `settle`, and is called when another program of the container has sent this one a signal.
 
     The constructor raises OSError.  A command that cannot be started ends with exit code 127.
     """
@@ -75,18 +76,22 @@ class Program:
         on_exit: Callable[[str], None],
         calls: Mapping[int, Handler] = MappingProxyType({}),
         on_absent: Callable[[str], None] | None = None,
+        wake_soon: Callable[[], None] = do_nothing,
     ) -> None:
         self.held_calls = 0
         self.is_stuck = False
         self._loop, self._on_idle, self._on_exit = loop, on_idle, on_exit
         self._handlers = all_handlers(calls)
-        PathSearch(launch.environment.get("PATH", "")).watch(self._handlers)
-        self._is_paused = self._is_settling = self._is_dead = False
+        if launch.container is None:  # an image has the same PATH everywhere
+            PathSearch(launch.environment.get("PATH", "")).watch(self._handlers)
+        self._is_paused = self._is_settling = self._is_dead = self._has_told_exit = False
         self._wakeups: list[int] = []  # a heap with the times of our events in the loop
         self._rest_ns = REST_MIN_NS
         self._lines_logged = self._logging_turns = 0
         self._machine_calls = frozenset(calls)
-        self._tree = Tree(*spawn(launch, make_filter(self._machine_calls)), random)
+        self._tree = Tree(*spawn(launch, make_filter(self._machine_calls)), random, launch)
+        if launch.container:
+            launch.container.trees[self._tree] = wake_soon
         self._tree.on_absent = on_absent
         self._scheduler = self._tree.scheduler
         self._stall_share = 0.0
@@ -123,10 +128,21 @@ class Program:
             raise
         finally:
             self._is_settling = False
-        if self._tree.ending is not None and not self._is_dead:
+        if self._tree.first_ending is not None and not self._is_dead:
+            self._end(self._tree.first_ending)
+
+    def _end(self, how: str) -> None:
+        """The first process has ended, and the others may have too."""
+        if self._tree.ending is not None:
             self.kill()
             self._on_idle()
-            self._on_exit(self._tree.ending)
+        if not self._has_told_exit:
+            self._has_told_exit = True
+            self._on_exit(how)
+
+    @property
+    def is_alive(self) -> bool:
+        return not self._is_dead and self._tree.ending is None
 
     @property
     def is_busy(self) -> bool:
@@ -189,6 +205,11 @@ class Program:
             if not (process.has_ended or is_wrapper):
                 send_signal(self._tree, process, signal.SIGTERM)
         self.settle()
+
+    def signal_first(self, number: int) -> None:
+        if self.is_alive:
+            send_signal(self._tree, self._tree.processes[0], number)
+            self.settle()
 
     def set_scheduling(self, scheduling: Scheduling) -> None:
         self._stall_share = scheduling.stall_share

@@ -13,7 +13,10 @@ from pathlib import Path
 from typing import NamedTuple, NoReturn
 
 from harness.backends.simulator.lockstep.kernel.abi import Call, open_pidfd, system_call
+from harness.backends.simulator.lockstep.kernel.container import Container
+from harness.backends.simulator.lockstep.kernel.interfaces import NetworkNamespace
 from harness.backends.simulator.lockstep.kernel.isolation import DESCRIPTORS_MAX, become
+from harness.backends.simulator.lockstep.kernel.own_tmp import OwnTmp
 from harness.backends.simulator.lockstep.kernel.project_path import fixed_program, with_fixed_path
 from harness.backends.simulator.lockstep.kernel.seccomp import install_filter
 
@@ -36,15 +39,24 @@ class Launch(NamedTuple):
     pass_fds: tuple[int, ...] = ()
     ids: tuple[int, int] | None = None
     """Another user and group, for a program that refuses to run as root."""
+    network: NetworkNamespace | None = None
+    tmp: OwnTmp | None = None
+    container: Container | None = None
+    """With it, `command` and `directory` are paths in the container."""
+    executable: str | None = None
+    """The file to run, if the caller has searched for the command's first word."""
+    outlives_first: bool = False
+    """Whether the other processes go on when the first one has ended."""
 
 
 def spawn(launch: Launch, seccomp_filter: bytes) -> tuple[int, int]:
     """Return the ids of the new process and of its listener.  The process is about to exec.  Raises OSError."""
-    launch = _with_fixed_paths(launch)
+    if launch.container is None:
+        launch = _with_fixed_paths(launch)
     closed, closing = os.pipe()
     with os.fdopen(closed, "rb", buffering=0) as pipe:
         try:
-            pid = os.fork()
+            pid = launch.container.fork() if launch.container else os.fork()
             if pid == 0:
                 _become(launch, seccomp_filter, closing)
         finally:
@@ -100,6 +112,7 @@ def _become(launch: Launch, seccomp_filter: bytes, closing: int) -> NoReturn:
             signal.signal(number, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
         _forget_the_shell()
+        _enter_machine(launch)
         _keep_only_descriptors_of(launch, closing)
         os.chdir(launch.directory)
         if launch.ids:
@@ -107,12 +120,23 @@ def _become(launch: Launch, seccomp_filter: bytes, closing: int) -> NoReturn:
         system_call(Call.PERSONALITY, ADDR_NO_RANDOMIZE)
         os.close(closing)
         install_filter(seccomp_filter)
-        os.execvpe(launch.command[0], launch.command, launch.environment)
+        os.execvpe(launch.executable or launch.command[0], launch.command, launch.environment)
     except (OSError, ValueError) as error:
         with suppress(OSError):
             os.write(2, f"cannot run {launch.command[0]}: {error}\n".encode(errors="replace"))
     finally:
         os._exit(CANNOT_RUN)
+
+
+def _enter_machine(launch: Launch) -> None:
+    if 2 not in launch.stdio:
+        os.dup2(launch.stdio[2], 2)  # the program's log gets the reason if this fails
+    if launch.network:
+        launch.network.enter_for_good()
+    if launch.tmp:
+        launch.tmp.enter()
+    if launch.container:
+        launch.container.enter()
 
 
 def _forget_the_shell() -> None:

@@ -21,6 +21,7 @@ from harness.backends.simulator.lockstep.kernel.memory import Memory
 from harness.backends.simulator.lockstep.kernel.process import Process, Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import Scheduler
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL, Listener
+from harness.backends.simulator.lockstep.kernel.spawn import Launch
 from harness.backends.simulator.lockstep.kernel.stuck import Stuck, refuse
 from harness.backends.simulator.lockstep.kernel.watchdog import LOOK_EVERY_MS, Watchdog
 
@@ -37,16 +38,19 @@ class Killed(Exception):
 
 
 class Tree:
-    """`ending` says how the first process has ended.  `signalled` has the processes that may have a new signal.
+    """`first_ending` says how the first process has ended.  `ending` says the same once the whole program is over.
 
-    A value of `signalled` has the only threads that can have such a signal, or is None if each thread can.
+    `signalled` has the processes that may have a new signal.  A value of `signalled` has the only threads that can have
+    such a signal, or is None if each thread can.
 
     `signalfd_signals` is the union of the masks of all signalfds that the program has made.  `has_io_signals` says
     whether it has asked for signals such as SIGIO.  `absent_calls` and `last_calls` are for `account.py`.
     """
 
-    def __init__(self, pid: int, listener: int, random: Random) -> None:
+    def __init__(self, pid: int, listener: int, random: Random, launch: Launch) -> None:
         self.random = random
+        self.container = launch.container
+        self._launch = launch
         self.scheduler = Scheduler()
         self.listener = Listener(listener)
         self.processes: list[Process] = []  # in the order of their births, until they are reaped
@@ -58,11 +62,12 @@ class Tree:
         self.absent_calls: dict[str, None] = {}
         self.on_absent: Callable[[str], None] | None = None
         self.last_calls: deque[tuple[int, int, tuple[int, ...], int]] = deque(maxlen=LAST_CALLS_MAX)
+        self.first_ending: str | None = None
         self.ending: str | None = None
         self.was_killed = False
         self.after_call: Callable[[], None] | None = None
         """A handler may set this.  It is called once, when the thread has gone on to its next held call."""
-        self._first_pid = pid
+        self.first_pid = pid
         self._poller = select.poll()
         self._poller.register(listener, select.POLLIN)
         self._only_a_notice = [(listener, select.POLLIN)]
@@ -72,7 +77,7 @@ class Tree:
 
     def start(self) -> None:
         """Let the first process go as far as its exec.  Until then it runs our own Python code."""
-        thread = self._add_thread(self._first_pid, self._add_process(self._first_pid, None))
+        thread = self._add_thread(self.first_pid, self._add_process(self.first_pid, None))
         self._running.append(thread)
         self._await_all()
         while self.ending is None and thread.number != Call.EXECVE:
@@ -162,6 +167,20 @@ class Tree:
             self.scheduler.wake(thread)
         os.close(descriptor.fd)
 
+    def visible_processes(self) -> dict[Process, Tree]:
+        """Return the processes that the program can name, each with its tree.  These are all of its container."""
+        trees = self.container.trees if self.container else [self]
+        return {process: tree for tree in trees for process in tree.processes if not process.is_reaped()}
+
+    def wake_soon(self) -> None:
+        """Another program of the container has sent this one a signal."""
+        assert self.container is not None
+        self.container.trees[self]()
+
+    def reap_first(self) -> None:
+        if self.first_ending is None and self.processes:
+            self.processes[0].reap()
+
     def note_absent(self, call: str) -> None:
         if len(self.absent_calls) < ABSENT_CALLS_MAX:
             self.absent_calls[call] = None
@@ -174,13 +193,15 @@ class Tree:
             process.send_signal(signal.SIGKILL)
         if self._cloning:  # a child that we do not know yet would survive
             with suppress(OSError):
-                os.killpg(self._first_pid, signal.SIGKILL)
+                os.killpg(self.first_pid, signal.SIGKILL)
         for process in self.processes:
             process.await_end()
         for process in self.processes:
             process.reap()
             process.close()
         self.processes.clear()
+        if self.container:
+            self.container.trees.pop(self, None)
         for timer in self.scheduler.timers.values():
             timer.close()
         self.scheduler.timers.clear()
@@ -202,6 +223,8 @@ class Tree:
         watchdog = Watchdog()
         while self.ending is None and (self._running or self._awaits_newborn()):
             events = dict(self._poller.poll(LOOK_EVERY_MS))
+            if self.container and not any(event & select.POLLIN for event in events.values()):
+                self.container.reap_visitors()  # process 1 may be about to end, and the listener then shows POLLHUP
             if not events:
                 watchdog.look(self._running)
             for process in self.processes:
@@ -256,7 +279,7 @@ class Tree:
         return self._add_thread(tid, child)
 
     def _add_process(self, pid: int, parent: Process | None) -> Process:
-        process = Process(pid, parent)
+        process = Process(pid, parent, self._launch)
         self.processes.append(process)
         self._poller.register(process.pidfd, select.POLLIN)
         if parent:
@@ -289,11 +312,27 @@ class Tree:
         process.close_copies()
         result = process.reap()  # this call also waits until the kernel has sent SIGCHLD to the parent
         if process.parent is None:
-            self.ending = _describe(result)
-            return
-        self.signalled[process.parent] = None
-        self._resume_vfork_caller(process)
+            self.first_ending = _describe(result)
+            if not self._launch.outlives_first:
+                self.ending = self.first_ending
+                return
+        else:
+            self.signalled[process.parent] = None
+            self._resume_vfork_caller(process)
+            if process.parent.has_ended:
+                self._tell_process_one()
         self._look_after_children(process)
+        if all(other.has_ended for other in self.processes):
+            self.ending = self.first_ending
+
+    def _tell_process_one(self) -> None:
+        """An orphan has ended.  If this is a visitor, its SIGCHLD goes to another program."""
+        if self.container is None or self.first_pid == self.container.first_pid:
+            return
+        for process, tree in self.visible_processes().items():
+            if process.pid == self.container.first_pid:
+                tree.signalled[process] = None
+                tree.wake_soon()
 
     def _look_after_children(self, parent: Process) -> None:
         """A thread of the parent has ended.  A child may get a signal for that, and a subreaper may adopt it."""

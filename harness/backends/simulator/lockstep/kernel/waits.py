@@ -42,7 +42,7 @@ def _wait_of(tree: Tree, thread: Thread, now: int, name_files: NameFiles) -> Wai
         doing,
         on=name_files(files),
         left_ns=None if deadline is None or deadline >= TIME_MAX_NS else deadline - now,
-        id=thread.tid,
+        id=thread.own_tid,
         futex=thread.arguments[0] if thread.futex is not None else 0,
         is_unusual=not is_waiting or thread.number in (Call.FLOCK, Call.FCNTL),
     )

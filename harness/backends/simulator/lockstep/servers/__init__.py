@@ -7,7 +7,8 @@ and is on the node's side of a partition.  The clients outlive a kill or a pause
 kind.py       which faults such a server can get
 remote.py     one run, with its set-up
 host.py       the machine: kills, pauses, restarts and requests
-server.py     one life of the server: its steps and its programs
+server.py     one life of the server: its steps and its commands
+group.py      what holds for all programs of such a life
 clients.py    our side of the process of clients
 program.py    a supervised program, joined to the machine's network, disk and log
 disk.py       the data directory, and what a power loss takes from it

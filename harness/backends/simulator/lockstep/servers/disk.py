@@ -26,6 +26,7 @@ from harness.backends.damage import damage
 from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.disk import Disk, Lost
 from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, opened
+from harness.backends.simulator.lockstep.kernel.root import Root, path_behind
 from harness.backends.simulator.lockstep.servers.mapped import MappedFile
 from harness.backends.simulator.lockstep.servers.twin_disk import copy_directory
 from harness.backends.simulator.loop import Loop
@@ -56,6 +57,8 @@ class Directory(Disk):
         self.path = path.resolve()
         self.follows_changes = follows_changes
         self.watch = DiskWatch(path, self._flush)
+        self.root: Root | None = None
+        """A running container has parts of the disk at other paths."""
         self._loop = loop
         self._prefix = f"{self.path}/"
         self._device = path.stat().st_dev
@@ -68,11 +71,14 @@ class Directory(Disk):
     def has(self, path: str) -> bool:
         return f"{path}/".startswith(self._prefix)
 
+    def source_of(self, path: str) -> str:
+        return path if self.root is None else self.root.source_of(path)
+
     def find(self, descriptor: int) -> OpenFile | None:
         status = os.fstat(descriptor)
         if status.st_dev != self._device or not (stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode)):
             return None
-        path = os.readlink(f"/proc/self/fd/{descriptor}")  # noqa: PTH115 (a Path would cost as much as the write)
+        path = self.source_of(path_behind(descriptor))
         return OpenFile(descriptor, path, status) if self.has(path) else None
 
     def _will_change(self) -> None:

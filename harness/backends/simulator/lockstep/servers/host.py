@@ -27,6 +27,7 @@ from faults.kinds.restart import Restart
 from faults.kinds.slow_disk import SlowDisk
 from faults.kinds.twins import Twins
 from faults.streams import stream
+from faults.switch import interface
 from harness.backends import adapter_calls
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S, ATTEMPT_SECONDS, HARNESS, NOT_RUNNING, Call
 from harness.backends.backend import Answer, Op
@@ -34,17 +35,22 @@ from harness.backends.lookups import find_program, identity_of
 from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.file_sites import site_name
 from harness.backends.simulator.host import Host, MakeNode, SansIO
-from harness.backends.simulator.listing_order import listing_order_of
+from harness.backends.simulator.listing_order import ListingOrder, listing_order_of
 from harness.backends.simulator.lockstep.environment import environment_for
 from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
-from harness.backends.simulator.lockstep.kernel.isolation import allow_descriptors
+from harness.backends.simulator.lockstep.kernel.interfaces import NetworkNamespace
+from harness.backends.simulator.lockstep.kernel.isolation import allow_descriptors, unmount
 from harness.backends.simulator.lockstep.kernel.machine.facts import name_hosts
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTimes
+from harness.backends.simulator.lockstep.kernel.machine.file_identities import FileIdentities
+from harness.backends.simulator.lockstep.kernel.machine.named_pipes import NamedPipes
+from harness.backends.simulator.lockstep.kernel.own_tmp import OwnTmp
 from harness.backends.simulator.lockstep.kernel.stuck import Stuck
 from harness.backends.simulator.lockstep.network import Interface
 from harness.backends.simulator.lockstep.servers.absent_calls import AbsentCalls
 from harness.backends.simulator.lockstep.servers.clients import ClientProcess
 from harness.backends.simulator.lockstep.servers.disk import Directory
+from harness.backends.simulator.lockstep.servers.group import ProgramGroup
 from harness.backends.simulator.lockstep.servers.program import Machine
 from harness.backends.simulator.lockstep.servers.server import Server
 from harness.backends.simulator.lockstep.servers.twin_disk import twin_path
@@ -73,7 +79,7 @@ TellProblem = Callable[[str | None], None]
 
 class ServerHost(LockstepHost):
     disk: Directory
-    _server: Server | None = None
+    _server: ProgramGroup | None = None
 
     def __init__(self, mesh: ServerMesh, place: Place, make_node: MakeNode, **machine: Any) -> None:
         number = place.number
@@ -100,19 +106,29 @@ class ServerHost(LockstepHost):
             mesh.lan,
             stream(self._seed, "network stack", number),
             transmit=partial(self._transmit, number),
+            namespace=NetworkNamespace(mesh.address_of(number)),
+            peers=mesh.places,
         )
+        tmp = self._make_tmp()
         self._machine = Machine(
             loop=self._loop,
             place=self._place,
             network=self._interface,
             disk=self.disk,
-            file_times=FileTimes(self._place.data),
+            file_identities=FileIdentities(self.disk.path.stat().st_dev, tmp),
+            file_times=FileTimes(),
+            named_pipes=mesh.named_pipes,
             log=self.log,
             random=self._random,
             report=self._report,
-            listing_order=listing_order_of(mesh.plan, number),
+            listing_order=mesh.listing_order_of(number),
             on_absent=lambda name: mesh.absent_calls.note(name, self._loop.now),
+            tmp=tmp,
+            clock_ahead_ns=mesh.clock_ahead_ns,
         )
+
+    def _make_tmp(self) -> OwnTmp | None:
+        return OwnTmp(self._place.data.parent / "tmp")
 
     def _report(self, action: str, path: str, before: bool) -> None:
         if self.watch is not None:
@@ -122,7 +138,7 @@ class ServerHost(LockstepHost):
         self.paused = self.killed = self._is_leaving = False
         self._interface.switch_on()
         recipe = self._mesh.recipe(self._subject)
-        has_client = recipe.has_client(needed=self.number not in self._mesh.idle)
+        has_client = self._mesh.has_client(self.number)
         server = self._server = self._make_server(recipe)
         self.node = cast(SansIO, server)
         self.adopt(server)
@@ -132,20 +148,25 @@ class ServerHost(LockstepHost):
         if self._subject.start_in_turn:
             self._join_soon(server)
         self.tell("started", {})
-        if self._mesh.is_in_set_up or (self.disk.follows_changes and self.disk.watch.awaits_ready):
-            self._look_after(IMPORT_NS if self._mesh.is_in_set_up else ATTEMPT_EVERY_NS, server)
+        self._begin_looks(server)
 
-    def _start_in_turn(self, server: Server) -> None:
+    def _begin_looks(self, server: ProgramGroup) -> None:
+        if self._mesh.is_in_set_up:
+            self._look_after(IMPORT_NS, server)
+        elif self.disk.follows_changes and self.disk.watch.awaits_ready:
+            self._look_after(ATTEMPT_EVERY_NS, server)
+
+    def _start_in_turn(self, server: ProgramGroup) -> None:
         if self._mesh.turns.is_due(self.number):
             server.start()
         else:
             self._loop.at(self._loop.now + ATTEMPT_EVERY_NS, self._start_in_turn, server)
 
-    def _join_soon(self, server: Server) -> None:
+    def _join_soon(self, server: ProgramGroup) -> None:
         span_ns = IMPORT_NS if self._is_importing() else ATTEMPT_EVERY_NS
         self._loop.at(self._loop.now + span_ns, self._join, server)
 
-    def _join(self, server: Server) -> None:
+    def _join(self, server: ProgramGroup) -> None:
         """Call the client's `join` until it succeeds, or this life ends."""
         if server is not self._server:
             return
@@ -154,7 +175,7 @@ class ServerHost(LockstepHost):
         else:
             self._attempt(JOIN, ATTEMPT_SECONDS, partial(self._has_tried_join, server))
 
-    def _has_tried_join(self, server: Server, problem: str | None) -> None:
+    def _has_tried_join(self, server: ProgramGroup, problem: str | None) -> None:
         self._mesh.turns.note(self.number, problem)
         if problem is not None:
             self._join_soon(server)
@@ -162,19 +183,22 @@ class ServerHost(LockstepHost):
     def _is_importing(self) -> bool:
         return self._clients is not None and self._clients.methods is None
 
-    def _make_server(self, recipe: Recipe) -> Server:
+    def _make_server(self, recipe: Recipe) -> ProgramGroup:
         place = self._place = replace(self._place, _joined=self.joined)
         if self._steps_are_unfinished:
             self.disk.crash("wipe")
         is_empty = not any(place.data.iterdir())
         steps = recipe.init_commands(place) if is_empty else []
         recipe.write_files(place, place.data)  # the disk does not see these writes, so no power loss takes them
-        ids, names = identity_of(self._subject.user, place.data)
+        return self._server_of(steps, recipe.commands(place), recipe.environment(place))
+
+    def _server_of(self, steps: list[list[str]], commands: list[list[str]], variables: dict[str, str]) -> Server:
+        ids, names = identity_of(self._subject.user, self._place.data)
         return Server(
             self._machine,
             steps=self._found(steps),
-            commands=self._found(recipe.commands(place)),
-            environment=environment_for(self._mesh.plan.scheduling) | names | recipe.environment(place),
+            commands=self._found(commands),
+            environment=environment_for(self._mesh.plan.scheduling) | names | variables,
             ids=ids,
             on_end=self._ended,
         )
@@ -220,7 +244,7 @@ class ServerHost(LockstepHost):
         self._is_leaving = True
         self._terminate(server, done)
 
-    def _terminate(self, server: Server, done: Callable[[], None]) -> None:
+    def _terminate(self, server: ProgramGroup, done: Callable[[], None]) -> None:
         def await_end(until: int) -> None:
             if server is self._server and self._loop.now < until:
                 self._loop.at(self._loop.now + ATTEMPT_EVERY_NS, await_end, until)
@@ -235,6 +259,13 @@ class ServerHost(LockstepHost):
         super().end_run()
         if self._clients is not None:
             self._clients.program.kill()
+
+    def _leave_machine(self) -> None:
+        """Free what the machine has outside of its directory."""
+        if self._machine.tmp is not None:
+            unmount(self._machine.tmp.path)
+        if self._interface.namespace is not None:
+            self._interface.namespace.close()
 
     def crashed(self, why: str) -> None:
         if self.disk.errors:  # a supervisor restarts a server that its disk has ended
@@ -297,10 +328,10 @@ class ServerHost(LockstepHost):
     def why_not_ready(self) -> str | None:
         return self._problem
 
-    def _look_after(self, span_ns: int, server: Server) -> None:
+    def _look_after(self, span_ns: int, server: ProgramGroup) -> None:
         self._loop.at(self._loop.now + span_ns, self._look, server)
 
-    def _look(self, server: Server) -> None:
+    def _look(self, server: ProgramGroup) -> None:
         """Take the next step of the set-up."""
         if server is not self._server:
             return
@@ -308,7 +339,7 @@ class ServerHost(LockstepHost):
         if self._is_importing():
             self._problem = "the adapter is still being imported"
             self._look_after(IMPORT_NS, server)
-        elif problem := self._mesh.turns.problem:
+        elif problem := self._mesh.why_not_started():
             self._looked(server, problem)
         elif to_set_up[:1] == [self.number]:
             self._attempt("setup", self._subject.start_s, partial(self._has_tried_setup, server))
@@ -317,7 +348,7 @@ class ServerHost(LockstepHost):
         else:
             self._ask_if_ready(partial(self._looked, server))
 
-    def _has_tried_setup(self, server: Server, problem: str | None) -> None:
+    def _has_tried_setup(self, server: ProgramGroup, problem: str | None) -> None:
         if problem is None:
             del self._mesh.to_set_up[0]
             self._look(server)
@@ -325,7 +356,7 @@ class ServerHost(LockstepHost):
             self._mesh.why_not_set_up = problem
             self._looked(server, problem)
 
-    def _looked(self, server: Server, problem: str | None) -> None:
+    def _looked(self, server: ProgramGroup, problem: str | None) -> None:
         self._problem = problem
         if problem is not None:
             self._look_after(ATTEMPT_EVERY_NS, server)
@@ -386,20 +417,24 @@ class TwinHost(ServerHost):
         self.kill("keep")
         self.end_run()
         self._clients = self._early_requests = None
+        self._leave_machine()
         confined.remove(self._place.data.parent)
 
 
 class ServerMesh(LockstepMesh):
     label = staticmethod(label)
     content_of = staticmethod(content_of)
+    clock_ahead_ns = 0
 
     def __init__(self, plan: Plan, subject: Subject, directory: Path) -> None:
         super().__init__(plan, subject, directory)
         nodes = range(plan.cluster.nodes)
         self.subjects = {node: subject.on_node(node) for node in nodes}
+        ips = [self.address_of(node).partition("/")[0] for node in nodes]
         cluster = partial(cluster_of, len(nodes), plan.cluster.seeds, directory, link_limit(plan.faults))
-        self.places = [cluster(self.subjects[node].options, roles=plan.roles)[node] for node in nodes]
+        self.places = [cluster(self.subjects[node].options, roles=plan.roles, ips=ips)[node] for node in nodes]
         self.agents = [place.name.encode() for place in self.places]
+        self.named_pipes = NamedPipes()
         self.lan = Lan(strict=True)
         self.reads = adapter_calls.ready_reads(plan, subject)
         self.idle = adapter_calls.idle_nodes(plan)
@@ -413,19 +448,39 @@ class ServerMesh(LockstepMesh):
         self.why_not_set_up = "setup has not returned"
         self._recipes: dict[Path, Recipe] = {}
         allow_descriptors()
-        name_hosts(directory, {place.name: place.ip for place in self.places})
+        name_hosts(directory, self._known_names())
+
+    def address_of(self, number: int) -> str:
+        """Return it with the length of its subnet's prefix."""
+        return interface(number)
+
+    def _known_names(self) -> dict[str, str]:
+        return {place.name: place.ip for place in self.places}
+
+    def listing_order_of(self, number: int) -> ListingOrder | None:
+        return listing_order_of(self.plan, number)
+
+    def has_client(self, number: int) -> bool:
+        return self.recipe(self.subjects[number]).has_client(needed=number not in self.idle)
+
+    def why_not_started(self) -> str | None:
+        """No client is asked whether its node is ready while there is a reason."""
+        return self.turns.problem
 
     def recipe(self, subject: Subject) -> Recipe:
         file = subject.adapter_file
         if file not in self._recipes:
-            self._recipes[file] = Recipe(file)
+            self._recipes[file] = Recipe(file, needs_command=subject.kind.needs_command)
         return self._recipes[file]
 
     def make_host(self, number: int, make_node: MakeNode, **machine: Any) -> Host:
+        self.prepare(number)
+        return ServerHost(self, self.places[number], make_node, **machine)
+
+    def prepare(self, number: int) -> None:
         place, subject = self.places[number], self.subjects[number]
         if first_to_prepare(place, subject.adapter_file):
             self.recipe(subject).prepare(place.nodes)
-        return ServerHost(self, place, make_node, **machine)
 
     def end_set_up(self) -> None:
         self.is_in_set_up = False

@@ -81,7 +81,8 @@ def waitid(tree: Tree, thread: Thread) -> int:
     if kind == P_PIDFD:
         if not os.get_blocking(thread.process.descriptor(which).fd):
             return KERNEL
-        kind, which = os.P_PID, procfs.pid_behind(thread.process.pid, which)
+        pid = procfs.pid_behind(thread.process.pid, which)
+        kind, which = os.P_PID, next((child.own_pid for child in thread.process.children if child.pid == pid), -1)
     return _wait_for_child(tree, thread, kind, which, options)
 
 
@@ -90,10 +91,10 @@ def _wait_for_child(tree: Tree, thread: Thread, kind: int, which: int, options: 
         return KERNEL
     children = [child for child in thread.process.children if not child.is_reaped()]
     if kind == os.P_PID:
-        children = [child for child in children if child.pid == which]
+        children = [child for child in children if child.own_pid == which]
     elif kind == os.P_PGID:
-        group = which or os.getpgid(thread.process.pid)
-        children = [child for child in children if os.getpgid(child.pid) == group]
+        group = which or thread.process.own_group()
+        children = [child for child in children if child.own_group() == group]
 
     def one_has_ended() -> bool:
         return any(child.has_ended for child in children)

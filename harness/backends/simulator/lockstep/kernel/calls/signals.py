@@ -10,8 +10,8 @@ ends.  /proc shows this as the state D.
 from __future__ import annotations
 
 import errno
-import os
 import signal
+from collections.abc import Iterable
 
 from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import (
@@ -105,30 +105,42 @@ def _refuse_stops(number: int) -> None:
 
 @handles(Call.KILL, Call.PIDFD_SEND_SIGNAL)
 def kill(tree: Tree, thread: Thread) -> int:
-    """A program sees only its own processes, as if it had a machine to itself."""
+    """A program sees only its own processes, or those of its container, as if it had a machine to itself."""
     which, number = map(as_int, thread.arguments[:2])
     sender = thread.process
     _refuse_stops(number)
-    targets = [process for process in tree.processes if not process.is_reaped()]
-    if thread.number == Call.PIDFD_SEND_SIGNAL:
-        pid = procfs.pid_behind(sender.pid, which)
-        targets = [process for process in targets if process.pid == pid]
-    elif which > 0:
-        targets = [process for process in targets if process.pid == which]
-    elif which == -1:
-        targets = [process for process in targets if process is not sender]
-    else:
-        group = -which or os.getpgid(sender.pid)
-        targets = [process for process in targets if os.getpgid(process.pid) == group]
+    trees = tree.visible_processes()
+    targets = _targets_of(thread, which, trees)
     if not targets:
         return -errno.ESRCH
+    for process in targets:
+        if trees[process] is not tree:
+            trees[process].wake_soon()
     names_one_process = which > 0 or thread.number == Call.PIDFD_SEND_SIGNAL
     if names_one_process and _survives(targets[0], number):
-        tree.signalled[targets[0]] = None
+        trees[targets[0]].signalled[targets[0]] = None
         return KERNEL  # so the signal has its true sender
     for process in targets:
-        send_signal(tree, process, number)
+        if not (_is_process_one(process) and number == signal.SIGKILL):  # only from outside does that kill it
+            send_signal(trees[process], process, number)
     return WAITS if sender.has_ended or tree.ending else 0
+
+
+def _targets_of(thread: Thread, which: int, processes: Iterable[Process]) -> list[Process]:
+    sender = thread.process
+    if thread.number == Call.PIDFD_SEND_SIGNAL:
+        pid = procfs.pid_behind(sender.pid, which)
+        return [process for process in processes if process.pid == pid]
+    if which > 0:
+        return [process for process in processes if process.own_pid == which]
+    if which == -1:
+        return [process for process in processes if process is not sender and not _is_process_one(process)]
+    group = -which or sender.own_group()
+    return [process for process in processes if process.own_group() == group]
+
+
+def _is_process_one(process: Process) -> bool:
+    return process.container is not None and process.own_pid == 1
 
 
 def _survives(process: Process, number: int) -> bool:
@@ -145,7 +157,7 @@ def tgkill(tree: Tree, thread: Thread) -> int:
     names_process_too = thread.number in (Call.TGKILL, Call.RT_TGSIGQUEUEINFO)
     tid, number = map(as_int, thread.arguments[1:3] if names_process_too else thread.arguments[:2])
     _refuse_stops(number)
-    target = tree.threads.get(tid)
+    target = next((other for other in tree.threads.values() if other.own_tid == tid), None)
     if target is None:
         return -errno.ESRCH
     if thread.number == Call.RT_SIGQUEUEINFO:  # it is for the whole process

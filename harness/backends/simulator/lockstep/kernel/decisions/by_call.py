@@ -28,8 +28,12 @@ ROWS = (
     on_a_machine("It tells the node's name.", "uname"),
     passes(
         "They tell or set the ids and rights of a process, which repeat.",
-        """getpid getppid getpgid getpgrp setpgid getsid setsid getuid geteuid getgid getegid getresuid getresgid
-        getgroups setuid setgid setreuid setregid setresuid setresgid setfsuid setfsgid setgroups capget capset""",
+        "getpid getppid getpgid getpgrp setpgid getsid setsid capget capset",
+    ),
+    on_a_machine(
+        "In a container, users and owners are pretended, and the root cannot change.",
+        """getuid geteuid getgid getegid getresuid getresgid getgroups setuid setgid setreuid setregid setresuid
+        setresgid setfsuid setfsgid setgroups chown fchown lchown fchownat chroot""",
     ),
     passes(
         "They tell or set the state of the caller or of a relative, and return at once.",
@@ -117,13 +121,13 @@ ROWS = (
         getxattr lgetxattr fgetxattr listxattr llistxattr flistxattr""",
     ),
     passes("It promises nothing durable.", "sync_file_range"),
-    passes("They serve to make FIFOs and devices, which hold no data.", "mknod mknodat"),
+    on_a_machine("They make named pipes, whose `open` can wait.", "mknod mknodat"),
     passes(
         "A power loss keeps the rights, times and attributes of a file.",
-        """chmod fchmod fchmodat fchmodat2 chown fchown lchown fchownat utime utimes futimesat utimensat setxattr
+        """chmod fchmod fchmodat fchmodat2 utime utimes futimesat utimensat setxattr
         lsetxattr fsetxattr removexattr lremovexattr fremovexattr""",
     ),
-    passes("They are hints, or the caller's state.", "fadvise64 readahead getcwd chdir fchdir chroot umask"),
+    passes("They are hints, or the caller's state.", "fadvise64 readahead getcwd chdir fchdir umask"),
     absent("They open a file in a way that the disk does not see.", "name_to_handle_at open_by_handle_at"),
     # The real machine
     absent(

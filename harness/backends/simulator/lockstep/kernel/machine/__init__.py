@@ -11,5 +11,8 @@ allocations.py    `fallocate`
 file_names.py     those that change its name
 listings.py       the order of the names in a directory
 facts.py          the host name, and the files of /proc and /sys that would tell real figures
-file_facts.py     the times of files, and the free space
+socket_lists.py   the sockets that /proc/net shows
+file_facts.py     the times of files, and the free space.  file_identities.py has their devices and inodes
+named_pipes.py    the `open` of a named pipe
+users.py          the pretended users of a container
 """

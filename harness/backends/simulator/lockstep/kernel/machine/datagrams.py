@@ -10,6 +10,7 @@ from typing import cast
 
 from harness.backends.simulator.lockstep.kernel.abi import INT, Call, as_int, failure
 from harness.backends.simulator.lockstep.kernel.calls.streams import VECTORS_MAX
+from harness.backends.simulator.lockstep.kernel.interfaces import ETH0_INDEX, LOOPBACK_INDEX
 from harness.backends.simulator.lockstep.kernel.machine import socket_table as table
 from harness.backends.simulator.lockstep.kernel.machine.addresses import read_target
 from harness.backends.simulator.lockstep.kernel.machine.messages import WITH_ROWS, Message, message_of
@@ -21,8 +22,6 @@ from harness.backends.simulator.tcpip.inet import Option
 from harness.backends.simulator.tcpip.udp import DATAGRAM_BYTES_MAX, DatagramEndpoint
 
 SEGMENTS_MAX = 128
-LOOPBACK_INDEX = 1
-"""The only interface that a program sees."""
 HOPS = 64
 
 
@@ -123,14 +122,15 @@ def _controls(call: SocketCall, sender: Shown) -> Iterator[tuple[Option, bytes]]
         return
     target = _target_of(call, sender[0].removeprefix(MAPPED))
     is_ipv6 = ":" in target
+    interface = LOOPBACK_INDEX if is_loopback(target) else ETH0_INDEX
     target6 = socket.inet_pton(socket.AF_INET6, target if is_ipv6 else MAPPED + target)
-    known = [(table.WANTS_PACKET_INFO6, table.PACKET_INFO6, target6 + INT.pack(LOOPBACK_INDEX))]
+    known = [(table.WANTS_PACKET_INFO6, table.PACKET_INFO6, target6 + INT.pack(interface))]
     if is_ipv6:
         known.append((table.WANTS_HOP_LIMIT, table.HOP_LIMIT, INT.pack(HOPS)))
         known.append((table.WANTS_TRAFFIC_CLASS, table.TRAFFIC_CLASS, INT.pack(0)))
     else:
         target4 = socket.inet_aton(target)
-        known.append((table.PACKET_INFO, table.PACKET_INFO, struct.pack("<i4s4s", LOOPBACK_INDEX, target4, target4)))
+        known.append((table.PACKET_INFO, table.PACKET_INFO, struct.pack("<i4s4s", interface, target4, target4)))
         known.append((table.WANTS_TTL, table.TTL, INT.pack(HOPS)))
         known.append((table.WANTS_TOS, table.TOS, b"\0"))
     for option, kind, value in known:

@@ -17,8 +17,10 @@ from harness.backends.simulator.lockstep.kernel import isolation
 from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.calls import Handler
 from harness.backends.simulator.lockstep.kernel.calls.facts import MEMORY_BYTES, PROCESSORS
-from harness.backends.simulator.lockstep.kernel.machine.file_facts import DEVICE_MINOR
-from harness.backends.simulator.lockstep.kernel.process import Thread
+from harness.backends.simulator.lockstep.kernel.machine.file_identities import DISK_MINOR
+from harness.backends.simulator.lockstep.kernel.machine.socket_lists import socket_list
+from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pairs
+from harness.backends.simulator.lockstep.kernel.process import Process, Thread
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 from harness.backends.vdso import PAGE_BYTES
@@ -30,7 +32,7 @@ RESIDENT_PAGES = 8192
 _MEMORY_KIB = MEMORY_BYTES >> 10
 _IDLE = "0 0 0 0 0 0 0 0 0 0"
 MOUNTS = f"/dev/root / ext4 rw 0 0\ntmpfs {isolation.DIRECTORY} tmpfs rw 0 0\n"
-MOUNT_INFO = f"1 1 0:1 / / rw - ext4 /dev/root rw\n2 1 0:{DEVICE_MINOR} / {isolation.DIRECTORY} rw - tmpfs tmpfs rw\n"
+MOUNT_INFO = f"1 1 0:1 / / rw - ext4 /dev/root rw\n2 1 0:{DISK_MINOR} / {isolation.DIRECTORY} rw - tmpfs tmpfs rw\n"
 IO_COUNTS = ("rchar", "wchar", "syscr", "syscw", "read_bytes", "write_bytes", "cancelled_write_bytes")
 OF_THE_MACHINE = {
     "/proc/loadavg": "0.00 0.00 0.00 1/1 1\n",
@@ -65,6 +67,7 @@ OF_EACH_PROCESS = {
     "mountinfo": MOUNT_INFO,
 }
 OF_A_PROCESS = re.compile(r"/proc/(self|\d+)((?:/task/\d+)?)/(\w+)")
+OF_THE_NETWORK = re.compile(r"/proc/(?:self/|\d+/)?net/(\w+)")
 NEW_UUID = "/proc/sys/kernel/random/uuid"
 MISSING = ("/sys/fs/cgroup/", "/proc/pressure/")
 STAT_FIGURES = dict.fromkeys((*range(10, 18), 22, 39, 42), 0) | {24: RESIDENT_PAGES}
@@ -81,8 +84,9 @@ def name_hosts(directory: Path, addresses: Mapping[str, str]) -> None:
 
 
 class Facts:
-    def __init__(self, host_name: str) -> None:
+    def __init__(self, host_name: str, pairs: Pairs) -> None:
         self._host_name = host_name
+        self._pairs = pairs
         self.calls: dict[int, Handler] = {Call.UNAME: self._uname, Call.OPEN: self._open, Call.OPENAT: self._open}
 
     def _uname(self, tree: Tree, thread: Thread) -> int:
@@ -103,8 +107,10 @@ class Facts:
             return -errno.ENOENT
         if path == NEW_UUID:
             content: str | None = f"{UUID(int=tree.random.getrandbits(128), version=4)}\n"
+        elif of_network := OF_THE_NETWORK.fullmatch(path):
+            content = socket_list(of_network[1], self._pairs)
         else:
-            content = _fixed_content(path, thread.process.pid)
+            content = _fixed_content(path, thread.process)
         if content is None:
             return KERNEL
         copy = os.memfd_create("proc")
@@ -115,15 +121,17 @@ class Facts:
             os.close(copy)
 
 
-def _fixed_content(path: str, caller: int) -> str | None:
+def _fixed_content(path: str, caller: Process) -> str | None:
     found = OF_A_PROCESS.fullmatch(path)
     if found is None:
         return OF_THE_MACHINE.get(path)
     process, task, name = found.groups()
     if name not in ("stat", "status"):
         return OF_EACH_PROCESS.get(name)
+    root = caller.container.root.path if caller.container else ""
+    pid = caller.own_pid if process == "self" else process
     try:
-        real = Path(f"/proc/{caller if process == 'self' else process}{task}/{name}").read_text(errors="replace")
+        real = Path(f"{root}/proc/{pid}{task}/{name}").read_text(errors="replace")
     except OSError:
         return None
     if name == "status":

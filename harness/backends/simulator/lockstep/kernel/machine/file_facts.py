@@ -3,28 +3,40 @@
 The kernel would tell real figures, which differ in each run.  So we make the call ourselves, and correct its answer.
 
 A file's time is the virtual time at which a program first saw its last change.  That is never earlier than the change.
-A time that the program has set itself stays.  Files outside the run's directory keep their real times.
+A time that the program has set itself stays.  `file_identities.py` says which files keep their real figures.
 """
 
 from __future__ import annotations
 
 import ctypes
+import math
 import os
+import stat
 import struct
 import time
 from typing import NamedTuple
 
 from harness.backends.simulator.lockstep.kernel.abi import SECOND, Call, as_int, system_call
 from harness.backends.simulator.lockstep.kernel.calls import Handler
-from harness.backends.simulator.lockstep.kernel.paths import AT, AT_FDCWD, FIRST, reach
+from harness.backends.simulator.lockstep.kernel.machine.file_identities import FileIdentities, Identity
+from harness.backends.simulator.lockstep.kernel.paths import (
+    AT,
+    AT_EMPTY_PATH,
+    AT_SYMLINK_NOFOLLOW,
+    FIRST,
+    PathArgument,
+    inner_path,
+    link_to,
+    reach,
+    read_path,
+)
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
+from harness.backends.vdso import PAGE_BYTES
 
-DEVICE_MINOR = 4095
-DEVICE = os.makedev(0, DEVICE_MINOR)
 DISK_BYTES, FREE_BYTES, INODES = 64 << 30, 48 << 30, 1 << 22
-AT_SYMLINK_NOFOLLOW, AT_EMPTY_PATH = 0x100, 0x1000
+BLOCKS_A_PAGE = 8
 STATX_BASIC_STATS = 0x7FF
 CLOCK_LAG_NS = SECOND
 """The clock of file systems is a little behind the real one."""
@@ -41,26 +53,40 @@ class Seen(NamedTuple):
 
 
 class FileTimes:
-    """The virtual times of the files below `directory`, for all programs and lives of one machine."""
+    """The virtual times of the files, for all programs and lives of one machine."""
 
-    def __init__(self, directory: os.PathLike[str]) -> None:
-        self.device = os.stat(directory).st_dev  # noqa: PTH116
+    def __init__(self) -> None:
         self._begun_ns = time.time_ns() - CLOCK_LAG_NS
-        self._seen: dict[int, Seen] = {}
+        self._seen: dict[Identity, Seen] = {}
 
-    def of(self, status: os.stat_result, *, now: int) -> int:
-        if not self._begun_ns <= status.st_mtime_ns <= time.time_ns():
+    def is_real(self, status: os.stat_result) -> bool:
+        """Whether the kernel has set the file's time during this run."""
+        return self._begun_ns <= status.st_mtime_ns <= time.time_ns()
+
+    def of(self, identity: Identity, status: os.stat_result, *, now: int) -> int:
+        if not self.is_real(status):
             return status.st_mtime_ns
-        seen = self._seen.get(status.st_ino)
+        seen = self._seen.get(identity)
         if seen is None or (seen.real_ns, seen.size) != (status.st_mtime_ns, status.st_size):
-            seen = self._seen[status.st_ino] = Seen(status.st_mtime_ns, status.st_size, now)
+            seen = self._seen[identity] = Seen(status.st_mtime_ns, status.st_size, now)
         return seen.virtual_ns
+
+
+class File(NamedTuple):
+    """What a program learns of a file, apart from its owner and its time."""
+
+    identity: Identity
+    status: os.stat_result
+    links: int
+    size: int
+    blocks: int
 
 
 class FileFacts:
     """`ids` are the user and the group that the program sees in place of ours."""
 
-    def __init__(self, times: FileTimes, ids: tuple[int, int] | None) -> None:
+    def __init__(self, identities: FileIdentities, times: FileTimes, ids: tuple[int, int] | None) -> None:
+        self._identities = identities
         self._times = times
         self._ids = ids
         self.calls: dict[int, Handler] = {
@@ -70,55 +96,89 @@ class FileFacts:
         }
 
     def _stat(self, tree: Tree, thread: Thread) -> int:
+        result_at = thread.arguments[1]
         if thread.number == Call.NEWFSTATAT:
             result_at, flags = thread.arguments[2:4]
-            status = self._status_at(thread, flags)
+            file = self._file_at(thread, flags)
+        elif thread.number == Call.FSTAT:
+            file = self._file_of_descriptor(thread)
         else:
-            result_at = thread.arguments[1]
-            path = _of_descriptor(thread) if thread.number == Call.FSTAT else reach(thread, FIRST)
-            status = self._status(path, follows=thread.number != Call.LSTAT)
-        if status is None:
+            file = self._file_of_path(thread, FIRST, follows=thread.number == Call.STAT)
+        if file is None:
             return KERNEL
-        identity = (DEVICE, status.st_ino, status.st_nlink, status.st_mode, *self._owner(status), status.st_rdev)
-        sizes = (status.st_size, status.st_blksize, status.st_blocks)
-        thread.process.memory.write(result_at, STAT.pack(*identity, *sizes, *3 * self._time(tree, status)))
+        (minor, inode), status, links, size, blocks = file
+        head = (os.makedev(0, minor), inode, links, status.st_mode, *self._owner(thread, status), status.st_rdev)
+        thread.process.memory.write(result_at, STAT.pack(*head, size, PAGE_BYTES, blocks, *3 * self._time(tree, file)))
         return 0
 
     def _statx(self, tree: Tree, thread: Thread) -> int:
         flags, _, result_at = thread.arguments[2:5]
-        status = self._status_at(thread, flags)
-        if status is None:
+        file = self._file_at(thread, flags)
+        if file is None:
             return KERNEL
-        head = (STATX_BASIC_STATS, status.st_blksize, 0, status.st_nlink, *self._owner(status), status.st_mode)
-        sizes = (status.st_ino, status.st_size, status.st_blocks, 0)
-        devices = (os.major(status.st_rdev), os.minor(status.st_rdev), 0, DEVICE_MINOR)
-        thread.process.memory.write(result_at, STATX.pack(*head, *sizes, *4 * self._time(tree, status), *devices))
+        (minor, inode), status, links, size, blocks = file
+        head = (STATX_BASIC_STATS, PAGE_BYTES, 0, links, *self._owner(thread, status), status.st_mode)
+        devices = (os.major(status.st_rdev), os.minor(status.st_rdev), 0, minor)
+        content = STATX.pack(*head, inode, size, blocks, 0, *4 * self._time(tree, file), *devices)
+        thread.process.memory.write(result_at, content)
         return 0
 
-    def _status_at(self, thread: Thread, flags: int) -> os.stat_result | None:
-        path = reach(thread, AT) if thread.arguments[AT.path] else ""
-        if not path and flags & AT_EMPTY_PATH:
-            return self._status(_of_descriptor(thread), follows=True)
-        return self._status(path, follows=not flags & AT_SYMLINK_NOFOLLOW)
+    def _file_at(self, thread: Thread, flags: int) -> File | None:
+        if flags & AT_EMPTY_PATH and not read_path(thread, AT):
+            return self._file_of_descriptor(thread)
+        return self._file_of_path(thread, AT, follows=not flags & AT_SYMLINK_NOFOLLOW)
 
-    def _status(self, path: str, *, follows: bool) -> os.stat_result | None:
-        """Return None if the kernel's own answer will do, as for an error."""
+    def _file_of_descriptor(self, thread: Thread) -> File | None:
+        """This and the next two methods return None if the kernel's own answer will do, as for an error."""
+        return self._file_behind(_of_descriptor(thread))
+
+    def _file_of_path(self, thread: Thread, argument: PathArgument, *, follows: bool) -> File | None:
+        container = thread.process.container
         try:
-            status = os.stat(path, follow_symlinks=follows)  # noqa: PTH116 (a Path would drop a last slash)
+            if container is None:
+                descriptor = os.open(reach(thread, argument), os.O_PATH if follows else os.O_PATH | os.O_NOFOLLOW)
+            else:
+                descriptor = container.root.open(inner_path(thread, argument), follows=follows)
         except OSError:
             return None
-        return status if status.st_dev == self._times.device else None
+        try:
+            return self._file_behind(f"/proc/self/fd/{descriptor}")
+        finally:
+            os.close(descriptor)
 
-    def _owner(self, status: os.stat_result) -> tuple[int, int]:
+    def _file_behind(self, link: str) -> File | None:
+        try:
+            status = os.stat(link)  # noqa: PTH116 (a Path would cost as much as the call)
+        except OSError:
+            return None
+        if status.st_dev == self._identities.disk_device:
+            identity = self._identities.on_disk(status.st_ino)
+            return File(identity, status, status.st_nlink, status.st_size, status.st_blocks)
+        if not self._identities.goes_by_path(status):
+            return None
+        path = os.readlink(link)  # noqa: PTH115
+        if not path.startswith("/"):  # a pipe, a socket or an eventfd
+            return None
+        # The other figures would come from the file system that has the image.
+        identity = self._identities.by_path(path)
+        if stat.S_ISDIR(status.st_mode):
+            return File(identity, status, 1, PAGE_BYTES, BLOCKS_A_PAGE)
+        pages = math.ceil(status.st_size / PAGE_BYTES)
+        return File(identity, status, status.st_nlink, status.st_size, pages * BLOCKS_A_PAGE)
+
+    def _owner(self, thread: Thread, status: os.stat_result) -> tuple[int, int]:
+        process = thread.process
+        if process.container:
+            return process.ids.users[1], process.ids.groups[1]
         return self._ids or (status.st_uid, status.st_gid)
 
-    def _time(self, tree: Tree, status: os.stat_result) -> tuple[int, int]:
+    def _time(self, tree: Tree, file: File) -> tuple[int, int]:
         now = tree.scheduler.now() + tree.scheduler.wall_offset
-        return divmod(self._times.of(status, now=now), SECOND)
+        return divmod(self._times.of(file.identity, file.status, now=now), SECOND)
 
 
 def _statfs(tree: Tree, thread: Thread) -> int:
-    path = _of_descriptor(thread) if thread.number == Call.FSTATFS else reach(thread, FIRST)
+    path = _of_descriptor(thread) if thread.number == Call.FSTATFS else reach(thread, FIRST, follows=True)
     name, result = ctypes.create_string_buffer(os.fsencode(path)), ctypes.create_string_buffer(STATFS.size)
     try:
         system_call(Call.STATFS, ctypes.addressof(name), ctypes.addressof(result))
@@ -134,6 +194,4 @@ def _statfs(tree: Tree, thread: Thread) -> int:
 
 
 def _of_descriptor(thread: Thread) -> str:
-    number = as_int(thread.arguments[0])
-    name = "cwd" if number == AT_FDCWD else f"fd/{number}"
-    return f"/proc/{thread.process.pid}/{name}"
+    return link_to(thread, as_int(thread.arguments[0]))

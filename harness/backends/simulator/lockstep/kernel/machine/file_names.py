@@ -108,9 +108,9 @@ def _flags_of_open(thread: Thread) -> int:
 
 def _path_of(thread: Thread, argument: PathArgument, *, follows: bool = False) -> str:
     """Return the absolute path without symbolic links, or "" if the call will fail.  The last name may stay a link."""
-    path = reach(thread, argument)
-    if not path:
-        return ""
+    path = reach(thread, argument, follows=follows)
+    if not path or thread.process.container:  # a container's path has no links left
+        return path
     whole = Path(path)
     with suppress(OSError):
         if follows or whole.name == "..":

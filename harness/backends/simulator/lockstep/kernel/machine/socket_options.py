@@ -109,14 +109,14 @@ def _value_of(pair: Pair, option: Option, row: OptionRow) -> bytes:
         return INT.pack(endpoint.proto)
     if option == table.TCP_INFO:
         assert isinstance(endpoint, StreamEndpoint)
-        return bytes([_state_of(endpoint)]).ljust(TCP_INFO_BYTES, b"\0")
+        return bytes([tcp_state_of(endpoint)]).ljust(TCP_INFO_BYTES, b"\0")
     if row.decision.fate is not Fate.EMULATED or row.default:
         return pair.options.get(option, row.default_bytes)
     value = endpoint.getsockopt(*option)  # it has its own defaults, and may have changed what was asked
     return INT.pack(value) if isinstance(value, int) else value
 
 
-def _state_of(endpoint: StreamEndpoint) -> int:
+def tcp_state_of(endpoint: StreamEndpoint) -> int:
     connection = endpoint.connection
     if endpoint.listening:
         return LISTENING
@@ -143,7 +143,7 @@ def control(call: SocketCall) -> int:
     elif request in (table.AT_MARK, table.UNSENT):  # nothing is urgent, and all that a write takes is sent
         answer = INT.pack(0)
     else:  # an address of an interface, which the kernel tells only to a socket of that family
-        with socket.socket(type=socket.SOCK_DGRAM) as asker:
+        with call.pair.namespace, socket.socket(type=socket.SOCK_DGRAM) as asker:
             answer = fcntl.ioctl(asker, request, memory.read(value_at, INTERFACE_REQUEST_BYTES))
     memory.write(value_at, answer)
     return 0

@@ -22,6 +22,7 @@ from __future__ import annotations
 import os
 import select
 import socket
+from contextlib import AbstractContextManager, nullcontext
 
 from harness.backends.simulator.lockstep.kernel.machine.socket_table import LOW_WATER, NO_SIGNAL
 from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
@@ -37,10 +38,14 @@ BYTE = b"\0"
 
 
 class Pairs:
-    """The sockets of all programs of one machine, by their inodes.  So one may be duplicated, inherited or sent."""
+    """The sockets of all programs of one machine, by their inodes.  So one may be duplicated, inherited or sent.
 
-    def __init__(self, stack: Stack) -> None:
+    A socket tells of the interfaces of the network `namespace` in which it was made.
+    """
+
+    def __init__(self, stack: Stack, namespace: AbstractContextManager[None] | None = None) -> None:
         self.stack = stack
+        self.namespace = namespace or nullcontext()
         self.by_inode: dict[int, Pair] = {}
         self.wires = Wires()
 
@@ -75,7 +80,9 @@ class Pair:
         self.is_spent = False
         self.is_watched = True
         self._pairs = pairs
-        self._ours, self.theirs = socket.socketpair()
+        self.namespace = pairs.namespace
+        with self.namespace:
+            self._ours, self.theirs = socket.socketpair()
         self._ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, OUR_BUFFER_BYTES)
         self.theirs.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, THEIR_BUFFER_BYTES)
         self._ours.setblocking(False)

@@ -65,6 +65,8 @@ FAMILIES: dict[int, Decision] = {
     socket.AF_NETLINK: BY_THE_KERNEL,  # it lists the interfaces
 }
 PROTOCOLS: dict[int, int] = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
+SOCKET_DIAGNOSTICS = 4
+"""This protocol of netlink would list no socket.  Without it, `ss` reads /proc/net, which has the simulated ones."""
 TYPE_MASK = 0xF
 SOCKET_FLAGS = int(socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
 """Of `socket` and `accept4`.  Both are emulated, and any other fails with EINVAL."""
@@ -252,7 +254,7 @@ IOCTLS = {
     AT_MARK: ("SIOCATMARK", EMULATED),
     0x8906: ("SIOCGSTAMP", NO_TIMESTAMPS),
     UNSENT: ("SIOCOUTQNSD", EMULATED),
-    # These tell of the real interfaces.
+    # These tell of the interfaces in the machine's network namespace.
     0x8910: ("SIOCGIFNAME", BY_THE_KERNEL),
     0x8912: ("SIOCGIFCONF", BY_THE_KERNEL),
     0x8913: ("SIOCGIFFLAGS", BY_THE_KERNEL),

@@ -134,6 +134,8 @@ class Sockets:
         family, flags, protocol = map(as_int, thread.arguments[:3])
         if family not in table.FAMILIES:
             return -errno.EAFNOSUPPORT
+        if (family, protocol) == (socket.AF_NETLINK, table.SOCKET_DIAGNOSTICS):
+            return -errno.EPROTONOSUPPORT
         if table.FAMILIES[family].fate is table.Fate.KERNEL:
             return KERNEL
         kind = flags & table.TYPE_MASK

@@ -107,12 +107,15 @@ class Syncs:
         path = ""
         for area in procfs.areas_of(thread.process.pid):
             start, end = max(address, area.start), min(address + length, area.end)
-            if start >= end or not area.is_shared or not self._disk.has(area.name) or not Path(area.name).is_file():
+            if start >= end or not area.is_shared:
                 continue
-            path = area.name
+            source = self._disk.source_of(area.name)
+            if not self._disk.has(source) or not Path(source).is_file():
+                continue
+            path = source
             self._steps.before(tree, "sync", path)
-            with Path(area.name).open("rb", buffering=0) as opened:
-                file = OpenFile(opened.fileno(), area.name, os.fstat(opened.fileno()))
+            with Path(path).open("rb", buffering=0) as opened:
+                file = OpenFile(opened.fileno(), path, os.fstat(opened.fileno()))
                 if failure := self._try_writes(tree, file):
                     return failure
                 shift = area.offset - area.start
