@@ -88,14 +88,16 @@ def predates_corrections(plan: Plan, where: Where) -> bool:
 
     Some corrections for asyncio programs, such as the order of a pool's jobs, hold for old plans too.  They came with
     `own_clocks`, which each later plan has.  So do the corrections of the simulated disks, which came with
-    `drawn_listings`.
+    `drawn_listings`.  These concern each plan of a server, because it may now use native AIO in place of threads.
     """
     kind = where.subject.kind
     if not has_virtual_time(where.backend) or not kind.has_adapter:
         return False
     if kind.in_python and not plan.machines.own_clocks:
         return True
-    return not plan.drawn_listings and any(map(_tests_disks, plan.faults))
+    if plan.drawn_listings:
+        return False
+    return not kind.in_python or any(map(_tests_disks, plan.faults))
 
 
 def _tests_disks(planned: PlannedFault) -> bool:

@@ -12,16 +12,16 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import ways_to_write
-from ways_to_write import PAGE, opened, page, sync_directory, written
+from ways_to_write import AIO_FDSYNC, PAGE, by_aio, opened, page, sync_directory, written
 
-Way = namedtuple("Way", "steps shown left if_dropped")
+Way = namedtuple("Way", "steps shown left if_dropped is_native")
 WAYS = {}
 running = []
 
 
-def after(*, shown, left, if_dropped=None):
+def after(*, shown, left, if_dropped=None, native=False):
     """`shown` is read after the failure.  `if_dropped` is left if the cache drops the failed page at that moment."""
-    return lambda steps: WAYS.setdefault(steps.__name__, Way(steps, shown, left, if_dropped))
+    return lambda steps: WAYS.setdefault(steps.__name__, Way(steps, shown, left, if_dropped, native))
 
 
 def begin():
@@ -96,6 +96,13 @@ def append_another_page_with_o_dsync():
         os.write(file, page("one"))
     yield
     os.write(file, page("two"))
+
+
+@after(shown="a=oldone", left="a=old_", native=True)
+def sync_again_by_aio():
+    file = failed_append(page("one"), lambda file: by_aio(AIO_FDSYNC, file))
+    yield
+    by_aio(AIO_FDSYNC, file)
 
 
 @after(shown="a=one", left="a=two")

@@ -14,7 +14,7 @@ import pytest
 
 from harness.backends.local import disk_image
 from tests.harness.disks import ways_to_write
-from tests.harness.disks.nodes import HERE, KINDS, an_image, needs_images
+from tests.harness.disks.nodes import HERE, KINDS, an_image, needs_images, needs_servers
 
 sys.modules.setdefault("ways_to_write", ways_to_write)  # by this name, nodes import it
 
@@ -26,6 +26,10 @@ TRIES_MAX = 40
 ON_EXT4 = [
     *((name, "keep", way.left) for name, way in WAYS.items()),
     *((name, "drop", way.if_dropped) for name, way in WAYS.items() if way.if_dropped),
+]
+ON_SIMULATED_DISKS = [
+    *(pytest.param("server", name, marks=needs_servers) for name in WAYS),
+    *(pytest.param("program", name) for name, way in WAYS.items() if not way.is_native),
 ]
 
 
@@ -85,8 +89,7 @@ def fail_and_go_on(node, name):
     return shown
 
 
-@pytest.mark.parametrize("name", WAYS)
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(("kind", "name"), ON_SIMULATED_DISKS)
 def test_a_simulated_disk_shows_and_leaves_what_ext4_does(request, kind, name):
     node, way = request.getfixturevalue(kind), WAYS[name]
     expected, left = {way.left, way.if_dropped or way.left}, set()

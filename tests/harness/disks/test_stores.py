@@ -86,8 +86,11 @@ def test_a_new_plan_finds_trust_in_a_listing_and_a_stored_plan_keeps_its_order(t
 
 
 @pytest.mark.parametrize("is_new", [True, False])
-def test_only_the_replay_of_an_older_plan_may_differ(tmp_path, capsys, is_new):
-    plan, where = plan_of(tmp_path, "program", "Snapshots", [POWER_LOSS])
+@pytest.mark.parametrize(
+    ("kind", "faults"), [("program", [POWER_LOSS]), pytest.param("server", [], marks=needs_servers)]
+)
+def test_only_the_replay_of_an_older_plan_may_differ(tmp_path, capsys, is_new, kind, faults):
+    plan, where = plan_of(tmp_path, kind, "Snapshots", faults)
     stored = tmp_path / "plan.json"
     stored.write_bytes(encode_plan(replace(plan, drawn_listings=is_new)))
     assert main(["replay", str(stored), "--subject", str(where.subject.file), "--store", str(tmp_path / "store")]) == 0

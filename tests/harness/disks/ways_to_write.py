@@ -19,6 +19,7 @@ FAR = 8 << 20
 """No cache writes this offset together with the start of a file."""
 PAGE = 4096
 AT_FDCWD, AT_SYMLINK_FOLLOW, RENAME_EXCHANGE = -100, 0x400, 2
+IO_SETUP, IO_GETEVENTS, IO_SUBMIT, AIO_PWRITE, AIO_FSYNC, AIO_FDSYNC = 206, 208, 209, 1, 2, 3
 GETDENTS, CREAT, GETDENTS64, RENAMEAT2, OPENAT2 = 78, 85, 217, 316, 437
 KEEP_SIZE, PUNCH_HOLE, COLLAPSE_RANGE, ZERO_RANGE, INSERT_RANGE = 1, 2, 8, 0x10, 0x20
 SYNC_FILE_RANGE_WRITE = 2
@@ -139,6 +140,20 @@ def fallocate(file, mode, offset, length, *, fails_with=0):
     assert (ctypes.get_errno() if has_failed else 0) == fails_with
 
 
+def by_aio(command, file, content=b"", *, offset=0, flags=0):
+    """Submit one request of native AIO, and wait for its event."""
+    context, event = ctypes.c_long(), (ctypes.c_long * 4)()
+    address = ctypes.cast(content, ctypes.c_void_p).value if content else 0
+    request = struct.pack("12xIH2xiQQq16x", flags, command, file, address, len(content), offset)
+    one = ctypes.c_long(1)
+    assert libc.syscall(IO_SETUP, one, ctypes.byref(context)) == 0
+    assert libc.syscall(IO_SUBMIT, context, one, ctypes.byref(ctypes.c_char_p(request))) == 1
+    assert libc.syscall(IO_GETEVENTS, context, one, one, event, None) == 1
+    if event[2] < 0:
+        raise OSError(-event[2], os.strerror(-event[2]))
+    return file
+
+
 def list_by_call(call, with_each=str):
     """List `top` with a buffer for two names, so that the position in the directory matters."""
     directory, buffer, names = os.open("top", os.O_RDONLY), ctypes.create_string_buffer(48), []
@@ -227,6 +242,26 @@ def o_dsync_by_openat2():
 @promised("a=new")
 def rwf_dsync():
     os.pwritev(opened(), [b"new"], 0, os.RWF_DSYNC)
+
+
+@promised("a=oldnew", native=True)
+def aio_fdsync():
+    by_aio(AIO_FDSYNC, by_aio(AIO_PWRITE, opened(), b"new", offset=3))
+
+
+@promised("a=new", native=True)
+def aio_with_rwf_dsync():
+    by_aio(AIO_PWRITE, opened(), b"new", flags=os.RWF_DSYNC)
+
+
+@promised("a=oldnew", native=True)
+def aio_with_o_sync():
+    by_aio(AIO_PWRITE, opened(flags=os.O_SYNC | os.O_APPEND), b"new")
+
+
+@loses("a=old", native=True)
+def aio_without_a_sync():
+    by_aio(AIO_PWRITE, opened(), b"new")
 
 
 @promised("a=new", native=True)

@@ -34,7 +34,7 @@ class Client:
     def add(self, key, value): pass
     def read(self, key): return []
 """
-WITHOUT_AIO = "import ctypes, os; ctypes.CDLL(None).syscall(206, 1, 0); print('no AIO', flush=True); "
+WITHOUT_AIO = "import ctypes, os; ctypes.CDLL(None).syscall(425, 1, 0); print('no AIO', flush=True); "
 
 
 def test_a_machine_holds_exactly_the_calls_that_the_table_gives_it(tmp_path, monkeypatch):
@@ -71,8 +71,9 @@ def test_a_server_that_is_not_ready_is_explained_and_its_log_is_stored(tmp_path,
     (tmp_path / "late.py").write_text(ADAPTER)
     subject = tmp_path / "late.toml"
     subject.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in keys.items()))
-    with pytest.raises(knhk.BadInput, match=f"{words}; it has made calls that are absent in virtual time: io_setup"):
+    absent = "it has made calls that are absent in virtual time: io_uring_setup"
+    with pytest.raises(knhk.BadInput, match=f"{words}; {absent}"):
         knhk.run(odd_campaign(tmp_path), seed=1, backend="sim", subject=subject, store=tmp_path / "store")
     log = (tmp_path / "store/odd/latest/log.txt").read_text()
     assert "print: no AIO" in log
-    assert [line for line in log.splitlines() if "io_setup(0x1, 0x0" in line and line.endswith("ENOSYS")]
+    assert [line for line in log.splitlines() if "io_uring_setup(0x1, 0x0" in line and line.endswith("ENOSYS")]

@@ -25,6 +25,7 @@ CALLS_BY_GOAL = {
         Call.POLL, Call.PPOLL, Call.SELECT, Call.PSELECT6, Call.EPOLL_WAIT, Call.EPOLL_PWAIT, Call.EPOLL_PWAIT2,
     ),
     "a connection": (Call.ACCEPT, Call.ACCEPT4, Call.CONNECT),
+    "the disk": (Call.IO_GETEVENTS, Call.IO_PGETEVENTS),
     "a child": (Call.WAIT4, Call.WAITID),
     "a signal": (Call.PAUSE, Call.RT_SIGSUSPEND, Call.RT_SIGTIMEDWAIT),
     "the lock of a file": (Call.FLOCK, Call.FCNTL),

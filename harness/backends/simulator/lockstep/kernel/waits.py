@@ -18,7 +18,7 @@ from harness.backends.simulator.view import Waiter
 NameFiles = Callable[[list[str]], list[str]]
 """Puts open files into words.  It gets what /proc calls them, such as a path or "socket:[1234]"."""
 STANDARD_STREAMS = {0: "standard input", 1: "standard output", 2: "standard error"}
-SYNCS_WITHOUT_DESCRIPTOR = (Call.SYNC, Call.MSYNC)
+SYNCS_WITHOUT_DESCRIPTOR = (Call.SYNC, Call.MSYNC, Call.IO_DESTROY)
 _EPOLL_TARGET = re.compile(r"^tfd:\s*(\d+)", re.MULTILINE)
 
 

@@ -88,10 +88,12 @@ ROWS = (
     passes("They manage queues and semaphores.", "semget semctl msgget msgctl mq_open mq_unlink mq_getsetattr"),
     absent(
         "The kernel would read, write and sync in real time, behind our back.  Programs fall back on threads.",
-        """io_setup io_destroy io_cancel io_getevents io_pgetevents
-        io_uring_setup io_uring_enter io_uring_register""",
+        "io_uring_setup io_uring_enter io_uring_register",
     ),
-    refused("Linux's native AIO (io_submit) even after io_setup has failed", "io_submit"),
+    held(
+        "A server's disk carries out their requests.  A program without a simulated disk finds them absent.",
+        "io_setup io_destroy io_submit io_cancel io_getevents io_pgetevents",
+    ),
     # Sockets
     held("They can wait for a socket.", "accept accept4 recvfrom recvmsg sendto sendmsg"),
     on_a_machine(

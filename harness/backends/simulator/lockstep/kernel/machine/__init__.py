@@ -8,6 +8,7 @@ files.py          joins the next four to the disk, which storage.py describes
 syncs.py          the calls that make a file durable
 writes.py         those that change its content or its size
 allocations.py    `fallocate`
+aio_contexts.py   native AIO, whose reads, writes and syncs aio_requests.py carries out
 file_names.py     those that change its name
 listings.py       the order of the names in a directory
 facts.py          the host name, and the files of /proc and /sys that would tell real figures

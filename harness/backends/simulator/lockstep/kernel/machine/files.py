@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from harness.backends.simulator.lockstep.kernel.calls import HANDLERS, Handler
+from harness.backends.simulator.lockstep.kernel.machine.aio_contexts import AioContexts
+from harness.backends.simulator.lockstep.kernel.machine.aio_requests import AioRequests
 from harness.backends.simulator.lockstep.kernel.machine.allocations import Allocations
 from harness.backends.simulator.lockstep.kernel.machine.file_names import FileNames
 from harness.backends.simulator.lockstep.kernel.machine.file_steps import FileSteps, Report
@@ -22,10 +24,12 @@ def with_disk(
     """Return `calls` and the handlers of the disk, which sees a call first.  `Syncs` explains `after`."""
     steps = FileSteps(report)
     syncs = Syncs(disk, steps, after)
-    watchers = Writes(disk, steps, syncs).watchers | Allocations(disk).watchers | FileNames(disk, steps).watchers
+    writes = Writes(disk, steps, syncs)
+    aio = AioContexts(AioRequests(disk, writes, syncs), steps, after)
+    watchers = writes.watchers | Allocations(disk).watchers | FileNames(disk, steps).watchers
     usual = {**HANDLERS, **calls}
     watched = {number: _watched(watcher, usual.get(number)) for number, watcher in watchers.items()}
-    return {**calls, **watched, **syncs.calls}
+    return {**calls, **watched, **syncs.calls, **aio.calls}
 
 
 def _watched(watcher: Watcher, usual: Handler | None) -> Handler:

@@ -10,6 +10,7 @@ import stat
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import Call, as_int
@@ -25,6 +26,14 @@ from harness.backends.vdso import PAGE_BYTES
 MS_ASYNC, MS_SYNC = 1, 4
 ELSEWHERE_NS = 300_000
 """The time of a sync outside the disk, as in /tmp.  No fault touches such a file."""
+
+
+class Outcome(NamedTuple):
+    """The answer to a request, which is due after `span_ns`.  `path` is what it syncs, if that lies on the disk."""
+
+    answer: int
+    span_ns: int | None = None
+    path: str = ""
 
 
 class Syncs:
@@ -60,24 +69,32 @@ class Syncs:
         self._after(span_ns, end)
         return WAITS
 
+    def answer_with(self, tree: Tree, thread: Thread, outcome: Outcome) -> int:
+        if outcome.span_ns is None:
+            return outcome.answer
+        return self.answer_after(tree, thread, outcome.span_ns, outcome.answer, path=outcome.path)
+
     def _fsync(self, tree: Tree, thread: Thread) -> int:
         descriptor = thread.process.descriptor(as_int(thread.arguments[0]))
+        return self.answer_with(tree, thread, self.sync(tree, descriptor, data_only=thread.number == Call.FDATASYNC))
+
+    def sync(self, tree: Tree, descriptor: Descriptor, *, data_only: bool) -> Outcome:
+        """The answer is KERNEL for what is no file or directory."""
         file = self._disk.find(descriptor.fd)
         if file is None:
             mode = os.fstat(descriptor.fd).st_mode
             if stat.S_ISREG(mode) or stat.S_ISDIR(mode):
-                return self.answer_after(tree, thread, ELSEWHERE_NS)
-            return KERNEL  # which refuses it
+                return Outcome(0, ELSEWHERE_NS)
+            return Outcome(KERNEL)  # which refuses it
         self._steps.before(tree, "sync", file.path)
-        if failure := self.failure_of(tree, thread, file):
-            return failure
-        span_ns = self._disk.sync(file, data_only=thread.number == Call.FDATASYNC)
-        return self.answer_after(tree, thread, span_ns, path=file.path)
+        if failure := self.failure_of(tree, descriptor, file):
+            return Outcome(failure)
+        return Outcome(0, self._disk.sync(file, data_only=data_only), file.path)
 
-    def failure_of(self, tree: Tree, thread: Thread, file: OpenFile) -> int:
-        """Return the error of a call that syncs the descriptor in its first argument, or 0."""
+    def failure_of(self, tree: Tree, descriptor: Descriptor, file: OpenFile) -> int:
+        """Return the error of a call that syncs the descriptor, or 0."""
         self._try_writes(tree, file)
-        return self._unreported.pop(thread.process.descriptor(as_int(thread.arguments[0])), 0)
+        return self._unreported.pop(descriptor, 0)
 
     def _try_writes(self, tree: Tree, file: OpenFile) -> int:
         """Return 0, or the answer of a failure.  Each descriptor that is open at a failure reports it once."""

@@ -23,8 +23,8 @@ from harness.backends.simulator.lockstep.kernel.machine.storage import (
     file_behind,
     opened,
 )
-from harness.backends.simulator.lockstep.kernel.machine.syncs import Syncs
-from harness.backends.simulator.lockstep.kernel.process import Thread
+from harness.backends.simulator.lockstep.kernel.machine.syncs import Outcome, Syncs
+from harness.backends.simulator.lockstep.kernel.process import Descriptor, Thread
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 Watcher = Callable[[Tree, Thread], int | None]
@@ -83,7 +83,7 @@ class Writes:
         file = self._writable(thread, thread.arguments[0])
         if file is None:
             return None
-        flags = _flags_of_write(thread, file)
+        flags = flags_of_write(file.descriptor, thread.arguments[5] if thread.number == Call.PWRITEV2 else 0)
         buffers = _buffers(thread)
         length = sum(size for _, size in buffers)
         is_at_position = thread.number in (Call.WRITE, Call.WRITEV)
@@ -98,18 +98,24 @@ class Writes:
             self._disk.will_write(file, offset, length)
             if not flags & os.O_DSYNC:  # O_SYNC includes this flag
                 return None
-            written = _write_for(thread, file, buffers, offset)
+            written = write_for(thread, file.descriptor, buffers, offset)
         except OSError as error:
             return answer_of(error)
+        descriptor = thread.process.descriptor(as_int(thread.arguments[0]))
+        outcome = self.sync_written(tree, descriptor, file, flags, range(offset, offset + written))
+        if is_at_position and outcome.answer >= 0:  # after a failure, the bytes stay readable, and the position stays
+            os.lseek(file.descriptor, offset + written, os.SEEK_SET)
+        return self._syncs.answer_with(tree, thread, outcome)
+
+    def sync_written(self, tree: Tree, descriptor: Descriptor, file: OpenFile, flags: int, written: range) -> Outcome:
+        """The second half of a write with O_DSYNC or O_SYNC in its `flags`."""
         file = file._replace(status=os.fstat(file.descriptor))
         data_only = flags & os.O_SYNC != os.O_SYNC
         self._steps.before(tree, "sync", file.path)
-        if failure := self._syncs.failure_of(tree, thread, file):  # the bytes stay readable, and the position stays
-            return failure
-        if is_at_position:
-            os.lseek(file.descriptor, offset + written, os.SEEK_SET)
-        span_ns = self._disk.sync(file, data_only=data_only, start=offset, end=offset + written)
-        return self._syncs.answer_after(tree, thread, span_ns, written, path=file.path)
+        if failure := self._syncs.failure_of(tree, descriptor, file):
+            return Outcome(failure)
+        span_ns = self._disk.sync(file, data_only=data_only, start=written.start, end=written.stop)
+        return Outcome(len(written), span_ns, file.path)
 
     def _copy(self, tree: Tree, thread: Thread) -> int | None:
         """Only the kernel knows how many bytes there are, so a copy that syncs cannot wait.  It is durable at once."""
@@ -160,12 +166,11 @@ def _flags_of(descriptor: int) -> int:
     return fcntl.fcntl(descriptor, fcntl.F_GETFL)
 
 
-def _flags_of_write(thread: Thread, file: OpenFile) -> int:
-    """Return the flags of the open file, with those that `pwritev2` sets for one write."""
-    flags = _flags_of(file.descriptor)
-    if thread.number != Call.PWRITEV2:
+def flags_of_write(descriptor: int, own_flags: int) -> int:
+    """Return the flags of the open file, with those that `own_flags` such as RWF_DSYNC set for one write."""
+    flags = _flags_of(descriptor)
+    if not own_flags:
         return flags
-    own_flags = thread.arguments[5]
     for own_flag, flag in ((RWF_DSYNC, os.O_DSYNC), (RWF_SYNC, os.O_SYNC), (RWF_APPEND, os.O_APPEND)):
         if own_flags & own_flag:
             flags |= flag
@@ -184,8 +189,8 @@ def _buffers(thread: Thread) -> list[tuple[int, int]]:
     return list(IO_VECTOR.iter_unpack(thread.process.memory.read(address, as_int(count) * IO_VECTOR.size)))
 
 
-def _write_for(thread: Thread, file: OpenFile, buffers: list[tuple[int, int]], offset: int) -> int:
+def write_for(thread: Thread, descriptor: int, buffers: list[tuple[int, int]], offset: int) -> int:
     """The thread must wait after its write, which it could not if the kernel did the call."""
     content = b"".join(thread.process.memory.read(address, size) for address, size in buffers if size)
-    with opened(file.link, os.O_WRONLY) as descriptor:  # without the program's O_APPEND and O_DIRECT
-        return os.pwrite(descriptor, content, offset)
+    with opened(f"/proc/self/fd/{descriptor}", os.O_WRONLY) as plain:  # without the program's O_APPEND and O_DIRECT
+        return os.pwrite(plain, content, offset)
