@@ -13,9 +13,9 @@ from harness.backends.kind import BackendKind
 from harness.backends.local.kind import LOCAL
 from harness.backends.maelstrom.kind import PIPES
 from harness.backends.namespaces.kind import PROCESSES
+from harness.backends.simulated_containers.kind import SERVERS_OR_IMAGES, SIMULATED_PROJECTS
 from harness.backends.simulator.kind import CLASSES, NO_COMMAND, PROGRAMS, SIMULATOR
 from harness.backends.simulator.lockstep.maelstrom.kind import MAELSTROM_PROGRAMS
-from harness.backends.simulator.lockstep.servers.kind import SERVERS
 from harness.plan.plan import Plan
 from harness.subjects.kinds import ASYNCIO, CLASS, COMPOSE, CONTRACT, MAELSTROM, REFERENCE_MESH, SERVER, SubjectKind
 from harness.subjects.subject import Subject
@@ -23,7 +23,7 @@ from harness.support.system import USE_LINUX, is_linux
 
 
 def _needs_containers(subject: Subject) -> str:
-    return f"{subject.name} is a compose project, which runs only in containers"
+    return f"{subject.name} is a compose project, whose services need their images"
 
 
 def _has_no_image(subject: Subject) -> str:
@@ -53,10 +53,10 @@ _TABLE: dict[SubjectKind, dict[str, BackendKind]] = {
     REFERENCE_MESH: {"sim": SIMULATOR, "local": LOCAL, "docker": DOCKER},
     CONTRACT: {"sim": NO_COMMAND, "local": LOCAL, "docker": DOCKER},
     CLASS: {"sim": CLASSES, "local": LOCAL, "docker": DOCKER},
-    SERVER: {"sim": _with_advice(SERVERS), "local": PROCESSES, "docker": IMAGES},
+    SERVER: {"sim": _with_advice(SERVERS_OR_IMAGES), "local": PROCESSES, "docker": IMAGES},
     ASYNCIO: {"sim": PROGRAMS, "local": PROCESSES, "docker": _refusing(IMAGES, _is_in_python)},
     COMPOSE: {
-        "sim": _refusing(SIMULATOR, _needs_containers),
+        "sim": _with_advice(SIMULATED_PROJECTS),
         "local": _refusing(PROCESSES, _needs_containers),
         "docker": PROJECTS,
     },

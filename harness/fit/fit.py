@@ -55,6 +55,7 @@ from harness.fit.crash_points import with_fitted_crash_points
 from harness.fit.decisions import with_decisions
 from harness.fit.failover import with_failover_check
 from harness.fit.fitting import Fitting
+from harness.fit.images import with_images
 from harness.fit.opening import for_each_type, in_bursts, is_dense
 from harness.fit.pace import for_restarts
 from harness.fit.promises import (
@@ -212,7 +213,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     if has_virtual_time(where.backend) and not subject.kind.in_python:
         has_races = any(spec.lockstep for spec in campaign.workloads)
         scheduling = drawn_scheduling(plan.seed, plan.campaign, has_races=has_races, judges_latency=plan.punctual)
-        plan = replace(plan, scheduling=scheduling.suited_to(plan.faults))
+        plan = with_images(replace(plan, scheduling=scheduling.suited_to(plan.faults)), subject)
     return plan
 
 

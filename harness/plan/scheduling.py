@@ -36,6 +36,10 @@ class Scheduling(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """Whether a program cannot see where it and the project lie, which would move its threads.  From its start."""
     follows_disks: bool = False
     """Whether a server's calls on files are held although no fault needs that.  A frozen plan keeps its run so."""
+    in_images: bool = False
+    """Whether an adapter's server runs in the subject's image, and not from this machine's programs."""
+    starts_warm: bool = False
+    """Whether a compose project begins with the files of an earlier start."""
 
     def suited_to(self, faults: Iterable[PlannedFault]) -> Scheduling:
         if any("pause-thread" in capabilities_needed(planned) for planned in faults):

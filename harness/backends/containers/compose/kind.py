@@ -28,7 +28,11 @@ def _make(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
 def _support(plan: Plan, subject: Subject) -> Support:
     from harness.backends.containers.support import container_support
 
-    support = dict(container_support(subject))
+    return with_the_limits_of_compose(container_support(subject), subject)
+
+
+def with_the_limits_of_compose(of_backend: Support, subject: Subject) -> Support:
+    support = dict(of_backend)
     for capability in support:
         faults = f"{kind_named(capability)} faults"
         family = {capability, capability.partition("-")[0]}

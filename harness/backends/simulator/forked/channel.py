@@ -115,7 +115,8 @@ class HarnessEnd:
     def catch_up(self, ended: HarnessEnd) -> None:
         """Repeat the messages to a run that has ended.  The events that this other run has given are left out."""
         self._events_known = ended._events_read
-        for data in ended._dialogue[:-1]:  # the last message has asked for this repetition
+        # This run has had its own first messages, and the last message has asked for this repetition.
+        for data in ended._dialogue[len(self._dialogue) : -1]:
             if data is None:
                 self._skip_message()
             else:

@@ -179,7 +179,7 @@ class ForkedBackend:
         if message is None:
             return True
         now, kind, content = message
-        if kind == "again":  # see `aio.threads`
+        if kind == "again":  # see `aio.threads` and `lockstep.remote`
             channel.close()
             self._fork().catch_up(channel)
             return True

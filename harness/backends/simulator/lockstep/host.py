@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
+from random import Random
 from typing import Any, Protocol
 
 from harness.backends.backend import Answer, Op
 from harness.backends.simulator.backend import SimulatorBackend
 from harness.backends.simulator.disk import Lost
-from harness.backends.simulator.host import WALL_START_NS, Host, MakeNode, Mesh, Transmit
+from harness.backends.simulator.host import WALL_START_NS, Host, MakeNode, Mesh, SansIO, Transmit
 from harness.backends.simulator.lockstep.kernel.account import Account, joined
 from harness.backends.simulator.lockstep.kernel.stalls import ThreadStop
 from harness.backends.simulator.lockstep.kernel.waits import NameFiles
@@ -21,6 +22,7 @@ from harness.plan.scheduling import Scheduling
 from harness.subjects.adapter.adapter import name_of
 from harness.subjects.adapter.log import Log
 from harness.subjects.subject import Subject
+from knhk_mesh.effects import Record
 
 
 class Supervised(Protocol):
@@ -175,6 +177,8 @@ class LockstepMesh(Mesh):
 
     label: Callable[[bytes], str] = staticmethod(text_label)
     """Puts a frame into words."""
+    has_another_way_to_start = False
+    """Whether a failed set-up begins again in a new process, where the backend gives it another mesh."""
 
     def __init__(self, plan: Plan, subject: Subject, directory: Path) -> None:
         self.plan = plan
@@ -196,6 +200,15 @@ class LockstepMesh(Mesh):
     def last_look(self, done: Callable[[], None]) -> None:
         """Is called when the run is over, before the nodes end."""
         done()
+
+    def end_run(self) -> None:
+        """End the programs that belong to no node."""
+
+    def make_node(self, number: int, random: Random, records: list[Record]) -> SansIO:
+        raise AssertionError("a host starts its programs by itself")
+
+    def stranger(self, number: int) -> tuple[bytes, MakeNode]:
+        raise AssertionError("no backend with supervised programs supports strangers")
 
     def to_request(self, ask: Op) -> Op:
         return ask

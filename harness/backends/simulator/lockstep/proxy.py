@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import sys
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -24,12 +25,16 @@ _origin: Origin | None = None
 
 
 class LockstepBackend(ForkedBackend):
-    def __init__(self, plan: Plan, subject: Subject, make_mesh: MakeMesh) -> None:
+    """The run can see `folders`, even if they lie where it has its own directory."""
+
+    def __init__(self, plan: Plan, subject: Subject, make_mesh: MakeMesh, *, folders: Sequence[Path] = ()) -> None:
         super().__init__(plan, subject)
+        self._folders = folders
         self._make_mesh = make_mesh
 
     def _new_run(self, imports: Sequence[str]) -> HarnessEnd:
-        request = " ".join([*imports, self._make_mesh.__module__])
+        maker = self._make_mesh.func if isinstance(self._make_mesh, partial) else self._make_mesh
+        request = " ".join([*imports, maker.__module__])
         channel = HarnessEnd()
         try:
             socket.send_fds(_running_origin().socket, [request.encode()], channel.descriptors)
@@ -38,11 +43,12 @@ class LockstepBackend(ForkedBackend):
             raise
         channel.handed_over()
         channel.send([str(Path(entry).absolute()) for entry in sys.path])
-        channel.send((self.subject, self._make_mesh, [] if self._look is None else [self._look.folder]))
+        folders = self._folders if self._look is None else [*self._folders, self._look.folder]
+        channel.send((self.subject, self._make_mesh, folders))
         return channel
 
     def second_run(self) -> LockstepBackend:
-        return LockstepBackend(self.plan, self.subject, self._make_mesh)
+        return LockstepBackend(self.plan, self.subject, self._make_mesh, folders=self._folders)
 
 
 def _running_origin() -> Origin:

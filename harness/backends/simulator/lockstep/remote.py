@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import resource
 from collections.abc import Callable
 from functools import partial
@@ -24,7 +25,7 @@ class LockstepRemote(Remote):
     def __init__(self, channel: RunEnd, plan: Plan, subject: Subject, mesh: LockstepMesh) -> None:
         super().__init__(channel, plan, mesh, KeepingLoop(), mesh.label)
         self._subject = subject
-        self._mesh = mesh
+        self.mesh = mesh
         mesh.join(self._backend)
         self._hosts = cast(list[LockstepHost], self._backend.hosts)
 
@@ -39,11 +40,11 @@ class LockstepRemote(Remote):
             if not late:
                 break
             for host in late:
-                if self._mesh.is_late(host.number, self._loop.now):
+                if self.mesh.is_late(host.number, self._loop.now):
                     self._fail_to_start(host, f"is not ready after {start_s:g} s (start_s): {host.why_not_ready()}")
             self._wait_a_little()
-        self._mesh.end_set_up()
-        plan = self._mesh.plan
+        self.mesh.end_set_up()
+        plan = self.mesh.plan
         if plan.scheduling:
             self._set_scheduling(plan.scheduling)
         if plan.scheduling and not plan.is_open:  # stalls would slow the recovery, which has a deadline
@@ -55,7 +56,7 @@ class LockstepRemote(Remote):
             self._set_scheduling(scheduling.without_stalls())
 
     def hear(self, done: Callable[[], None]) -> None:
-        self._mesh.last_look(partial(super().hear, done))
+        self.mesh.last_look(partial(super().hear, done))
 
     def _set_scheduling(self, scheduling: Scheduling) -> None:
         for host in self._hosts:
@@ -88,10 +89,13 @@ class LockstepRemote(Remote):
             for host in stuck:
                 host.log_account()
             place = f"on node {stuck[0].number}, " if stuck else ""
-            error = CannotFollow(f"{place}{error}; use --backend local")
+            error = CannotFollow(f"{place}{error}; use --backend {'docker' if self._subject.compose else 'local'}")
         elif isinstance(error, HostError) and not isinstance(error, NotReady):  # such as a wrong adapter
             error = NotReady(str(error))
         self._end_programs()
+        if self._origin is None and self.mesh.has_another_way_to_start and isinstance(error, NotReady):
+            self.channel.send(0, "again", None)
+            os._exit(0)
         super()._fail(error)
 
     def _close_logs(self) -> None:
@@ -107,6 +111,7 @@ class LockstepRemote(Remote):
         """The kernel adds a program's processor time to ours only when the program has ended."""
         for host in self._hosts:
             host.end_run()
+        self.mesh.end_run()
 
     def _processor_time(self) -> float:
         programs = resource.getrusage(resource.RUSAGE_CHILDREN)

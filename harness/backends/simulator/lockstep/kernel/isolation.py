@@ -44,7 +44,27 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 @functools.cache
 def why_not_isolated() -> str | None:
-    """Try it in a fork, because a process cannot leave namespaces that it has entered halfway."""
+    return _problem_in_namespaces(furnish_namespaces)
+
+
+@functools.cache
+def why_no_overlay() -> str | None:
+    return _problem_in_namespaces(_try_an_overlay)
+
+
+def _try_an_overlay() -> None:
+    """To replace a directory of the lower layer takes an extended attribute."""
+    furnish_namespaces()
+    top, lower, upper, work = (DIRECTORY / name for name in ("top", "lower", "upper", "work"))
+    for directory in (top, lower / "replaced", upper, work):
+        directory.mkdir(parents=True)
+    mount_overlay(top, lower=lower, upper=upper, work=work)
+    (top / "replaced").rmdir()
+    (top / "replaced").mkdir()
+
+
+def _problem_in_namespaces(first_steps: Callable[[], object]) -> str | None:
+    """Try them in a fork, because a process cannot leave namespaces that it has entered halfway."""
     reader, writer = os.pipe()
 
     def attempt(step: Callable[[], object]) -> NoReturn:
@@ -59,7 +79,7 @@ def why_not_isolated() -> str | None:
         enter_namespaces()
         first = os.fork()
         if first == 0:
-            attempt(furnish_namespaces)
+            attempt(first_steps)
         os.waitpid(first, 0)
 
     child = os.fork()
@@ -139,10 +159,13 @@ def mount_read_only_proc(target: Path) -> None:
 
 
 def mount_overlay(target: Path, *, lower: Path, upper: Path, work: Path) -> None:
-    """`userxattr` lets a user without root mount it.  `lower` goes by a descriptor, because it may have any name."""
+    """`lower` goes by a descriptor, because it may have any name."""
     descriptor = os.open(lower, os.O_PATH)
     try:
-        options = f"lowerdir=/proc/self/fd/{descriptor},upperdir={upper},workdir={work},userxattr"
+        options = f"lowerdir=/proc/self/fd/{descriptor},upperdir={upper},workdir={work}"
+        with suppress(OSError):  # files in memory have such attributes since Linux 6.6.  Only root can do without them
+            os.setxattr(work, "user.trial", b"")
+            options += ",userxattr"
         _mount("overlay", target, MS_NOSUID | MS_NODEV, options)
     finally:
         os.close(descriptor)

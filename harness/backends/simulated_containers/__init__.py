@@ -1,0 +1,16 @@
+"""Compose projects and images in virtual time.  A container is a simulated server with a root of its own.
+
+No engine runs anything.  `harness.subjects.images` unpacks each image once, and the simulator starts its programs.
+The rules for the start, for health checks, restarts and test commands are those of `containers.compose`.
+
+kind.py         which plans can run, and on which mesh
+project.py      the mesh of a project: addresses, names, volumes, and the machines of jobs
+start.py        the steps from the first container's start until the load
+host.py         the machine of one container, and the requests to it
+service.py      one life of such a container: its restart policy, its health check, and further commands in it
+running.py      a container between one start and its end
+definition.py   what a service and its image say about the command, the user and the variables
+files.py        the mounts of a container.  mounts.py reads them from a service
+warm_start.py   the cache with the files of an earlier start.  first_start.py makes them, and kept_files.py packs them
+of_adapter.py   an adapter's server in its `image`
+"""

@@ -1,0 +1,192 @@
+"""The simulated machine of one container of a project.  It is a server's machine with a resolver and a health check."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, cast
+
+from checkers.service.restarts import EXITED
+from harness.backends.backend import Answer, Op
+from harness.backends.containers.compose import command_rules
+from harness.backends.containers.compose.definitions import RESOLVER, hostname_of
+from harness.backends.containers.compose.health_check import Health
+from harness.backends.containers.compose.readiness import BETWEEN_STARTS, unknown_job
+from harness.backends.containers.compose.resolver import PORT, answer
+from harness.backends.containers.compose.services import ASSERTIONS, OUTPUT, OUTPUT_VARIABLE
+from harness.backends.containers.container import Executed
+from harness.backends.containers.process import Exit
+from harness.backends.local.assertions import VARIABLE
+from harness.backends.simulated_containers.definition import Definition
+from harness.backends.simulated_containers.files import Files, Mount
+from harness.backends.simulated_containers.mounts import network_mounts, secret_mounts, volume_mounts
+from harness.backends.simulated_containers.running import Running
+from harness.backends.simulated_containers.service import TOO_LATE, Service
+from harness.backends.simulator.disk import Lost
+from harness.backends.simulator.host import MakeNode, SansIO
+from harness.backends.simulator.lockstep.environment import environment_for
+from harness.backends.simulator.lockstep.network import Interface
+from harness.backends.simulator.lockstep.servers.clients import ClientProcess
+from harness.backends.simulator.lockstep.servers.host import ServerHost, TellProblem
+from harness.backends.simulator.tcpip.udp import DatagramEndpoint
+from harness.plan.commands import Command
+from harness.plan.limits import SECOND
+from harness.subjects.adapter.adapter import READY
+from harness.subjects.adapter.log import PRINT
+from harness.support.errors import NotReady
+
+if TYPE_CHECKING:
+    from harness.backends.simulated_containers.project import ProjectMesh
+
+QUERY_BYTES_MAX = 4096
+
+
+class ContainerHost(ServerHost):
+    """`service` is the latest life, also after a kill.  `sdk_output` is the SDK's file of the last start."""
+
+    _mesh: ProjectMesh
+
+    def __init__(self, mesh: ProjectMesh, number: int, make_node: MakeNode, **machine: Any) -> None:
+        super().__init__(mesh, mesh.places[number], make_node, **machine)
+        self.member, image = mesh.members[number], mesh.images[number]
+        self.is_job = number >= mesh.plan.cluster.nodes
+        self.definition = Definition(self.member.spec, image.config, hostname_of(self.member))
+        self._home = self._place.data.parent
+        self.files = Files(self._home, image.root)
+        self.service: Service | None = None
+        self.sdk_output: Path | None = None
+        self._is_being_checked = False
+        self._resolver = DatagramEndpoint(self._interface.stack, socket.AF_INET, socket.IPPROTO_UDP)
+        self._resolver.bind((RESOLVER, PORT))
+        self._resolver.watchers.append(self._answer_queries)
+
+    def _make_tmp(self) -> None:
+        """The image has one."""
+
+    @property
+    def interface(self) -> Interface:
+        return self._interface
+
+    @property
+    def answers_clients(self) -> bool:
+        return self._clients is not None and self.number not in self._mesh.idle
+
+    def _answer_queries(self) -> None:
+        while self._resolver.has_input():
+            query, asker = self._resolver.recvfrom(QUERY_BYTES_MAX, 0)
+            if message := answer(query, self._mesh.zone):
+                self._resolver.sendto(message, 0, asker)
+
+    def boot(self) -> None:
+        """In the set-up, `start.py` starts the container when its turn has come."""
+        self.paused = self.killed = self._is_leaving = False
+        self._interface.switch_on()
+        service = self.service = self._server = Service(self._machine, self)
+        self.node = cast(SansIO, service)
+        self.adopt(service)
+        if self._clients is None and self._mesh.has_client(self.number):
+            self._clients = ClientProcess(self._machine, self._subject.adapter_file)
+        if not self._mesh.is_in_set_up:
+            service.start()
+        self.tell("started", {})
+        if not self.is_job:
+            self._begin_looks(service)
+
+    def make_container(self) -> Running:
+        mesh, spec = self._mesh, self.member.spec
+        try:
+            sdk_mounts, sdk_variables = self._new_sdk_output()
+            mounts = [
+                *network_mounts(self.member, self._place.ip, self._home),
+                *volume_mounts(spec, mesh.storage.mounts_with_stores(self.number), mesh.stores),
+                *secret_mounts(spec, mesh.project.config, self._home),
+                *sdk_mounts,
+            ]
+        except OSError as error:
+            raise NotReady(f"the container {self.member.name} cannot be made: {error}") from None
+        variables = environment_for(mesh.plan.scheduling) | sdk_variables
+        return Running(self._machine, self.definition, self.files, mounts, variables)
+
+    def _new_sdk_output(self) -> tuple[list[Mount], dict[str, str]]:
+        file = self.sdk_output = Path(self._mesh.assertions.environment(self.number, self._home)[VARIABLE])
+        mounts, variables = [Mount(ASSERTIONS, file)], {VARIABLE: ASSERTIONS}
+        if self._mesh.project.commands:
+            mounts += [Mount(OUTPUT), Mount(f"{OUTPUT}/sdk.jsonl", file)]
+            variables[OUTPUT_VARIABLE] = OUTPUT
+        return mounts, variables
+
+    def note_restart(self, exit: Exit) -> None:
+        if not self.is_job:
+            self.tell(EXITED, self._mesh.readiness.note_exit(self.number, exit, has_client=self._clients is not None))
+
+    def note_end(self, reason: str) -> None:
+        if self.is_job:
+            return
+        assert self.service is not None
+        if self._mesh.is_in_set_up and not self._is_leaving and self.service.exit_code() == 0:
+            raise NotReady(unknown_job(self.member.service), self.service.log_tail())
+        self._ended(reason)
+
+    def kill(self, fate: str, *, spares_disk: bool = False) -> Lost:
+        lost = super().kill(fate, spares_disk=spares_disk)
+        if fate == "wipe":
+            self.files.wipe()
+        return lost
+
+    def check_health_if_due(self) -> None:
+        watch, now = self._mesh.watches.get(self.number), self._loop.now / SECOND
+        if watch is None or self._is_being_checked or not watch.is_due(now):
+            return
+        assert self.service is not None
+        self._is_being_checked = True
+        self.service.execute(watch.check.command, watch.check.timeout_s, partial(self._checked, watch.health, now))
+
+    def _checked(self, health: Health, begun_at: float, executed: Executed) -> None:
+        self._is_being_checked = False
+        self._mesh.watches[self.number].record(health, executed, begun_at=begun_at, ended_at=self._loop.now / SECOND)
+
+    def why_not_ready(self) -> str | None:
+        return self.why_not_answering() or self._mesh.start.problem
+
+    def why_not_answering(self) -> str | None:
+        return super().why_not_ready()
+
+    def _ask_if_ready(self, done: TellProblem) -> None:
+        def also_by_health(problem: str | None) -> None:
+            done(problem or self._mesh.readiness.why_not_healthy(self.number, has_answered=self.answers_clients))
+
+        if self.service is None or not self.service.is_up():
+            done(BETWEEN_STARTS)
+        elif self._clients is None:
+            also_by_health(None)
+        else:
+            super()._ask_if_ready(also_by_health)
+
+    def _invoke(self, op: Op, done: Callable[[Answer], None]) -> None:
+        has_commands = bool(self._mesh.project.commands)
+        if has_commands and op.object:
+            self.run_command(Command(op.object, op.action, self.number), done)
+        elif op.action == READY and self._server is not None:
+            if has_commands:
+                self._mesh.readiness.forget_old_pass(self.number)
+            self._ask_if_ready(lambda problem: done(Answer("ok", problem is None)))
+        else:
+            super()._invoke(op, done)
+
+    def run_command(self, command: Command, done: Callable[[Answer], None]) -> None:
+        timeout_s = self._mesh.plan.operation_timeout_ns / SECOND
+
+        def ended(executed: Executed) -> None:
+            self.log.write(PRINT, command_rules.log_text(command, executed), self._loop.now)
+            self._mesh.read_assertions()
+            done(command_rules.timed_out(timeout_s) if executed is TOO_LATE else command_rules.answer_to(executed))
+
+        if self.service is None or not self.service.is_running():
+            done(command_rules.NOT_STARTED)
+        else:
+            self.service.execute([command.path], command_rules.TIME_SHARE * timeout_s, ended)
+
+    def log_note(self, text: str) -> None:
+        self._tell_at("log", self._loop.now, {"level": "harness", "text": text})

@@ -1,0 +1,213 @@
+"""The mesh of a compose project: the machines of its containers, with their addresses, names and volumes.
+
+A job has a machine too, but the simulator does not know it.  Its frames take a short way, on which no fault acts.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import permutations
+from pathlib import Path
+from typing import Any
+
+from checkers.service.restarts import STAYS_DOWN
+from faults.streams import stream
+from harness.backends.containers.compose.control import RESOLV_CONF
+from harness.backends.containers.compose.definitions import RESOLVER, hostname_of
+from harness.backends.containers.compose.health_check import health_check
+from harness.backends.containers.compose.health_watch import HealthWatch
+from harness.backends.containers.compose.names import addresses, names
+from harness.backends.containers.compose.readiness import LastLook, Readiness, has_client
+from harness.backends.containers.compose.resolver import Zone
+from harness.backends.containers.compose.storage import Storage, Store
+from harness.backends.local.assertions import AssertionFiles
+from harness.backends.simulated_containers.host import ContainerHost
+from harness.backends.simulated_containers.of_adapter import clock_ahead_of
+from harness.backends.simulated_containers.service import Service
+from harness.backends.simulated_containers.start import ProjectStart
+from harness.backends.simulator.host import Host, MakeNode, Transmit
+from harness.backends.simulator.listing_order import ListingOrder
+from harness.backends.simulator.lockstep.kernel import isolation
+from harness.backends.simulator.lockstep.kernel.spawn import UMASK
+from harness.backends.simulator.lockstep.servers.host import ATTEMPT_EVERY_NS, ServerMesh
+from harness.plan.limits import MILLISECOND, SECOND
+from harness.plan.plan import Plan
+from harness.subjects.compose.project import project_of
+from harness.subjects.images.cache import Image
+from harness.subjects.subject import Subject
+
+JOB_LATENCY_NS = MILLISECOND // 5
+READ_ASSERTIONS_EVERY_NS = 200 * MILLISECOND
+NEWEST_API = "1.46"
+"""The simulator follows the rules of Docker 27 and later."""
+
+
+class ProjectMesh(ServerMesh):
+    """The containers are known by their numbers, with the jobs after the nodes.  `images` has the image of each."""
+
+    def __init__(self, images: Sequence[Image], plan: Plan, subject: Subject, directory: Path) -> None:
+        os.umask(UMASK)  # the modes of mount points must not depend on the user's shell
+        project = self.project = project_of(subject)
+        self.images, self.members = images, (*project.nodes, *project.jobs)
+        self._addresses = [own[0] for own in addresses(project, self.members)]
+        ips = [[address.partition("/")[0]] for address in self._addresses]
+        shuffle = stream(plan.seed, "names").shuffle
+        self.zone = Zone(names(project, self.members), ips, list(map(hostname_of, self.members)), self._runs, shuffle)
+        super().__init__(plan, subject, directory)
+        self.clock_ahead_ns = clock_ahead_of(images)
+        self._add_places_of_jobs()
+        self._numbers = {place.name.encode(): place.number for place in self.places}
+        self.machines: list[ContainerHost] = []
+        self.storage = Storage(self.members, [image.config for image in images], nodes=len(project.nodes))
+        self.stores = {store.name: self._place_of(store) for store in self.storage.stores}
+        self.assertions = AssertionFiles(len(project.nodes))
+        self.watches = self._make_watches()
+        self.readiness = Readiness(self.members, self.watches, start_s=subject.start_s, warn=self._warn)
+        self.start = ProjectStart(self)
+        if RESOLV_CONF.exists():  # for the clients
+            (directory / RESOLV_CONF.name).write_text(f"nameserver {RESOLVER}\n")
+            isolation.cover(RESOLV_CONF, directory / RESOLV_CONF.name)
+
+    def _add_places_of_jobs(self) -> None:
+        for number, job in enumerate(self.project.jobs, len(self.project.nodes)):
+            data = self.directory / f"job{number}" / "data"
+            own = replace(self.places[0], number=number, name=job.name, ip=self.zone.ips[number][0], data=data, role="")
+            self.places.append(own)
+            self.subjects[number] = self.subject
+
+    def _place_of(self, store: Store) -> Path:
+        owner = self.storage.owner(store)
+        return (self.directory / "shared" if owner is None else self.places[owner].data) / store.name
+
+    def _make_watches(self) -> dict[int, HealthWatch]:
+        watches = {}
+        for number, member in enumerate(self.members):
+            if check := health_check(member.spec, self.images[number].config, api_version=NEWEST_API):
+                watches[number] = HealthWatch(check, partial(self._service_of, number), start_s=self.subject.start_s)
+        return watches
+
+    def _service_of(self, number: int) -> Service | None:
+        return self.machines[number].service
+
+    def _runs(self, number: int) -> bool:
+        service = self._service_of(number)
+        return service is not None and service.is_up()
+
+    def _warn(self, node: int, line: str) -> None:
+        self.machines[node].log_note(line)
+
+    @property
+    def nodes(self) -> list[ContainerHost]:
+        return self.machines[: len(self.project.nodes)]
+
+    @property
+    def jobs(self) -> list[ContainerHost]:
+        return self.machines[len(self.project.nodes) :]
+
+    def address_of(self, number: int) -> str:
+        return self._addresses[number]
+
+    def _known_names(self) -> dict[str, str]:
+        """For the clients.  This machine may ask a daemon of its own before any name server."""
+        return {name: self.zone.ips[numbers[0]][0] for name, numbers in self.zone.names.items() if len(numbers) == 1}
+
+    def listing_order_of(self, number: int) -> ListingOrder:
+        """Each plan needs one.  The kernel's order would depend on the file system that has the image."""
+        return ListingOrder(self.plan.seed, number)
+
+    def has_client(self, number: int) -> bool:
+        if self.project.commands or number >= len(self.project.nodes):
+            return False
+        subject = self.subjects[number]
+        has_own_adapter = subject.adapter_file != self.subject.adapter_file
+        return has_client(self.recipe(subject), takes_load=number not in self.idle, has_own_adapter=has_own_adapter)
+
+    def make_host(self, number: int, make_node: MakeNode, **machine: Any) -> Host:
+        """The jobs' machines are made with that of the last node."""
+        self.prepare(number)
+        machine["transmit"] = partial(self._transmit, machine["transmit"])
+        self.machines.append(ContainerHost(self, number, make_node, **machine))
+        if number + 1 == len(self.project.nodes):
+            machine["observer"] = lambda *event: None
+            for job in range(number + 1, len(self.members)):
+                self.machines.append(ContainerHost(self, job, make_node, **machine))
+            self._begin()
+        return self.machines[number]
+
+    def _begin(self) -> None:
+        for store in self.storage.stores:
+            for first, second in permutations(sorted(store.users), 2):
+                neighbours = self.machines[first].interface.neighbours
+                if self.machines[second].interface not in neighbours:
+                    neighbours.append(self.machines[second].interface)
+        for job in self.jobs:
+            job.boot()
+        loop = self.backend.loop  # its first events come when the nodes have booted too
+        loop.at(loop.now, self.start.go_on)
+        loop.at(loop.now, self._check_health)
+        loop.at(loop.now, self._follow_assertions)
+
+    def _transmit(self, usual: Transmit, source: int, peer: bytes, frame: bytes) -> None:
+        target, loop = self.machines[self._numbers[peer]], self.backend.loop
+        if not (target.is_job or self.machines[source].is_job):
+            usual(source, peer, frame)
+            return
+        loop.note(b"a job's frame at %d ns: " % loop.now + frame)
+        loop.at(loop.now + JOB_LATENCY_NS, target.deliver, self.places[source].name.encode(), frame)
+
+    def _check_health(self) -> None:
+        for number in self.watches:
+            self.machines[number].check_health_if_due()
+        self.backend.loop.at(self.backend.loop.now + ATTEMPT_EVERY_NS, self._check_health)
+
+    def _follow_assertions(self) -> None:
+        self.read_assertions()
+        self.backend.loop.at(self.backend.loop.now + READ_ASSERTIONS_EVERY_NS, self._follow_assertions)
+
+    def read_assertions(self) -> None:
+        for node, name, _, data in self.assertions.take_events():
+            self.machines[node].tell(name, data)
+
+    def why_not_started(self) -> str | None:
+        return self.start.problem if self.backend.loop.now < self.start.clients_begin_at * SECOND else None
+
+    def is_late(self, node: int, now: int) -> bool:
+        """Each other step of the start has a limit of its own."""
+        now_s = now / SECOND
+        if now_s <= self.start.clients_begin_at + self.subjects[node].start_s:
+            return False
+        return bool(self.machines[node].why_not_answering()) and not self.readiness.may_need_longer(node, now_s)
+
+    def end_set_up(self) -> None:
+        super().end_set_up()
+        self.readiness.is_up = True
+
+    def last_look(self, done: Callable[[], None]) -> None:
+        looks: dict[int, LastLook] = {}
+        if all(node.node is not None and not node.paused for node in self.nodes):
+            for number in self.readiness.last_exits:
+                service = self._service_of(number)
+                assert service is not None
+                looks[number] = LastLook(service, self.backend.loop.now / SECOND)
+        self._await_looks(looks, done)
+
+    def _await_looks(self, looks: dict[int, LastLook], done: Callable[[], None]) -> None:
+        loop = self.backend.loop
+        for number, look in list(looks.items()):
+            if look.is_over(loop.now / SECOND):
+                del looks[number]
+            if look.stays_down:
+                self.machines[number].tell(STAYS_DOWN, {"error": self.readiness.last_exits[number].reason})
+        if looks:
+            loop.at(loop.now + ATTEMPT_EVERY_NS, self._await_looks, looks, done)
+            return
+        self.assertions.finish()
+        self.read_assertions()
+        done()
+
+    def end_run(self) -> None:
+        for job in self.jobs:
+            job.end_run()

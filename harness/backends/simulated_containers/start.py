@@ -1,0 +1,105 @@
+"""The steps from the start of a project's first container until its load, in the order of the real backend.
+
+Each step is a generator.  It yields what it waits for, and is continued a moment later.  It raises NotReady.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from math import inf
+from typing import TYPE_CHECKING
+
+from harness.backends.backend import Answer
+from harness.backends.containers.compose import command_rules
+from harness.backends.containers.compose.start_order import StartOrder
+from harness.backends.simulated_containers.host import ContainerHost
+from harness.backends.simulator.lockstep.servers.host import ATTEMPT_EVERY_NS
+from harness.plan.limits import SECOND
+
+if TYPE_CHECKING:
+    from harness.backends.simulated_containers.project import ProjectMesh
+
+Step = Iterator[str]
+
+
+class ProjectStart:
+    """`problem` says what the load still waits for.  The clients begin to ask at `clients_begin_at`."""
+
+    def __init__(self, mesh: ProjectMesh) -> None:
+        self.problem: str | None = "the project has not started"
+        self.clients_begin_at = inf
+        self._mesh = mesh
+        self._steps = self._all_steps()
+
+    @property
+    def _now(self) -> float:
+        return self._mesh.backend.loop.now / SECOND
+
+    def go_on(self) -> None:
+        self.problem = next(self._steps, None)
+        if self.problem is not None:
+            loop = self._mesh.backend.loop
+            loop.at(loop.now + ATTEMPT_EVERY_NS, self.go_on)
+
+    def _all_steps(self) -> Step:
+        mesh = self._mesh
+        yield from self._containers()
+        yield from self._health_of(node for node in mesh.nodes if not node.answers_clients)
+        self.clients_begin_at = self._now
+        while any(node.why_not_answering() for node in mesh.nodes):
+            yield "another node is not ready"
+        yield from self._health_of(node for node in mesh.nodes if node.answers_clients)
+        if mesh.project.commands:
+            yield from self._signal()
+            yield from self._first_command()
+
+    def _containers(self) -> Step:
+        mesh = self._mesh
+        order = StartOrder(mesh.members, mesh.watches, mesh.subject.start_s)
+        yield from _together(self._in_order(order, machine) for machine in mesh.machines)
+
+    def _in_order(self, order: StartOrder, machine: ContainerHost) -> Step:
+        while problem := order.why_not_due(machine.number, self._now):
+            yield problem
+        assert machine.service is not None
+        machine.service.start()
+        order.note_start(machine.number, machine.service)
+        while problem := order.why_not_over(machine.number, self._now):
+            yield problem
+
+    def _health_of(self, nodes: Iterable[ContainerHost]) -> Step:
+        return _together(map(self._health, nodes))
+
+    def _health(self, node: ContainerHost) -> Step:
+        assert node.service is not None
+        readiness, has_answered = self._mesh.readiness, node.answers_clients
+        while problem := readiness.why_load_waits(node.number, node.service, self._now, has_answered=has_answered):
+            yield problem
+
+    def _signal(self) -> Step:
+        began_at, start_s = self._now, self._mesh.subject.start_s
+        while True:
+            outputs = filter(None, (machine.sdk_output for machine in self._mesh.machines))
+            if command_rules.is_setup_complete(outputs, waited_s=self._now - began_at, start_s=start_s):
+                return
+            yield "no container has signalled setup_complete"
+
+    def _first_command(self) -> Step:
+        commands = self._mesh.plan.commands
+        if commands is None or commands.first is None:
+            return
+        answers: list[Answer] = []
+        self._mesh.machines[commands.first.node].run_command(commands.first, answers.append)
+        while not answers:
+            yield f"{commands.first.name} has not ended"
+        command_rules.check_first(commands.first, answers[0])
+
+
+def _together(steps: Iterable[Step]) -> Step:
+    waiting = list(steps)
+    while True:
+        problems = {step: next(step, None) for step in waiting}
+        waiting = [step for step, problem in problems.items() if problem is not None]
+        if not waiting:
+            return
+        yield str(problems[waiting[0]])
