@@ -105,8 +105,10 @@ class Container:
         finally:
             os._exit(1)
 
-    def reap_visitors(self) -> None:
-        """Reap those that the end of process 1 has killed."""
+    def reap_visitors(self, awaited_pid: int) -> None:
+        """Reap those that the end of process 1 has killed.  A visitor that ends by itself must keep its exit code."""
+        if awaited_pid != self.first_pid:
+            return
         for tree in self.trees:
             if tree.first_pid != self.first_pid:
                 tree.reap_first()

@@ -9,6 +9,7 @@ from __future__ import annotations
 import errno
 import mmap
 import struct
+import termios
 from collections.abc import Mapping
 from functools import cache
 from typing import NamedTuple
@@ -42,18 +43,22 @@ HOLD: Code = (Instruction(RETURN, 0x7FC00000),)
 FAIL: Code = (Instruction(RETURN, 0x00050000 | errno.ENOSYS),)
 PASSING = (Way.PASSES, Way.ON_A_MACHINE)
 GO_NETPOLL_EVENTS = 128
+PLAIN_IOCTLS = (termios.TCGETS, termios.TIOCGWINSZ, termios.FIONBIO, termios.FIONCLEX, termios.FIOCLEX)
 
 
 @cache
-def make_filter(of_the_machine: frozenset[int]) -> bytes:
+def make_filter(of_the_machine: frozenset[int], *, holds_less: bool = False) -> bytes:
     """`of_the_machine` has the calls for which the program has handlers of its own.  These are held too.
 
     Calls of another architecture have other numbers.  They are all held, so that they can be refused.
+    A container `holds_less`.  Any other program must not, because its stored runs depend on the number of held calls.
     """
     by_number = {number: _code_for(number) for number in BY_CALL} | dict.fromkeys(of_the_machine, HOLD)
     by_number[Call.EPOLL_PWAIT] = _pass_go_netpoll()
     if Call.MMAP in of_the_machine:
         by_number[Call.MMAP] = _hold_shared_maps()
+    if holds_less:
+        by_number[Call.IOCTL] = _pass_plain_ioctls()
     search = (Instruction(LOAD, NUMBER_AT), *_switch(by_number))
     code = (Instruction(LOAD, ARCHITECTURE_AT), *_branch(JUMP_IF_EQUAL, AUDIT_ARCH_X86_64, search, HOLD))
     return b"".join(INSTRUCTION.pack(operation, true, false, operand) for operation, operand, true, false in code)
@@ -80,6 +85,11 @@ def _pass_go_netpoll() -> Code:
     """
     by_timeout = (_load(3), *_branch(JUMP_IF_EQUAL, 0, ALLOW, HOLD))
     return (_load(2), *_branch(JUMP_IF_EQUAL, GO_NETPOLL_EVENTS, by_timeout, HOLD))
+
+
+def _pass_plain_ioctls() -> Code:
+    """The kernel does these for a simulated socket too.  Python makes one for each file and for each time-out."""
+    return (_load(1), *_switch(dict.fromkeys(PLAIN_IOCTLS, ALLOW)))
 
 
 def _hold_shared_maps() -> Code:

@@ -33,7 +33,7 @@ HOST_NAME = "knhk"
 
 CLONE_NEWNS, CLONE_NEWUTS, CLONE_NEWIPC = 0x20000, 0x4000000, 0x8000000
 CLONE_NEWUSER, CLONE_NEWPID, CLONE_NEWNET = 0x10000000, 0x20000000, 0x40000000
-MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_BIND, MS_REC, MS_PRIVATE = 1, 2, 4, 8, 0x1000, 0x4000, 0x40000
+MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_BIND, MS_REC, MS_SLAVE = 1, 2, 4, 8, 0x1000, 0x4000, 0x80000
 MNT_DETACH = 2
 MOUNT_SETATTR, AT_FDCWD, AT_RECURSIVE = 442, -100, 0x8000
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
@@ -113,7 +113,8 @@ def furnish_namespaces(needed: Iterable[Path] = ()) -> None:
 
     The paths in `needed` stay visible.
     """
-    _mount("none", Path("/"), MS_REC | MS_PRIVATE)  # or the next mounts would show outside
+    # The next mounts must not show outside.  But an unmount outside must reach us, or we would keep its device busy.
+    _mount("none", Path("/"), MS_REC | MS_SLAVE)
     _mount("proc", Path("/proc"), MS_NOSUID | MS_NODEV | MS_NOEXEC)
     _cover_directory(needed)
     socket.sethostname(HOST_NAME)

@@ -136,7 +136,7 @@ class Process:
         for _ in range(EXIT_PATIENCE_MS):
             if poller.poll(1):
                 return
-            self.container.reap_visitors()
+            self.container.reap_visitors(self.pid)
 
     def reap(self) -> os.waitid_result | None:
         """Return how the process ended, if it is our child: a program's first process, or an orphan."""

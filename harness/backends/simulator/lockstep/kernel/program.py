@@ -89,7 +89,8 @@ class Program:
         self._rest_ns = REST_MIN_NS
         self._lines_logged = self._logging_turns = 0
         self._machine_calls = frozenset(calls)
-        self._tree = Tree(*spawn(launch, make_filter(self._machine_calls)), random, launch)
+        seccomp_filter = make_filter(self._machine_calls, holds_less=launch.container is not None)
+        self._tree = Tree(*spawn(launch, seccomp_filter), random, launch)
         if launch.container:
             launch.container.trees[self._tree] = wake_soon
         self._tree.on_absent = on_absent

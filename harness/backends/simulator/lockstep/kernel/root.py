@@ -14,7 +14,7 @@ import struct
 from contextlib import suppress
 from pathlib import Path
 
-from harness.backends.simulator.lockstep.kernel.abi import Call, failure, system_call
+from harness.backends.simulator.lockstep.kernel.abi import Call, failure
 
 RESOLVE_NO_MAGICLINKS, RESOLVE_IN_ROOT = 0x2, 0x10
 OPEN_HOW = struct.Struct("<QQQ")  # the flags, the mode, and how to resolve
@@ -22,11 +22,12 @@ LINKS_MAX = 40
 TEXT_BYTES_MAX = 1 << 24
 
 _HOW_BY_FOLLOWS = {
-    follows: ctypes.create_string_buffer(
-        OPEN_HOW.pack(os.O_PATH | os.O_CLOEXEC | flag, 0, RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS)
-    )
+    follows: OPEN_HOW.pack(os.O_PATH | os.O_CLOEXEC | flag, 0, RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS)
     for follows, flag in ((True, 0), (False, os.O_NOFOLLOW))
 }
+# An interpreter looks up thousands of files at its start.  With these types, a call needs no buffers.
+_openat2 = ctypes.CDLL(None, use_errno=True).syscall
+_openat2.argtypes = [ctypes.c_long, ctypes.c_long, ctypes.c_char_p, ctypes.c_char_p, ctypes.c_long]
 
 
 class Root:
@@ -61,12 +62,13 @@ class Root:
 
     def open(self, inner: str, *, follows: bool) -> int:
         """Return a descriptor of the kind O_PATH."""
-        name, how = ctypes.create_string_buffer(os.fsencode(inner)), _HOW_BY_FOLLOWS[follows]
+        name, how = os.fsencode(inner), _HOW_BY_FOLLOWS[follows]
         while True:
-            with suppress(BlockingIOError):  # some process of this machine has renamed or mounted meanwhile
-                return system_call(
-                    Call.OPENAT2, self._descriptor, ctypes.addressof(name), ctypes.addressof(how), OPEN_HOW.size
-                )
+            descriptor: int = _openat2(Call.OPENAT2, self._descriptor, name, how, OPEN_HOW.size)
+            if descriptor >= 0:
+                return descriptor
+            if ctypes.get_errno() != errno.EAGAIN:  # else some process of this machine has renamed or mounted meanwhile
+                raise failure(ctypes.get_errno())
 
     def outer_of(self, inner: str, *, follows: bool = True) -> str:
         """Return the path without links.  Its last name may be missing.  Unless it `follows`, that may be a link."""

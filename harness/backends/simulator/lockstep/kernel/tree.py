@@ -224,7 +224,7 @@ class Tree:
         while self.ending is None and (self._running or self._awaits_newborn()):
             events = dict(self._poller.poll(LOOK_EVERY_MS))
             if self.container and not any(event & select.POLLIN for event in events.values()):
-                self.container.reap_visitors()  # process 1 may be about to end, and the listener then shows POLLHUP
+                self.container.reap_visitors(self.first_pid)  # if that process is ending, the listener shows POLLHUP
             if not events:
                 watchdog.look(self._running)
             for process in self.processes:

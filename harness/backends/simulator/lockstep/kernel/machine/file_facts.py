@@ -130,7 +130,11 @@ class FileFacts:
 
     def _file_of_descriptor(self, thread: Thread) -> File | None:
         """This and the next two methods return None if the kernel's own answer will do, as for an error."""
-        return self._file_behind(_of_descriptor(thread))
+        link = _of_descriptor(thread)
+        try:
+            return self._file_with(os.stat(link), link)  # noqa: PTH116 (a Path would cost as much as the call)
+        except OSError:
+            return None
 
     def _file_of_path(self, thread: Thread, argument: PathArgument, *, follows: bool) -> File | None:
         container = thread.process.container
@@ -142,15 +146,11 @@ class FileFacts:
         except OSError:
             return None
         try:
-            return self._file_behind(f"/proc/self/fd/{descriptor}")
+            return self._file_with(os.fstat(descriptor), f"/proc/self/fd/{descriptor}")
         finally:
             os.close(descriptor)
 
-    def _file_behind(self, link: str) -> File | None:
-        try:
-            status = os.stat(link)  # noqa: PTH116 (a Path would cost as much as the call)
-        except OSError:
-            return None
+    def _file_with(self, status: os.stat_result, link: str) -> File | None:
         if status.st_dev == self._identities.disk_device:
             identity = self._identities.on_disk(status.st_ino)
             return File(identity, status, status.st_nlink, status.st_size, status.st_blocks)
