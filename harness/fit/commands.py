@@ -15,7 +15,7 @@ from harness.subjects.subject import Subject
 TIMEOUT_S = 60.0
 
 
-def with_command_load(plan: Plan, subject: Subject, *, is_bundled: bool) -> Plan:
+def with_command_load(plan: Plan, subject: Subject, *, is_bundled: bool, slowdown: float = 1.0) -> Plan:
     """Return the plan whose only object is the drawn template.  An operation's action is the name of its command."""
     if not (subject.test_commands and plan.objects and all(map(subject.has, plan.objects))):
         return plan
@@ -24,13 +24,14 @@ def with_command_load(plan: Plan, subject: Subject, *, is_bundled: bool) -> Plan
     entry = replace(plan.objects[0], name=template[0].template)
     operations = tuple(
         PlannedOperation(id, at_ns, client, command.node, entry.name, entry.type, command.name, closed=True)
-        for id, (at_ns, client, command) in enumerate(draw_load(template, plan.load_ns, random))
+        for id, (at_ns, client, command) in enumerate(draw_load(template, plan.load_ns, random, slowdown=slowdown))
     )
     checks = plan.checks
     if is_bundled:  # one driver may send any number of requests, so a count of answers says nothing
         checks = tuple(replace(check, options=_without_counts(check.options)) for check in checks)
     timeout_s = subject.timeout_s or TIMEOUT_S
-    note = f"the test commands of {entry.name} are the load, at their own rate; each may take {timeout_s:g} s"
+    rate = "their own rate" if slowdown == 1 else "a lower rate, because each is costly"
+    note = f"the test commands of {entry.name} are the load, at {rate}; each may take {timeout_s:g} s"
     return replace(
         plan,
         objects=(entry,),

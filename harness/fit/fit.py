@@ -30,6 +30,7 @@ from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.backends.support import kind_named
 from harness.fit.abilities import probe, skipped_faults, without_skipped
 from harness.fit.absent_actions import without_absent_actions
+from harness.fit.affordable import slowdown_of_commands, with_affordable_load
 from harness.fit.ambush import with_fitted_ambush
 from harness.fit.budgets import asks_for_budgets, why_no_budgets, with_budgets, with_claimed_load
 from harness.fit.byzantine_quorums import onto_rounded, rounded_layout, why_no_quorum_stays, why_too_few_nodes
@@ -82,13 +83,15 @@ from harness.support.errors import BadInput
 class Where(msgspec.Struct, frozen=True):
     """The backend, the mesh and the transport of a run.  If `transport` is None, the campaign's first one is used.
 
-    `restart_s` is how long real nodes took to serve again after a kill, if a sweep has measured that.
+    `restart_s` is how long real nodes took to serve again after a kill, if a sweep has measured that.  `operation_s`
+    is what an operation has cost a simulated server.
     """
 
     backend: str = "sim"
     subject: Subject = REFERENCE
     transport: Transport | None = None
     restart_s: float = 0.0
+    operation_s: float = 0.0
 
 
 SIMULATOR = Where()
@@ -180,10 +183,11 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     if subject.kind.contract and (refused := [name for name in TAKES if name not in subject.takes]):
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
     can_do = partial(_can_do, plan=plan, where=where)
+    slowdown = slowdown_of_commands(_drawn(campaign, plan.seed, campaign.name), where.operation_s)
     plan = without_absent_actions(plan, subject)
     plan = with_fitted_ambush(plan, subject, can_do, is_bundled=campaign.fit.enabled)
     plan = with_fitted_scenes(plan, subject, can_do, is_bundled=campaign.fit.enabled)
-    plan = with_command_load(plan, subject, is_bundled=campaign.fit.enabled)
+    plan = with_command_load(plan, subject, is_bundled=campaign.fit.enabled, slowdown=slowdown)
     plan = with_membership(plan, subject, interval_ns=int(campaign.load.digest_interval_ms * MILLISECOND))
     plan = replace(plan, faults=tuple(within_promises(planned, subject) for planned in plan.faults))
     plan = with_fitted_crash_points(plan)
@@ -294,6 +298,9 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
     if slower := for_restarts(fitted, where.subject.round_s or where.subject.kind.round_s, where.restart_s):
         fitted = slower
         notes.append(f"slower faults, because a restart took {where.restart_s:.1f} s")
+    if lighter := with_affordable_load(fitted, where.operation_s):
+        fitted = lighter
+        notes.append(f"fewer operations, because each has cost {where.operation_s * 1000:.0f} ms of processor time")
     if transport not in drawn.cluster.transports:
         notes.append(f"over {transport} instead of {drawn.cluster.transports[0]}")
     fitted = replace(fitted, cluster=replace(fitted.cluster, transports=transports))

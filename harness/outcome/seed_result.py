@@ -62,6 +62,8 @@ class SeedResult(msgspec.Struct, frozen=True):
     """Why another try must follow this `shared` one, even if it had no neighbours."""
     restart_s: float | None = None
     """How long real nodes took to serve again after a kill, if the run shows that."""
+    operation_s: float | None = None
+    """The processor time of a simulated server's whole run, divided by its operations."""
     transport: str = ""
     unmet: dict[str, str] = {}
     """What each checker found that the campaign does not expect: an anomaly, or "unknown"."""

@@ -75,11 +75,12 @@ def draw_ends(template: Sequence[Command], random: Random) -> Commands:
     return Commands(first=one_of(FIRST), final=one_of(EVENTUALLY, FINALLY), after_interruption=one_of(EVENTUALLY))
 
 
-def draw_load(template: Sequence[Command], load_ns: int, random: Random) -> list[Start]:
+def draw_load(template: Sequence[Command], load_ns: int, random: Random, *, slowdown: float = 1.0) -> list[Start]:
     """Return the starts of drivers and of `anytime_` commands, by time."""
 
     def repeated(client: str, every_ns: int, *prefixes: str) -> list[Start]:
         commands = _with_prefix(template, *prefixes)
+        every_ns = int(every_ns * slowdown)
         times = range(random.randrange(min(every_ns, load_ns)), load_ns, every_ns) if commands else ()
         return [Start(at_ns, client, random.choice(commands)) for at_ns in times]
 

@@ -413,7 +413,8 @@ class Loop:
 def _on_real_nodes(where: Where) -> str:
     """Say why the sweep has stopped, and give the command for real nodes if this machine can run them."""
     stopped = "the sweep has stopped, because virtual time refused the same thing twice"
-    if obstacle := obstacle_here("local", where.subject):
+    real = "docker" if where.subject.compose else "local"
+    if obstacle := obstacle_here(real, where.subject):
         return f"{stopped}. Real nodes would run it, but not here: {obstacle}"
-    command = f"{knhk_program()} sweep --for 2m --backend local --subject {quote(str(where.subject.file))}"
+    command = f"{knhk_program()} sweep --for 2m --backend {real} --subject {quote(str(where.subject.file))}"
     return f"{stopped}. Use real nodes: {command}"

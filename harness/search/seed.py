@@ -20,6 +20,7 @@ from checkers.history import FaultEvent, History
 from checkers.service.assertions import sometimes_of
 from checkers.verdict import Verdict
 from harness.backends.registry import has_virtual_time
+from harness.backends.simulator.forked.proxy import processor_time
 from harness.backends.support import kind_named
 from harness.explain.program_log import exceptions_of, traceback_lines
 from harness.explain.render import causes, failing_anomalies, fitted_lines, outcome_line, verdict_lines
@@ -56,6 +57,8 @@ from harness.subjects.claims import claims_of
 from harness.support.errors import LOG_FOLLOWS, BadInput, NotStarted
 from harness.workers.pool import tell_past_heal
 
+ANSWERED_MIN = 20
+
 
 def run_seed(
     campaign: Campaign,
@@ -85,6 +88,7 @@ def run_seed(
     # The opening has seed 0, so the sample would double each of its runs.  A swarm's seed 0 follows at once.
     tries = _Tries(plan, where, store, list(earlier), stores_each=stores_each_try, sampled=not campaign.fit.opening)
     is_alone_on_trial = single_node.is_trial(campaign, where.subject)
+    begun_s = processor_time()
     try:
         outcome = tries.run_once() if simulated or shared else tries.run_until_decided()
     except NotStarted as error:
@@ -92,6 +96,7 @@ def run_seed(
             raise
         reason = f"{single_node.DOES_NOT_SERVE}: {error.problem.removesuffix(LOG_FOLLOWS)}"
         return left_out(seed, "one-node-does-not-serve", [reason])
+    cost_s = processor_time() - begun_s
     retry = retry_reason(outcome) if shared else None
 
     if found := rule_for(Attempt(campaign, where.subject, outcome)):
@@ -108,10 +113,18 @@ def run_seed(
         result = replace(result, peer_messages=None)
     elif not simulated:
         result = replace(result, restart_s=restart_time(outcome.evidence))
+    elif where.subject.kind.own_clients and not where.subject.kind.in_python and outcome.as_expected:
+        result = replace(result, operation_s=_cost_of_operation(outcome, cost_s))
     unstored = tries.unstored
     if count and store is not None and outcome.as_expected and tries.kept is None:
         unstored = unstored or count_result(store, campaign.name, where, result)
     return replace(result, unstored=unstored, in_doubt=shared and needs_try_alone(outcome), retry=retry)
+
+
+def _cost_of_operation(outcome: Result, cost_s: float) -> float | None:
+    """Return None if so few requests were answered that the figure would say nothing."""
+    answered = sum(operation.ok for operation in outcome.evidence.operations)
+    return cost_s / answered if answered >= ANSWERED_MIN else None
 
 
 def _with_claims(result: SeedResult, outcome: Result, where: Where) -> SeedResult:

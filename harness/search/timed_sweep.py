@@ -308,6 +308,8 @@ class _NewSeeds(Work):
             self.totals.opening_ended_s = time.monotonic() - self.totals.begun
         if run.restart_s is not None:
             self._pace_swarms(progress.where.backend, run.restart_s)
+        if run.operation_s is not None:
+            self._size_loads(progress.where.backend, run.operation_s)
         if run.as_expected:
             self._count(progress, run)
         elif not run.lacking:
@@ -322,6 +324,13 @@ class _NewSeeds(Work):
         for progress in self.campaigns:
             if progress.campaign.swarm and progress.where.backend == backend:
                 progress.where = replace(progress.where, restart_s=median(measured))
+
+    def _size_loads(self, backend: str, operation_s: float) -> None:
+        """The lowest figure counts, because each one includes the start, and the faults of its run."""
+        for progress in self.campaigns:
+            known_s = progress.where.operation_s
+            if progress.where.backend == backend and (not known_s or operation_s < known_s):
+                progress.where = replace(progress.where, operation_s=operation_s)
 
     def _triage(self, group: _FailureGroup) -> None:
         """Shrink or count each waiting run, or let it wait for a running search, which may explain it."""
