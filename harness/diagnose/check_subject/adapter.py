@@ -40,11 +40,12 @@ from harness.plan.custom import workload_named
 from harness.plan.plan import Plan, PlannedOperation
 from harness.run.clients import ANSWERED_FALSE
 from harness.run.execution import Result, execute, until_decided
+from harness.run.log import read_log
 from harness.run.store import HISTORY, RunDirectory
 from harness.run.store import NODES as NODES_FOLDER
 from harness.shrink.smallest import knhk
 from harness.subjects.adapter.adapter import no_method
-from harness.subjects.adapter.dials import read_dials
+from harness.subjects.adapter.dials import Dialled, dials_in
 from harness.subjects.compose.project import ComposeProject
 from harness.subjects.compose.services import role_lines, service_lines
 from harness.subjects.hooks import advice_on_hooks, why_no_lies
@@ -70,6 +71,8 @@ ACTION_S = 0.5
 """The time between two tries of an operator's action."""
 CONTAINER_RESTART_S = 7.0
 """The run with a restart gets so much more load in containers.  A busy engine takes seconds to start one."""
+CLOSING_S = 5.0
+"""The longest deadline at the end of a run with probes, whose verdict does not count."""
 CRASHES = ("node-crashed", TASK_FAILED, DEADLOCK, STORM)
 
 Conclusion = tuple[int, str]
@@ -309,9 +312,7 @@ class _Check:
 
     def _later_probes(self, calm: Result, *, readable: bool) -> Probes:
         subject, probes = self._subject, Probes()
-        assert calm.path is not None
-        folders = names_of(calm.plan.roles) or [f"node{node}" for node in range(self._nodes)]
-        dials = [read_dials(calm.path / NODES_FOLDER / folder / CLIENT_LOG) for folder in folders]
+        dials = _dials_of(calm)
         if len(subject.roles) < 2 and (name := absence.only_target(dials)):
             probes["dialled nodes"] = partial(absence.one_target, dials=dials, name=name)
         if "leader" in subject.offers:
@@ -344,6 +345,8 @@ class _Check:
         timeout_ms = max(TIMEOUT_MS, 1000 * self._subject.timeout_s)
         self.logs = store / PROBES
         options: dict[str, Any] = {"subject": self._subject.file, "backend": where.backend, "store": store}
+        # Each probe has its own wait.  After the last one, the nodes may never serve again: a wipe undoes their set-up.
+        options["deadline_s"] = min(self._subject.deadline_s, CLOSING_S)
         cluster = Cluster(self._nodes, name=PROBES, operation_timeout_ms=timeout_ms, **options)
         self.logs = cluster.path
         trial = Trial(cluster, _writer(calm), [node.agent for node in calm.history.header.nodes])
@@ -415,6 +418,21 @@ class _Check:
             return execute(plan, backend=where.backend, subject=subject, directory=directory)
 
         return until_decided(run) if plan.faults else run()  # outside load may hide the effect of a fault
+
+
+def _dials_of(run: Result) -> list[Dialled]:
+    """What a node's clients print is in a file of their own, or else in the node's log in the history."""
+    assert run.path is not None
+    folders = names_of(run.plan.roles) or [f"node{node}" for node in range(run.plan.cluster.nodes)]
+    log, dials = read_log(run.history), []
+    for node, folder in enumerate(folders):
+        file = run.path / NODES_FOLDER / folder / CLIENT_LOG
+        if file.is_file():
+            printed = file.read_text(errors="replace")
+        else:
+            printed = "\n".join(text for line in log if line.node == node for text in line.texts)
+        dials.append(dials_in(printed))
+    return dials
 
 
 def _tell_probe(what: str, findings: Iterable[str]) -> bool:

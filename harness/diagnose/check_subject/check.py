@@ -18,7 +18,6 @@ from faults.toxiproxy import ToxiproxyError
 from harness.backends.backend import Op
 from harness.backends.local.hosts import LocalHosts, missing_here
 from harness.backends.real.answers import ContractBroken, NoAnswer
-from harness.backends.registry import has_virtual_time, where_else
 from harness.diagnose.check_subject import hardships, offered, routes
 from harness.diagnose.check_subject.adapter import NODES, check_adapter
 from harness.diagnose.check_subject.mesh import BOTH, Mesh, broken
@@ -110,10 +109,6 @@ def check_subject(
     contract = partial(_check_contract, crdts, transport) if crdts.types and subject.kind.contract else None
     if contract is None or subject.kind.hosted:
         default = default_backend(subject, of_project=True) if subject.file else "local"
-        is_real = not (subject.simulated().kind.real_by_default and has_virtual_time(backend or default))
-        if not is_real:
-            advice = where_else(subject, only_real=True)
-            raise BadInput("--backend", "", f"must have real nodes to check a server's adapter; {advice}")
         if subject.kind.hosted and (fixed or subject.has_byzantine_quorums):  # the contract is checked on two nodes
             contract = None
         size = fixed or size_for(subject, nodes or NODES)

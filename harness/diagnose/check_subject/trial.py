@@ -14,7 +14,8 @@ from harness.support.errors import OperationFailed
 
 WAIT_S = 10.0
 """The longest wait for a write to show, or for a failover, unless the subject's `deadline_s` is longer."""
-LOOK_EVERY_S = 0.1
+LOOK_EVERY_S, LOOK_EVERY_SHARE = 0.1, 0.05
+"""In a long wait, the pause grows to this share of the time so far.  Each look costs a simulated node real time."""
 DRAFTS_MAX = 100
 
 
@@ -97,11 +98,12 @@ class Trial:
 
     def until(self, condition: Callable[[], bool], seconds: float | None = None) -> bool:
         """Return whether `condition` has come true in time."""
-        end = self.cluster.now + (self.wait_s if seconds is None else seconds)
+        begun = self.cluster.now
+        end = begun + (self.wait_s if seconds is None else seconds)
         while not condition():
             if self.cluster.now > end:
                 return False
-            self.cluster.sleep(LOOK_EVERY_S)
+            self.cluster.sleep(max(LOOK_EVERY_S, LOOK_EVERY_SHARE * (self.cluster.now - begun)))
         return True
 
     def named(self, nodes: Iterable[int]) -> str:

@@ -1,4 +1,4 @@
-"""Writes into client.log which nodes the clients of a node dial.  `check-subject` reads it there.
+"""Prints into their log which nodes the clients of a node dial.  `check-subject` reads it there.
 
 Python's audit events show its own sockets, and the addresses on a command line.  A native library shows only by the
 connections that it keeps open.
@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 import sys
 from contextlib import suppress
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from harness.subjects.adapter.adapter import Host
@@ -26,8 +25,7 @@ class Dialled(NamedTuple):
     listens: bool
 
 
-def read_dials(log: Path) -> Dialled:
-    text = log.read_text(errors="replace") if log.is_file() else ""
+def dials_in(text: str) -> Dialled:
     return Dialled(frozenset(re.findall(rf"{_DIALS}([\w.-]+)", text)), _LISTENS in text)
 
 

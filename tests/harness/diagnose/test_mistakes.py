@@ -8,6 +8,7 @@ import pytest
 
 from harness.cli.parser import main
 from harness.diagnose.check_subject import adapter, data, trial
+from tests.harness.disks.nodes import needs_servers
 from tests.harness.namespaces.servers_here import needs_namespaces
 
 HEAD = """
@@ -55,6 +56,9 @@ APART = "primary = lambda node: node.ip\n"
 ONE_KEY = CLIENT + "def ask(s, a, k, *r): return super().ask(a, 'k', *r)"
 GREETS = CLIENT + "async def ready(self): await primary_store.exchange(self.node.peers[0].ip, ['read', 'k', 0, 0])"
 ANSWERS_FALSE = NODE + "def answer(self, request, result): return knhk.node.Answer(request, result)"
+on_both_backends = pytest.mark.parametrize(
+    "backend", [pytest.param("local", marks=needs_namespaces), pytest.param("sim", marks=needs_servers)]
+)
 
 
 def case(id, code, exit_code, said, toml=""):
@@ -84,7 +88,8 @@ def check(tmp_path, monkeypatch, capsys):
         assert (found, said in out) == (exit_code, True), out
         if exit_code:
             logs = Path(re.search("the logs are in (.*)", out)[1])
-            assert (logs / ("nodes/node0/node.log" if kind == "server" else "")).exists()
+            server_log = "history.jsonl" if "sim" in options else "nodes/node0/node.log"
+            assert (logs / (server_log if kind == "server" else "")).exists()
         else:
             assert ("note:" in out) == ("note:" in said), out
 
@@ -157,7 +162,7 @@ def test_a_class(check, code, toml, exit_code, said):
     check("class", code, toml, exit_code, said)
 
 
-@needs_namespaces
+@on_both_backends
 @pytest.mark.parametrize(
     ("code", "toml", "exit_code", "said"),
     [
@@ -169,8 +174,8 @@ def test_a_class(check, code, toml, exit_code, said):
         case("fixed-primary", ZERO + "def leader(s): return 'n0'", 0, "note: the clients of all nodes", LEADER),
     ],
 )
-def test_a_server(check, code, toml, exit_code, said):
-    check("server", code, toml, exit_code, said)
+def test_a_server(check, backend, code, toml, exit_code, said):
+    check("server", code, toml, exit_code, said, "--backend", backend)
 
 
 @needs_namespaces
@@ -178,10 +183,10 @@ def test_a_single_server_without_cas(check):
     check("server", NO_CAS, "", 0, "note: the adapter has no method cas", "--nodes", "1")
 
 
-@needs_namespaces
-def test_a_single_server_with_clients_on_other_nodes(check):
+@on_both_backends
+def test_a_single_server_with_clients_on_other_nodes(check, backend):
     idle = "serves = command\ndef command(node): return 'sleep 100' if node.number else serves(node)\n"
-    check("server", idle + ZERO, "", 0, "note: only n0 runs a server")
+    check("server", idle + ZERO, "", 0, "note: only n0 runs a server", "--backend", backend)
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,9 @@ import msgspec
 from harness.backends.adapter_calls import GRACE_SECONDS, NO_ANSWER, START_SECONDS, Call
 from harness.backends.backend import Answer
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
+from harness.plan.bundled import CHECK_SUBJECT
 from harness.plan.limits import SECOND
+from harness.plan.plan import Plan
 from harness.subjects.adapter import UNWATCHED, VIRTUAL
 from harness.subjects.adapter.adapter import WrongAdapter
 from harness.subjects.adapter.channel import framed, take_messages
@@ -29,7 +31,7 @@ ENVIRONMENT = {"PYTHONHASHSEED": "0"}
 class ClientProcess:
     """`methods` has the names of the client's attributes, and is None until the adapter is imported."""
 
-    def __init__(self, machine: Machine, adapter: Path) -> None:
+    def __init__(self, machine: Machine, adapter: Path, plan: Plan) -> None:
         self.methods: Sequence[str] | None = None
         self._machine = machine
         self._adapter = adapter
@@ -40,7 +42,8 @@ class ClientProcess:
         self._socket, theirs = socket.socketpair()
         self._socket.setblocking(False)
         with theirs:
-            arguments = [str(theirs.fileno()), UNWATCHED, VIRTUAL]
+            unwatched = [] if plan.campaign == CHECK_SUBJECT else [UNWATCHED]  # only it asks whom the clients dial
+            arguments = [str(theirs.fileno()), *unwatched, VIRTUAL]
             command = [sys.executable, "-u", "-m", "harness.subjects.adapter", *arguments]
             self.program = NodeProgram(
                 machine, command, ENVIRONMENT, ROOT, on_exit=self._ended, channel=theirs.fileno()
