@@ -29,7 +29,8 @@ several by GOMAXPROCS, so that other goroutines run while one stalls.  Its threa
 
 Computing takes no virtual time, with two exceptions that keep the clock going: a reading of the clock takes a
 microsecond, and a program must rest after many held calls in a row.  A thread that makes no held call at all would keep
-its turn for ever.  So would one that blocks in a call that we do not hold.  A watchdog ends both with `Stuck`.
+its turn for ever.  So would one that blocks in a call that we do not hold.  A watchdog ends both with `Stuck`, unless
+`kernel/spins/` can prove that the thread only waits in a loop.  That thread then gets a held call from us.
 
 `kernel/` is the only code that knows system calls, and `kernel.program.Program` is its entrance.
 `maelstrom/` and `servers/` join such programs to the simulator's hosts, and `network.py` to a machine's TCP and UDP.

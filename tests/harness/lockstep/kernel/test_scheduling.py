@@ -8,6 +8,7 @@ import pytest
 
 from harness.backends.simulator.lockstep.environment import environment_for
 from harness.backends.simulator.lockstep.kernel import go_code, stuck
+from harness.backends.simulator.lockstep.kernel.spins.parking import Parking
 from harness.plan.bundled import bundled
 from harness.plan.scheduling import CLOCK_STALL_SHARES, STALL_SHARES, Scheduling, drawn_scheduling
 from tests.harness.lockstep.kernel.supervised import SECOND, Supervised, needs_virtual_time, python
@@ -190,6 +191,7 @@ def test_the_sweeper_of_go_does_not_spin_beside_a_held_thread(count_in_go, monke
     assert count_with_each_seed() == {400}
     monkeypatch.setattr(go_code, "JUMP_IF_BELOW", b"\x75")  # the jump as Go has it
     monkeypatch.setattr(stuck, "COMPUTING_MAX_S", 0.5)
+    monkeypatch.setattr(Parking, "park_if_spinning", lambda *_: False)  # that would also end the spin, but slowly
     with pytest.raises(stuck.Stuck, match="has computed"):
         count_with_each_seed()
 

@@ -37,17 +37,17 @@ def stop_between(supervised, start_s, end_s, readings=1):
     return stop
 
 
-@pytest.mark.parametrize("wait", ["time.sleep(0.1)", "time.monotonic()"])
-def test_the_others_go_on_and_may_spin_on_the_clock(wait):
+@pytest.mark.parametrize("wait", ["time.sleep(0.1)", "time.monotonic()", "pass"])
+def test_the_others_go_on_and_may_spin(wait):
     with Supervised(python(TWO_THREADS.format(wait=wait))) as supervised:
         stop = stop_between(supervised, 0.5, 4.5)
         assert supervised.run() == ["other 2.0", "reader 4.5"]
     assert stop.has_hit
 
 
-def test_a_loop_without_any_call_is_refused_with_a_word_about_the_pause(monkeypatch):
+def test_a_loop_that_counts_is_refused_with_a_word_about_the_pause(monkeypatch):
     monkeypatch.setattr(stuck, "COMPUTING_MAX_S", 0.2)
-    with Supervised(python(TWO_THREADS.format(wait="pass"))) as supervised:
+    with Supervised(python(TWO_THREADS.format(wait="start += 1"))) as supervised:
         stop_between(supervised, 0.5, 4.5)
         with pytest.raises(stuck.Stuck, match="a pause had stopped one thread"):
             supervised.run()

@@ -8,6 +8,8 @@
     account.py     what its threads wait for, and which calls it has made
     waits.py       on what they wait, and until when.  stacks.py adds their stacks, by dumps.py and stack_texts.py
     watchdog.py    ends a thread that makes no held call, and clock_loop.py one that only reads its clock
+    spins/         parks a thread that spins, and spin_waits.py lets the others run meanwhile
+    endless_loops.py   names the thread and the stack of a loop that does not end
     stalls.py      lets a thread stand still, briefly or for a whole fault, so that races show
     idle_loop.py   lets a loop that polls rest, and go_monitor.py does so for Go's runtime
     go_waits.py    makes one wait out of several short ones of Go's runtime

@@ -100,6 +100,8 @@ def _doing(tree: Tree, thread: Thread) -> str:
         return "waiting for a child (vfork)"
     if thread in tree.stopped:
         return "stopped by a pause"
+    if thread in tree.parking.parked:
+        return "spinning in a loop without a system call"
     if thread.number == Call.TUXCALL:
         return "busy reading the clock"
     if thread.is_in_sync:

@@ -36,6 +36,8 @@ TICK = (  # returns the new time in rax
         "488b01 48c1e80a c3"  # mov rax, [rcx]; shr rax, READINGS_BITS; ret
     )
 )
+SYSCALL_AT = DATA.size + TICK.index(bytes.fromhex("0f05"))
+"""Where the patch has the instruction `syscall`."""
 SPLIT = bytes.fromhex(  # makes seconds in rax and nanoseconds in rdx out of rax
     "31d2 b900ca9a3b 48f7f1 c3"  # xor edx, edx; mov ecx, 10**9; div rcx; ret
 )

@@ -47,10 +47,13 @@ class Dump:
         self._handlers = all_handlers(passing | dict.fromkeys(REACH_A_NETWORK, _never_answer))
         self._handlers[Call.WRITE] = partial(self._write, self._handlers[Call.WRITE])
 
-    def of_go(self) -> str:
-        """Go shows no stack for a goroutine that runs on another thread.  So a thread that runs gets the signal."""
+    def of_go(self, first: Thread | None = None) -> str:
+        """Go shows no stack for a goroutine that runs on another thread.  So a thread that runs gets the signal.
+
+        The goroutine of that thread comes first.  `first` chooses the thread.
+        """
         waiting = self._tree.scheduler.waiting
-        takers = [thread for thread in self._process.threads if _takes_sigquit(thread)]
+        takers = [thread for thread in self._process.threads if first in (None, thread) and _takes_sigquit(thread)]
         if not takers:
             return ""
         taker = min(takers, key=lambda thread: (thread.number != Call.TUXCALL, thread.is_in_sync, thread in waiting))

@@ -9,7 +9,13 @@ from pathlib import Path
 from random import Random
 
 from harness.backends.simulator.lockstep.kernel.abi import LONG, SECOND, TIME, failure
-from harness.backends.simulator.lockstep.kernel.clock_code import DATA, READINGS_BITS, READINGS_MAX, clock_patch
+from harness.backends.simulator.lockstep.kernel.clock_code import (
+    DATA,
+    READINGS_BITS,
+    READINGS_MAX,
+    SYSCALL_AT,
+    clock_patch,
+)
 from harness.backends.simulator.lockstep.kernel.go_code import environment_patches, go_patches
 from harness.backends.simulator.lockstep.kernel.procfs import Area, areas_of
 from harness.backends.vdso import AT_SYSINFO_EHDR
@@ -28,6 +34,11 @@ class Memory:
         self._data_at: int = parent._data_at if parent else 0
         self._wall_offset: int | None = None
         self.is_go = False
+
+    @property
+    def syscall_at(self) -> int:
+        """The address of an instruction `syscall`, or 0 before the program's first held call."""
+        return self._data_at and self._data_at + SYSCALL_AT
 
     def close(self) -> None:
         os.close(self._fd)

@@ -111,6 +111,12 @@ def pid_behind(pid: int, pidfd: int) -> int:
     return int(descriptor_info(pid, pidfd).get("Pid", -1))
 
 
+def ticks_of(pid: int, tid: int) -> tuple[int, int]:
+    """Return a thread's processor time in its own code, and in the kernel.  A tick is 10 ms."""
+    fields = _read(f"/proc/{pid}/task/{tid}/stat").rpartition(")")[2].split()
+    return (int(fields[11]), int(fields[12])) if fields else (0, 0)
+
+
 def processor_time(pid: int) -> float:
     try:
         return time.clock_gettime(~pid << 3 | PROCESS_CPU_CLOCK)  # as clock_getcpuclockid(3) computes it

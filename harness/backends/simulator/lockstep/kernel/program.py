@@ -19,6 +19,7 @@ from harness.backends.simulator.lockstep.kernel.account import Account, account_
 from harness.backends.simulator.lockstep.kernel.calls import Handler
 from harness.backends.simulator.lockstep.kernel.calls.gate import all_handlers
 from harness.backends.simulator.lockstep.kernel.calls.signals import deliver_signals, send_signal
+from harness.backends.simulator.lockstep.kernel.endless_loops import loop_in_words
 from harness.backends.simulator.lockstep.kernel.filter import make_filter
 from harness.backends.simulator.lockstep.kernel.go_monitor import GoMonitors
 from harness.backends.simulator.lockstep.kernel.go_waits import merge_go_waits
@@ -28,9 +29,10 @@ from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import UPTIME_NS, WAITS
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.spawn import Launch, spawn
+from harness.backends.simulator.lockstep.kernel.spin_waits import SpinWaits
 from harness.backends.simulator.lockstep.kernel.stacks import with_stacks
 from harness.backends.simulator.lockstep.kernel.stalls import ClockStalls, ThreadStop, stall
-from harness.backends.simulator.lockstep.kernel.stuck import Stuck
+from harness.backends.simulator.lockstep.kernel.stuck import EndlessLoop, Stuck
 from harness.backends.simulator.lockstep.kernel.tree import Killed, Tree
 from harness.backends.simulator.lockstep.kernel.waits import NameFiles, waits_in
 from harness.backends.simulator.loop import Loop, do_nothing
@@ -98,6 +100,7 @@ class Program:
         self._stall_share = 0.0
         self._clock_stalls = ClockStalls(self._tree)
         self._clock_stalls.watch(self._handlers)
+        SpinWaits(self._tree).watch(self._handlers)
         self._idle_loop: IdleLoop | None = None
         self._go_monitors = GoMonitors(self._scheduler)
         try:
@@ -121,16 +124,27 @@ class Program:
             self._take_turn()
         except Killed:
             return
-        except BaseException as error:
-            self.is_stuck = isinstance(error, Stuck)
+        except Stuck as error:
+            self.is_stuck = True
+            try:
+                raise Stuck(self._explain(error)) from error
+            finally:
+                self.kill()
+        except BaseException:
             self.kill()
-            if self.is_stuck and self._tree.stopped:
-                raise Stuck(f"{error}; a pause had stopped one thread, for which another may have waited") from error
             raise
         finally:
             self._is_settling = False
         if self._tree.first_ending is not None and not self._is_dead:
             self._end(self._tree.first_ending)
+
+    def _explain(self, error: Stuck) -> str:
+        """Call this before the kill.  A stack can be read only while its thread lives."""
+        has_stopped_thread = bool(self._tree.stopped)
+        cause = loop_in_words(self._tree, error, self._machine_calls) if isinstance(error, EndlessLoop) else str(error)
+        if has_stopped_thread:
+            return f"{cause}; a pause had stopped one thread, for which another may have waited"
+        return cause
 
     def _end(self, how: str) -> None:
         """The first process has ended, and the others may have too."""

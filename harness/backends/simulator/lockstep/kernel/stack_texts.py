@@ -32,18 +32,40 @@ def goroutines_in(text: str) -> list[Waiter]:
         if not calls:
             continue
         own = [call for call in calls if not _is_of_standard_library(call[0])]
-        function, file, line = (own or calls[-1:])[0]
+        place = _go_place(*(own or calls[-1:])[0])
         doing, _, _ = state.partition(", ")  # what follows is a duration, or "locked to thread"
-        place = f"{function.rpartition('/')[2]} ({PurePosixPath(file).name}:{line})"
         is_unusual = not doing.startswith(_GO_IDLE)
         found.append(Waiter("goroutine", "", doing, place=place, id=int(number), is_unusual=is_unusual))
     return found
+
+
+def first_goroutine_in(text: str) -> list[str]:
+    """Return its calls, the innermost first."""
+    found = _GOROUTINE.search(text)
+    calls = _GO_CALL.findall(found[3]) if found else []
+    return [_go_place(*call) for call in calls if not call[0].startswith(("created by ", "runtime.goexit"))]
+
+
+def _go_place(function: str, file: str, line: str) -> str:
+    return f"{function.rpartition('/')[2]} ({PurePosixPath(file).name}:{line})"
 
 
 def _is_of_standard_library(function: str) -> bool:
     """The path of any other package begins with a domain, or else is "main"."""
     first, slash, _ = function.partition("/")
     return "." not in first if slash else not function.startswith("main.")
+
+
+def java_thread_in(text: str, tid: int) -> tuple[str, list[str]]:
+    """Return its name and its calls, the innermost first.  Both are empty if the text lacks the thread."""
+    for name, its_id, stack in _JAVA_THREAD.findall(text):
+        if int(its_id, 0) == tid:
+            return name, [_java_place(*call) for call in _JAVA_CALL.findall(stack)]
+    return "", []
+
+
+def _java_place(method: str, file_and_line: str) -> str:
+    return f"{'.'.join(method.split('.')[-2:])} ({file_and_line})"
 
 
 def with_java_places(waiters: Sequence[Waiter], text: str) -> list[Waiter]:
@@ -54,8 +76,7 @@ def with_java_places(waiters: Sequence[Waiter], text: str) -> list[Waiter]:
         name, stack = threads[waiter.id]
         waiter = replace(waiter, name=name)
         if own := [call for call in _JAVA_CALL.findall(stack) if not call[0].startswith(_JAVA_OWN)]:
-            method, file_and_line = own[0]
-            waiter = replace(waiter, place=f"{'.'.join(method.split('.')[-2:])} ({file_and_line})")
+            waiter = replace(waiter, place=_java_place(*own[0]))
         if lock := _JAVA_LOCK.search(stack):
             holder = f", which {holders[lock[1]]} holds" if lock[1] in holders else ""
             waiter = replace(waiter, on=[f"the monitor of a {lock[2]}{holder}"], is_unusual=True)

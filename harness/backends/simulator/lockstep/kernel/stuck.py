@@ -10,5 +10,13 @@ class Stuck(Exception):
     """The program does something that virtual time cannot follow.  The message is one line with the cause."""
 
 
+class EndlessLoop(Stuck):
+    """`doing` says what the thread `tid` does.  `Program` puts its name and its stack into the message."""
+
+    def __init__(self, doing: str, tid: int) -> None:
+        super().__init__(f"a thread {doing}")
+        self.doing, self.tid = doing, tid
+
+
 def refuse(what: str) -> Stuck:
     return Stuck(f"the program uses {what}, which virtual time does not support")

@@ -13,6 +13,7 @@ import signal
 from collections import Counter, deque
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from random import Random
 
 from harness.backends.simulator.lockstep.kernel import procfs
@@ -22,6 +23,7 @@ from harness.backends.simulator.lockstep.kernel.process import Process, Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import Scheduler
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL, Listener
 from harness.backends.simulator.lockstep.kernel.spawn import Launch
+from harness.backends.simulator.lockstep.kernel.spins.parking import Parking
 from harness.backends.simulator.lockstep.kernel.stuck import Stuck, refuse
 from harness.backends.simulator.lockstep.kernel.watchdog import LOOK_EVERY_MS, Watchdog
 
@@ -57,6 +59,7 @@ class Tree:
         self.threads: dict[int, Thread] = {}
         self.signalled: dict[Process, set[Thread] | None] = {}
         self.stopped: set[Thread] = set()  # by a fault; they are neither ready nor among those that wait
+        self.parking = Parking()
         self.signalfd_signals = 0
         self.has_io_signals = False
         self.absent_calls: dict[str, None] = {}
@@ -146,6 +149,12 @@ class Tree:
         self._look_after_children(thread.process)
         self._await_all()
 
+    def hold(self, thread: Thread) -> bool:
+        """After the watchdog has refused a running thread, bring it into a held call.  Return whether that worked."""
+        if self._running == [thread] and self.parking.park_anywhere(thread):
+            self._await_all()
+        return thread.notice is not None
+
     def await_end_of(self, process: Process) -> None:
         """For a process that has got a fatal signal."""
         process.await_end()
@@ -217,16 +226,19 @@ class Tree:
         HELD_CALLS[thread.number] += 1
         self.last_calls.append((thread.tid, thread.number, thread.arguments, answer))
         self.scheduler.show_time_in(thread.process.memory)
-        self.listener.answer(notice, answer)
+        if thread in self.parking.parked:
+            self.parking.resume(thread, partial(self.listener.answer, notice, 0))
+        else:
+            self.listener.answer(notice, answer)
 
     def _await_all(self) -> None:
-        watchdog = Watchdog()
+        watchdog = Watchdog(self.parking)
         while self.ending is None and (self._running or self._awaits_newborn()):
             events = dict(self._poller.poll(LOOK_EVERY_MS))
             if self.container and not any(event & select.POLLIN for event in events.values()):
                 self.container.reap_visitors(self.first_pid)  # if that process is ending, the listener shows POLLHUP
             if not events:
-                watchdog.look(self._running)
+                watchdog.look(self._running, is_alone=len(self._running) == 1 and self._cloning is None)
             for process in self.processes:
                 if process.pidfd in events and not process.has_ended:
                     self._note_end(process)
@@ -295,6 +307,7 @@ class Tree:
         del self.threads[thread.tid]
         thread.process.threads.remove(thread)
         self.stopped.discard(thread)
+        self.parking.parked.pop(thread, None)
         self.scheduler.forget(thread)
         if thread in self._running:
             self._running.remove(thread)

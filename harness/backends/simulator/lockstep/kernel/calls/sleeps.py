@@ -73,6 +73,6 @@ def sched_yield(tree: Tree, thread: Thread) -> int:
 def many_readings(tree: Tree, thread: Thread) -> int:
     """The thread has read the clock very often at one time.  It waits until the loop has caught up."""
     now = tree.scheduler.now()
-    thread.process.clock_loop.look(now, may_wait_long=bool(tree.stopped))
+    thread.process.clock_loop.look(now, thread.tid, may_wait_long=bool(tree.stopped))
     thread.deadline = now + TICK_NS
     return tree.scheduler.wait(thread, timed_out=0, interrupted=lambda: 0)
