@@ -4,7 +4,7 @@ The bundled campaigns have the rates that suit the reference mesh.  An operation
 services, costs a hundred times as much.  A sweep would then spend its time on load, and try few faults.
 
 A swarm may cost more, because its bugs need requests that meet.  The opening stays as it is, because its runs are the
-evidence for the claims.  So does a load whose clients race, and each campaign of the user's.
+evidence for the claims.  So does a load whose clients race, and a campaign that does not fit itself.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ COMMANDS_RATE = PARALLEL_CLIENTS * SECOND / DRIVER_EVERY_NS
 
 
 def _affordable_rate(campaign: Campaign, operation_s: float) -> float | None:
-    if not operation_s or not campaign.is_bundled or campaign.fit.opening:
+    if not operation_s or not campaign.fit.enabled or campaign.fit.opening:
         return None
     return (SWARM_LOAD_COST_S if campaign.is_swarm else LOAD_COST_S) / operation_s
 

@@ -1,0 +1,155 @@
+"""Whole runs of simulated projects: faults, restarts, test commands, and exact repeats."""
+
+import shutil
+
+import pytest
+
+import knhk
+from harness.plan.commands import DIRECTORY
+from tests.harness.simulated_containers.busybox import (
+    CAMPAIGN,
+    CLIENT,
+    SERVE,
+    STORE,
+    anomalies_of,
+    check,
+    log_of,
+    needs_busybox,
+    script,
+)
+from tests.harness.subjects.images.archives import file
+
+pytestmark = needs_busybox
+POWER_LOSS = '{ fault = "kill", role = "store", disk = "lose-unsynced", start_s = 0.7, duration_s = 0.1 }'
+KILL_WORKER = '{ fault = "kill", role = "worker", start_s = 0.3, duration_s = 0.1 }'
+DRIVERS = CAMPAIGN.replace('{ type = "gset", objects = 1, clients = 1, rate = 12 }', '{ type = "drivers" }')
+SIGNAL = """echo '{"antithesis_setup": {"status": "complete"}}' >>$ANTITHESIS_OUTPUT_DIR/sdk.jsonl"""
+
+
+@pytest.mark.smoke
+def test_a_project_that_syncs_survives_a_power_loss_and_is_told_of_the_risk_once(project, capsys):
+    project.write({})
+    assert project.run(POWER_LOSS).verdict.validity == "valid"
+    assert "the simulator is no sandbox" in capsys.readouterr().err
+    project.run()
+    assert "sandbox" not in capsys.readouterr().err
+
+
+def test_a_power_loss_takes_what_a_volume_has_not_synced(project):
+    project.write({"store": STORE | {"environment": {}}})
+    run = project.run(POWER_LOSS)
+    assert "lost-write" in anomalies_of(run)
+    assert knhk.replay(run.path, store=project.directory / "store").trace_hash == run.trace_hash
+
+
+def test_all_that_a_container_learns_repeats_with_a_new_cache(project, own_cache):
+    text = """
+        touch /etc/new /data/new; echo >>/etc/passwd; mv /etc/new /etc/moved
+        ls -lai --full-time / /etc /data /dev/shm; find /bin /etc; stat /etc/passwd; ps; mktemp; ip address; sleep 99
+    """
+    project.write({"worker": script(text)})
+    first = project.run(KILL_WORKER)
+    shutil.rmtree(own_cache / "images")
+    project.offer_image()
+    second = project.run(KILL_WORKER)
+    assert "/etc/moved" in log_of(first)
+    assert (log_of(first), first.trace_hash) == (log_of(second), second.trace_hash)
+
+
+def test_a_short_health_check_keeps_its_exit_code(project):
+    """With one try, a single lost exit code would make the service unhealthy."""
+    workers = script("sleep 99", deploy={"replicas": 8}, healthcheck=check("true", retries=1, interval="3s"))
+    project.write({"worker": workers})
+    assert "does not wait longer" not in log_of(project.run())
+
+
+@pytest.mark.parametrize(("disk", "starts"), [("keep", "start 2"), ("wipe", "start 1")])
+def test_the_files_outside_of_volumes_outlast_a_kill_but_no_wipe(project, disk, starts):
+    project.write({"worker": script("set +x; echo >>/count; echo start $(wc -l </count); sleep 99")})
+    run = project.run(KILL_WORKER.replace("start_s", f'disk = "{disk}", start_s'))
+    assert [line for line in log_of(run).splitlines() if "start " in line][-1].endswith(starts)
+
+
+@pytest.mark.parametrize(
+    ("text", "restart", "anomalies"),
+    [
+        ("echo >>/count; [ $(wc -l </count) != 2 ]; sleep 99", "always", set()),
+        ("echo >>/count; [ $(wc -l </count) != 2 ]; sleep 99", "no", {"node-crashed"}),
+        ("echo >>/count; [ $(wc -l </count) = 1 ]; sleep 99", "always", {"node-crashed"}),
+    ],
+    ids=["ends-once", "has-no-policy", "keeps-ending"],
+)
+def test_a_service_that_ends_after_a_kill_is_judged_by_its_restart_policy(project, text, restart, anomalies):
+    project.write({"worker": script(text, restart=restart)})
+    assert anomalies_of(project.run(KILL_WORKER)) & {"node-crashed"} == anomalies
+
+
+def test_the_end_of_process_one_also_ends_a_running_health_check(project):
+    worker = script("echo >>/count; sleep 0.5; [ $(wc -l </count) != 1 ]; touch /up; sleep 99", restart="always")
+    project.write({"worker": worker | {"healthcheck": check("sleep 0.6; test -e /up")}})
+    run = project.run()
+    assert run.verdict.validity == "valid" and "does not wait longer" not in log_of(run)
+
+
+def test_a_service_that_runs_only_once_is_named_as_a_job(project):
+    project.write({"once": script("true")})
+    with pytest.raises(knhk.BadInput, match=r'jobs = \["once"\]'):
+        project.run()
+
+
+def with_commands(project, **commands):
+    entries = [
+        file(f"{DIRECTORY[1:]}/main/{name}", f"#!/bin/sh -e\n{text}\n".encode(), mode=0o755)
+        for name, text in commands.items()
+    ]
+    project.offer_image(*entries)
+    project.write({"store": script(f"{SIGNAL}; sleep 999")}, has_client=False)
+    return project.run(campaign=DRIVERS)
+
+
+@pytest.mark.parametrize(("final", "anomalies"), [("test -s /done", set()), ("test -s /never", {"command-failed"})])
+def test_test_commands_run_in_their_container(project, final, anomalies):
+    run = with_commands(project, parallel_driver_a="echo >>/done", eventually_b=final)
+    assert anomalies_of(run) == anomalies
+    assert run.verdict.validity == ("invalid" if anomalies else "valid")
+
+
+def test_what_a_command_starts_in_the_background_outlives_it(project):
+    run = with_commands(
+        project,
+        first_a="(sleep 0.5; touch /later) >/dev/null 2>&1 &",
+        parallel_driver_b="true",
+        eventually_c="test -e /later",
+    )
+    assert run.verdict.validity == "valid"
+
+
+def test_a_failed_assertion_of_the_sdk_is_found(project):
+    assertion = (
+        '{"antithesis_assert": {"hit": true, "must_hit": true, "assert_type": "always", "display_type": "Always",'
+        ' "message": "balance", "condition": false, "id": "balance"}}'
+    )
+    driver = f"echo '{assertion}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT"
+    assert "assertion-failed" in anomalies_of(with_commands(project, parallel_driver_a=driver, eventually_b="true"))
+
+
+ADAPTER = f"""
+def init_commands(node):
+    return ["ln", "-s", "/data/seed", "made"]
+
+def command(node):
+    return ["sh", "-c", "cat made; rm -r /data; ln -s $PWD /data; exec {" ".join(SERVE)}"]
+
+def environment(node):
+    return node.options
+{CLIENT}
+"""
+
+
+@pytest.mark.parametrize(("options", "anomalies"), [('options.SYNC = "yes"', set()), ("", {"lost", "lost-write"})])
+def test_the_server_of_an_adapter_runs_in_its_image(project, options, anomalies):
+    (project.directory / "adapter.py").write_text(ADAPTER)
+    project.subject.write_text(f'name = "box"\nadapter = "adapter.py"\nimage = "box"\ntypes = ["gset"]\n{options}')
+    run = project.run(POWER_LOSS.replace('role = "store"', "nodes = [0]"))
+    assert anomalies_of(run) == anomalies
+    assert "from-the-image" in log_of(run)
