@@ -11,10 +11,14 @@ from collections.abc import Callable, Sequence
 from typing import Literal, NamedTuple
 
 from checkers.service.errors import frequent_errors
+from checkers.service.recovery import HEAVY_LOSS
 from checkers.verdict import CheckResult, Verdict
 from harness.fit import single_node
 from harness.fit.claims import splits_every_majority
+from harness.fit.pace import SLOW_MS
 from harness.plan.campaign import Campaign
+from harness.plan.network import poor_links
+from harness.plan.plan import Plan
 from harness.run.execution import TRIES, Result
 from harness.subjects.subject import Subject
 
@@ -22,6 +26,7 @@ RuleName = Literal[
     "cannot-run",
     "one-node-does-not-serve",
     "one-node-undecided",
+    "poor-network",
     "too-few-answers",
     "clients-waited",
     "fault-impossible",
@@ -34,6 +39,7 @@ RuleName = Literal[
 ]
 IDLE = "too few operations succeeded under its faults"
 CLIENTS_WAITED = "most of its load never began, because clients waited for answers under its faults"
+POOR_NETWORK = "it does not serve on the campaign's network, which is slow or loses frames throughout"
 UNDECIDED_ALONE = "a cluster of one node did not serve enough for a verdict"
 
 
@@ -106,6 +112,20 @@ def _one_node_undecided(attempt: Attempt) -> str | None:
     verdict = attempt.result.verdict
     harness_failed = any(attempt.result.evidence.told("harness-failed"))
     return UNDECIDED_ALONE if verdict.validity == "unknown" and not harness_failed else None
+
+
+def has_unclaimed_network(campaign: Campaign, plan: Plan, subject: Subject) -> bool:
+    """Whether the campaign's network is very poor throughout.  A request that passes several services may time out."""
+    if not campaign.fit.enabled or campaign.fit.opening or subject.kind.contract:
+        return False
+    return any(links.loss >= HEAVY_LOSS or links.latency_ms >= SLOW_MS for links in poor_links(plan.cluster))
+
+
+def _poor_network(attempt: Attempt) -> str | None:
+    verdict = attempt.result.verdict
+    is_poor = has_unclaimed_network(attempt.campaign, attempt.result.plan, attempt.subject)
+    exposure = next((result.figures for result in verdict.results if result.checker == "exposure"), {})
+    return POOR_NETWORK if is_poor and _is_idle(verdict) and exposure.get("writes") == 0 else None
 
 
 def _too_few_answers(attempt: Attempt) -> str | None:
@@ -189,6 +209,16 @@ _RULES = (
         "leave out the seed",
         WholeCampaign(),
         _one_node_undecided,
+    ),
+    Rule(
+        "poor-network",
+        "the network of a bundled campaign is very slow or lossy throughout, and the nodes do not start on it, or "
+        "answer no write",
+        "Only the node contract promises service on such a network. Other subjects have their own time-outs.",
+        "leave out the seed",
+        WholeCampaign(),
+        _poor_network,
+        cure="if it shall serve there, raise the time-outs between its services",
     ),
     Rule(
         "too-few-answers",

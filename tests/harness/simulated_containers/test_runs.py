@@ -3,9 +3,14 @@
 import shutil
 
 import pytest
+from msgspec.structs import replace
 
 import knhk
+from harness.fit.fit import Where
+from harness.plan.campaign import parse_campaign
 from harness.plan.commands import DIRECTORY
+from harness.search.seed import run_seed
+from harness.subjects.subject import read_subject
 from tests.harness.simulated_containers.busybox import (
     CAMPAIGN,
     CLIENT,
@@ -153,3 +158,16 @@ def test_the_server_of_an_adapter_runs_in_its_image(project, options, anomalies)
     run = project.run(POWER_LOSS.replace('role = "store"', "nodes = [0]"))
     assert anomalies_of(run) == anomalies
     assert "from-the-image" in log_of(run)
+
+
+@pytest.mark.parametrize(("latency_ms", "rule"), [(300, "poor-network"), (1, None)])
+def test_a_project_that_cannot_start_on_a_very_slow_network_is_left_out_there(project, latency_ms, rule):
+    """The front gives up on its back end after 0.3 s."""
+    front = script(f"until timeout 0.3 nc back 80 </dev/null; do sleep 0.1; done; exec {' '.join(SERVE)}")
+    project.write({"store": front, "back": script("nc -ll -p 80 -e true")})
+    text = f"{CAMPAIGN}network = {{ latency_ms = {latency_ms} }}\n[fit]\n"
+    campaign = parse_campaign(text.encode(), source="far")
+    campaign = replace(campaign, fit=replace(campaign.fit, enabled=True))
+    result = run_seed(campaign, 0, Where("sim", read_subject(project.subject)), None)
+    assert result.rule == rule
+    assert result.as_expected or rule
