@@ -2,15 +2,19 @@
 
 The processor time is that of the harness and of all programs, with their start and with the checkers.  Each example is
 one row of EXAMPLES.  The examples lie in docs/examples, so this needs a checkout.
+
+The processes of real containers are not ours to measure.  So a compose project gets a whole sweep on each backend.
 """
 
 from __future__ import annotations
 
+import json
 import shutil
 import statistics
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Iterator
 from importlib.util import find_spec
 from pathlib import Path
@@ -22,13 +26,16 @@ from harness.backends.lookups import search_path
 from harness.backends.registry import BACKENDS
 from harness.dev.bench.runs import processor_s
 from harness.fit.fit import Where, plan_for
+from harness.fit.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
+from harness.support.errors import BadInput, HostError
 from harness.support.places import ROOT, in_checkout
 
 FOLDER = ROOT / "docs/examples"
 LOAD_S, RATE, SEEDS = 20.0, 10, 7
+SWEEP_S = 120
 
 
 class Example(NamedTuple):
@@ -58,6 +65,7 @@ EXAMPLES = (
     Example("NATS", "nats-server", _server("nats/always.toml"), nodes=3, workload="gset", client="nats"),
     Example("PostgreSQL", "initdb", _server("postgres/subject.toml"), nodes=1, workload="list-append", client="pg8000"),
 )
+PROJECT = Example("compose-orders", "docker", _server("compose-orders/subject.toml"), nodes=4, workload="gset")
 
 
 class Measured(NamedTuple):
@@ -110,6 +118,36 @@ def lines_of(example: Example, file: Path) -> Iterator[str]:
         yield line(f"{title}, on real processes", [measure(campaign, Where("local", subject), 1)])
 
 
+def lines_of_project(file: Path) -> Iterator[str]:
+    """Raises BadInput and HostError, as for a missing image."""
+    subject, campaign = read_subject(file), campaign_of(PROJECT)
+    for backend, words in (("sim", "in virtual time"), ("docker", "in real containers")):
+        where = Where(backend, subject)
+        if obstacles := plan_obstacles(plan_for(campaign, 0, where, source="bench"), backend, subject):
+            yield obstacles[0]
+            continue
+        title = f"{PROJECT.name}, {RATE} operations a second, {words}"
+        if backend == "sim":
+            _, *runs = [measure(campaign, where, seed) for seed in range(1 + SEEDS)]  # the first may fill the cache
+            yield line(title, runs)
+        else:
+            run = measure(campaign, where, 1)
+            yield f"{title}: {run.run_s:.0f} s take {run.wall_s:.2f} s"
+        yield f"{PROJECT.name}, a sweep of {SWEEP_S} s, {words}: {runs_a_minute(file, backend):.1f} runs a minute"
+
+
+def runs_a_minute(file: Path, backend: str) -> float:
+    with tempfile.TemporaryDirectory(prefix="knhk-bench-") as store:
+        options = ["--for", f"{SWEEP_S}s", "--backend", backend, "--subject", str(file), "--store", store, "--json"]
+        command = [sys.executable, "-m", "harness", "sweep", *options]
+        begun = time.monotonic()
+        done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+        minutes = (time.monotonic() - begun) / 60
+    if not done.stdout:
+        raise HostError(f"the sweep on {backend} has failed: {done.stderr.strip()[-200:]}")
+    return float(json.loads(done.stdout)["seeds"]) / minutes
+
+
 def bench() -> Iterator[str]:
     if not in_checkout():
         yield "skipped, because the examples are only in a checkout"
@@ -123,3 +161,7 @@ def bench() -> Iterator[str]:
             continue
         with tempfile.TemporaryDirectory(prefix="knhk-bench-") as directory:
             yield from lines_of(example, example.prepare(Path(directory)))
+    try:
+        yield from lines_of_project(PROJECT.prepare(FOLDER))
+    except (BadInput, HostError) as error:
+        yield f"{PROJECT.name} is skipped: {error}; see make examples"
