@@ -63,6 +63,7 @@ nav:
       - asyncio.md
       - maelstrom.md
       - virtual-time.md
+      - virtual-containers.md
       - own-mesh.md
       - node-contract.md
   - What to check:

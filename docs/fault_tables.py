@@ -44,6 +44,7 @@ UNMODIFIED = (
     Column("server", "sim"),
     Column("server", "local"),
     Column("image", "docker"),
+    Column("compose", "sim"),
     Column("compose", "docker"),
     Column("asyncio", "sim"),
     Column("asyncio", "local"),

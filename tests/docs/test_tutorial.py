@@ -131,7 +131,7 @@ def test_the_tutorial_of_a_compose_project(follow, tmp_path):
     swarm.write_text(SHORT_KILL)
     page = (ROOT / "docs/tutorial-compose.md").read_text()
     quick = page.replace("$ knhk sweep --for", "$ knhk sweep swarm-gossip --for").replace("--for 2m", "--for 3s")
-    assert follow(quick.replace("store/CAMPAIGN/", "store/swarm-gossip/")) == [0, 0, 1, 0, 0, 0]
+    assert follow(quick.replace("store/CAMPAIGN/", "store/swarm-gossip/")) == [0, 0, 1, 0, 0, 0, 1, 1, 1]
 
 
 def test_the_tutorial_of_an_asyncio_program(follow, tmp_path):

@@ -38,9 +38,11 @@ def examine() -> Iterator[Finding]:
     if reason := _why_impossible():
         yield Finding(False, VIRTUAL_TIME, reason, f"for programs in any language, use {local_backend()}")
         return
-    from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
+    from harness.backends.simulator.lockstep.kernel.isolation import why_no_overlay, why_not_isolated
 
     seen = "for programs in any language"
     if problem := why_not_isolated():
         seen += f", but without namespaces ({problem}), so their process ids and paths differ between runs"
+    elif problem := why_no_overlay():
+        seen += f", but not for images, which need overlayfs ({problem})"
     yield Finding(True, VIRTUAL_TIME, seen)
