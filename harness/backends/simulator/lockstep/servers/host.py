@@ -322,8 +322,12 @@ class ServerHost(LockstepHost):
     def _name_files(self, files: list[str]) -> list[str]:
         endpoints = {f"socket:[{inode}]": pair.endpoint for inode, pair in self._interface.pairs.by_inode.items()}
         sockets = socket_words((endpoints[file] for file in files if file in endpoints), self._place.nodes)
-        others = [file.removeprefix(f"{self.disk.path}/") for file in files if file not in endpoints]
-        return sockets + super()._name_files(others)
+        return sockets + super()._name_files([self._short_name(file) for file in files if file not in endpoints])
+
+    def _short_name(self, file: str) -> str:
+        """A container's file has the path by which its programs know it."""
+        inner = self.disk.root and self.disk.root.inner_of(file)
+        return inner or file.removeprefix(f"{self.disk.path}/")
 
     def why_not_ready(self) -> str | None:
         return self._problem

@@ -65,8 +65,10 @@ FAMILIES: dict[int, Decision] = {
     socket.AF_NETLINK: BY_THE_KERNEL,  # it lists the interfaces
 }
 PROTOCOLS: dict[int, int] = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
-SOCKET_DIAGNOSTICS = 4
-"""This protocol of netlink would list no socket.  Without it, `ss` reads /proc/net, which has the simulated ones."""
+ABSENT_OF_NETLINK = {
+    4: absent("NETLINK_SOCK_DIAG would list no socket.  Without it, `ss` finds the simulated ones in /proc/net"),
+    9: absent("NETLINK_AUDIT would write to the real machine's log, as for each `su`"),
+}
 TYPE_MASK = 0xF
 SOCKET_FLAGS = int(socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
 """Of `socket` and `accept4`.  Both are emulated, and any other fails with EINVAL."""

@@ -134,7 +134,7 @@ class Sockets:
         family, flags, protocol = map(as_int, thread.arguments[:3])
         if family not in table.FAMILIES:
             return -errno.EAFNOSUPPORT
-        if (family, protocol) == (socket.AF_NETLINK, table.SOCKET_DIAGNOSTICS):
+        if family == socket.AF_NETLINK and protocol in table.ABSENT_OF_NETLINK:
             return -errno.EPROTONOSUPPORT
         if table.FAMILIES[family].fate is table.Fate.KERNEL:
             return KERNEL
