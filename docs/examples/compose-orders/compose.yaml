@@ -15,6 +15,20 @@ services:
   redis:
     image: knhk-example-redis
     pull_policy: never
+    # A power loss or a failed sync can leave zeros at the end of its log, and Redis then refuses to start.
+    # So each start writes the log anew, without them. The shop stores only text.
+    entrypoint:
+      - sh
+      - -ec
+      - |
+        for log in $$(find . -name '*.incr.aof'); do
+          tr -d '\0' < $$log > repaired
+          sync repaired
+          mv repaired $$log
+          sync appendonlydir
+        done
+        exec "$$@"
+      - repair-log
     command: redis-server --protected-mode no --save "" --appendonly yes --appendfsync ${APPENDFSYNC:-always}
     volumes: ["redis-data:/data"]
     healthcheck:

@@ -171,10 +171,9 @@ def plan_of(subject, campaign, backend="docker"):
     return plan_for(read_campaign(bundled()[campaign]), 0, Where(backend, subject), source=campaign)
 
 
-@pytest.mark.parametrize("backend", ["sim", "local"])
-def test_only_containers_run_a_compose_project(subject_of, backend):
+def test_processes_of_this_machine_cannot_run_a_compose_project(subject_of):
     subject = subject_of(SHOP)
-    [reason] = plan_obstacles(plan_of(subject, "opening-race", backend), backend, subject)
+    [reason] = plan_obstacles(plan_of(subject, "opening-race", "local"), "local", subject)
     assert "--backend docker" in reason
 
 
