@@ -122,10 +122,8 @@ def has_unclaimed_network(campaign: Campaign, plan: Plan, subject: Subject) -> b
 
 
 def _poor_network(attempt: Attempt) -> str | None:
-    verdict = attempt.result.verdict
     is_poor = has_unclaimed_network(attempt.campaign, attempt.result.plan, attempt.subject)
-    exposure = next((result.figures for result in verdict.results if result.checker == "exposure"), {})
-    return POOR_NETWORK if is_poor and _is_idle(verdict) and exposure.get("writes") == 0 else None
+    return POOR_NETWORK if is_poor and _is_idle(attempt.result.verdict) else None
 
 
 def _too_few_answers(attempt: Attempt) -> str | None:
@@ -213,7 +211,7 @@ _RULES = (
     Rule(
         "poor-network",
         "the network of a bundled campaign is very slow or lossy throughout, and the nodes do not start on it, or "
-        "answer no write",
+        "the run is unknown only because too few operations succeeded",
         "Only the node contract promises service on such a network. Other subjects have their own time-outs.",
         "leave out the seed",
         WholeCampaign(),
