@@ -118,7 +118,9 @@ def has_unclaimed_network(campaign: Campaign, plan: Plan, subject: Subject) -> b
     """Whether the campaign's network is very poor throughout.  A request that passes several services may time out."""
     if not campaign.fit.enabled or campaign.fit.opening or subject.kind.contract:
         return False
-    return any(links.loss >= HEAVY_LOSS or links.latency_ms >= SLOW_MS for links in poor_links(plan.cluster))
+    if campaign.network.loss >= HEAVY_LOSS:  # in the plan, such a loss may have become a fault that ends at the heal
+        return True
+    return any(links.latency_ms >= SLOW_MS for links in poor_links(plan.cluster))
 
 
 def _poor_network(attempt: Attempt) -> str | None:

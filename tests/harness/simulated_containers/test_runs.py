@@ -6,8 +6,10 @@ import pytest
 from msgspec.structs import replace
 
 import knhk
-from harness.fit.fit import Where
-from harness.plan.campaign import parse_campaign
+from harness.fit.fit import Where, plan_for
+from harness.outcome.rules import has_unclaimed_network
+from harness.plan.bundled import bundled
+from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.commands import DIRECTORY
 from harness.search.seed import run_seed
 from harness.subjects.subject import read_subject
@@ -171,3 +173,11 @@ def test_a_project_that_cannot_start_on_a_very_slow_network_is_left_out_there(pr
     result = run_seed(campaign, 0, Where("sim", read_subject(project.subject)), None)
     assert result.rule == rule
     assert result.as_expected or rule
+
+
+@pytest.mark.parametrize(("name", "is_unclaimed"), [("lossy", True), ("distant-pair", True), ("swarm-gossip", False)])
+def test_which_bundled_networks_a_project_need_not_serve_on(project, name, is_unclaimed):
+    project.write({"store": script(f"exec {' '.join(SERVE)}"), "back": script("nc -ll -p 80 -e true")})
+    subject, campaign = read_subject(project.subject), read_campaign(bundled()[name])
+    plan = plan_for(campaign, 0, Where("sim", subject), source=name)
+    assert has_unclaimed_network(campaign, plan, subject) == is_unclaimed
