@@ -174,7 +174,7 @@ def plan_of(subject, campaign, backend="docker"):
 def test_processes_of_this_machine_cannot_run_a_compose_project(subject_of):
     subject = subject_of(SHOP)
     [reason] = plan_obstacles(plan_of(subject, "opening-race", "local"), "local", subject)
-    assert "--backend docker" in reason
+    assert "--backend sim or docker" in reason
 
 
 def kills_of(plan):
