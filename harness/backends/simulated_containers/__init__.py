@@ -5,6 +5,7 @@ The rules for the start, for health checks, restarts and test commands are those
 
 kind.py         which plans can run, and on which mesh
 project.py      the mesh of a project: addresses, names, volumes, and the machines of jobs
+shared.py       the parts of that mesh that its machines use
 start.py        the steps from the first container's start until the load
 host.py         the machine of one container, and the requests to it
 service.py      one life of such a container: its restart policy, its health check, and further commands in it

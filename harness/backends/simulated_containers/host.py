@@ -6,7 +6,7 @@ import socket
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from checkers.service.restarts import EXITED
 from harness.backends.backend import Answer, Op
@@ -24,6 +24,7 @@ from harness.backends.simulated_containers.files import Files, Mount
 from harness.backends.simulated_containers.mounts import network_mounts, secret_mounts, volume_mounts
 from harness.backends.simulated_containers.running import Running
 from harness.backends.simulated_containers.service import TOO_LATE, Service
+from harness.backends.simulated_containers.shared import SharedParts
 from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.host import MakeNode, SansIO
 from harness.backends.simulator.lockstep.environment import environment_for
@@ -37,18 +38,15 @@ from harness.subjects.adapter.adapter import READY
 from harness.subjects.adapter.log import PRINT
 from harness.support.errors import NotReady
 
-if TYPE_CHECKING:
-    from harness.backends.simulated_containers.project import ProjectMesh
-
 QUERY_BYTES_MAX = 4096
 
 
 class ContainerHost(ServerHost):
     """`service` is the latest life, also after a kill.  `sdk_output` is the SDK's file of the last start."""
 
-    _mesh: ProjectMesh
+    _mesh: SharedParts
 
-    def __init__(self, mesh: ProjectMesh, number: int, make_node: MakeNode, **machine: Any) -> None:
+    def __init__(self, mesh: SharedParts, number: int, make_node: MakeNode, **machine: Any) -> None:
         super().__init__(mesh, mesh.places[number], make_node, **machine)
         self.member, image = mesh.members[number], mesh.images[number]
         self.is_job = number >= mesh.plan.cluster.nodes
@@ -148,7 +146,7 @@ class ContainerHost(ServerHost):
         self._mesh.watches[self.number].record(health, executed, begun_at=begun_at, ended_at=self._loop.now / SECOND)
 
     def why_not_ready(self) -> str | None:
-        return self.why_not_answering() or self._mesh.start.problem
+        return self.why_not_answering() or self._mesh.start_problem
 
     def why_not_answering(self) -> str | None:
         return super().why_not_ready()

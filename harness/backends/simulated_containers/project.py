@@ -20,19 +20,20 @@ from harness.backends.containers.compose.definitions import RESOLVER, hostname_o
 from harness.backends.containers.compose.health_check import health_check
 from harness.backends.containers.compose.health_watch import HealthWatch
 from harness.backends.containers.compose.names import addresses, names
-from harness.backends.containers.compose.readiness import LastLook, Readiness, has_client
+from harness.backends.containers.compose.readiness import LastLook, Readiness
 from harness.backends.containers.compose.resolver import Zone
 from harness.backends.containers.compose.storage import Storage, Store
 from harness.backends.local.assertions import AssertionFiles
 from harness.backends.simulated_containers.host import ContainerHost
 from harness.backends.simulated_containers.of_adapter import clock_ahead_of
 from harness.backends.simulated_containers.service import Service
+from harness.backends.simulated_containers.shared import SharedParts
 from harness.backends.simulated_containers.start import ProjectStart
 from harness.backends.simulator.host import Host, MakeNode, Transmit
 from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.lockstep.kernel import isolation
 from harness.backends.simulator.lockstep.kernel.spawn import UMASK
-from harness.backends.simulator.lockstep.servers.host import ATTEMPT_EVERY_NS, ServerMesh
+from harness.backends.simulator.lockstep.servers.host import ATTEMPT_EVERY_NS
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.plan import Plan
 from harness.subjects.compose.project import project_of
@@ -45,8 +46,8 @@ NEWEST_API = "1.46"
 """The simulator follows the rules of Docker 27 and later."""
 
 
-class ProjectMesh(ServerMesh):
-    """The containers are known by their numbers, with the jobs after the nodes.  `images` has the image of each."""
+class ProjectMesh(SharedParts):
+    """Has a machine for each container, and starts them."""
 
     def __init__(self, images: Sequence[Image], plan: Plan, subject: Subject, directory: Path) -> None:
         os.umask(UMASK)  # the modes of mount points must not depend on the user's shell
@@ -66,7 +67,7 @@ class ProjectMesh(ServerMesh):
         self.assertions = AssertionFiles(len(project.nodes))
         self.watches = self._make_watches()
         self.readiness = Readiness(self.members, self.watches, start_s=subject.start_s, warn=self._warn)
-        self.start = ProjectStart(self)
+        self.start = ProjectStart(self, self.machines)
         if RESOLV_CONF.exists():  # for the clients
             (directory / RESOLV_CONF.name).write_text(f"nameserver {RESOLVER}\n")
             isolation.cover(RESOLV_CONF, directory / RESOLV_CONF.name)
@@ -118,13 +119,6 @@ class ProjectMesh(ServerMesh):
         """Each plan needs one.  The kernel's order would depend on the file system that has the image."""
         return ListingOrder(self.plan.seed, number)
 
-    def has_client(self, number: int) -> bool:
-        if self.project.commands or number >= len(self.project.nodes):
-            return False
-        subject = self.subjects[number]
-        has_own_adapter = subject.adapter_file != self.subject.adapter_file
-        return has_client(self.recipe(subject), takes_load=number not in self.idle, has_own_adapter=has_own_adapter)
-
     def make_host(self, number: int, make_node: MakeNode, **machine: Any) -> Host:
         """The jobs' machines are made with that of the last node."""
         self.prepare(number)
@@ -167,12 +161,8 @@ class ProjectMesh(ServerMesh):
         self.read_assertions()
         self.backend.loop.at(self.backend.loop.now + READ_ASSERTIONS_EVERY_NS, self._follow_assertions)
 
-    def read_assertions(self) -> None:
-        for node, name, _, data in self.assertions.take_events():
-            self.machines[node].tell(name, data)
-
     def why_not_started(self) -> str | None:
-        return self.start.problem if self.backend.loop.now < self.start.clients_begin_at * SECOND else None
+        return self.start_problem if self.backend.loop.now < self.start.clients_begin_at * SECOND else None
 
     def is_late(self, node: int, now: int) -> bool:
         """Each other step of the start has a limit of its own."""

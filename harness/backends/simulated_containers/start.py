@@ -5,30 +5,26 @@ Each step is a generator.  It yields what it waits for, and is continued a momen
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from math import inf
-from typing import TYPE_CHECKING
 
 from harness.backends.backend import Answer
 from harness.backends.containers.compose import command_rules
 from harness.backends.containers.compose.start_order import StartOrder
 from harness.backends.simulated_containers.host import ContainerHost
+from harness.backends.simulated_containers.shared import SharedParts
 from harness.backends.simulator.lockstep.servers.host import ATTEMPT_EVERY_NS
 from harness.plan.limits import SECOND
-
-if TYPE_CHECKING:
-    from harness.backends.simulated_containers.project import ProjectMesh
 
 Step = Iterator[str]
 
 
 class ProjectStart:
-    """`problem` says what the load still waits for.  The clients begin to ask at `clients_begin_at`."""
+    """`machines` is filled before the first step.  The clients begin to ask at `clients_begin_at`."""
 
-    def __init__(self, mesh: ProjectMesh) -> None:
-        self.problem: str | None = "the project has not started"
+    def __init__(self, mesh: SharedParts, machines: Sequence[ContainerHost]) -> None:
         self.clients_begin_at = inf
-        self._mesh = mesh
+        self._mesh, self._machines = mesh, machines
         self._steps = self._all_steps()
 
     @property
@@ -36,19 +32,20 @@ class ProjectStart:
         return self._mesh.backend.loop.now / SECOND
 
     def go_on(self) -> None:
-        self.problem = next(self._steps, None)
-        if self.problem is not None:
+        self._mesh.start_problem = next(self._steps, None)
+        if self._mesh.start_problem is not None:
             loop = self._mesh.backend.loop
             loop.at(loop.now + ATTEMPT_EVERY_NS, self.go_on)
 
     def _all_steps(self) -> Step:
         mesh = self._mesh
+        nodes = self._machines[: len(mesh.project.nodes)]
         yield from self._containers()
-        yield from self._health_of(node for node in mesh.nodes if not node.answers_clients)
+        yield from self._health_of(node for node in nodes if not node.answers_clients)
         self.clients_begin_at = self._now
-        while any(node.why_not_answering() for node in mesh.nodes):
+        while any(node.why_not_answering() for node in nodes):
             yield "another node is not ready"
-        yield from self._health_of(node for node in mesh.nodes if node.answers_clients)
+        yield from self._health_of(node for node in nodes if node.answers_clients)
         if mesh.project.commands:
             yield from self._signal()
             yield from self._first_command()
@@ -56,7 +53,7 @@ class ProjectStart:
     def _containers(self) -> Step:
         mesh = self._mesh
         order = StartOrder(mesh.members, mesh.watches, mesh.subject.start_s)
-        yield from _together(self._in_order(order, machine) for machine in mesh.machines)
+        yield from _together(self._in_order(order, machine) for machine in self._machines)
 
     def _in_order(self, order: StartOrder, machine: ContainerHost) -> Step:
         while problem := order.why_not_due(machine.number, self._now):
@@ -79,7 +76,7 @@ class ProjectStart:
     def _signal(self) -> Step:
         began_at, start_s = self._now, self._mesh.subject.start_s
         while True:
-            outputs = filter(None, (machine.sdk_output for machine in self._mesh.machines))
+            outputs = filter(None, (machine.sdk_output for machine in self._machines))
             if command_rules.is_setup_complete(outputs, waited_s=self._now - began_at, start_s=start_s):
                 return
             yield "no container has signalled setup_complete"
@@ -89,7 +86,7 @@ class ProjectStart:
         if commands is None or commands.first is None:
             return
         answers: list[Answer] = []
-        self._mesh.machines[commands.first.node].run_command(commands.first, answers.append)
+        self._machines[commands.first.node].run_command(commands.first, answers.append)
         while not answers:
             yield f"{commands.first.name} has not ended"
         command_rules.check_first(commands.first, answers[0])

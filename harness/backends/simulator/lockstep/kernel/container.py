@@ -19,15 +19,12 @@ import socket
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, NoReturn
+from typing import NamedTuple, NoReturn, Protocol
 
 from harness.backends.simulator.lockstep.kernel import isolation
 from harness.backends.simulator.lockstep.kernel.abi import Call, open_pidfd, system_call
 from harness.backends.simulator.lockstep.kernel.isolation import CLONE_NEWIPC, CLONE_NEWPID, CLONE_NEWUTS
 from harness.backends.simulator.lockstep.kernel.root import Root
-
-if TYPE_CHECKING:
-    from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 PR_CAPBSET_DROP, CAPABILITIES_MAX = 24, 64
 KEPT_CAPABILITIES = (0, 1, 3, 4, 5, 6, 7, 8, 10, 13, 29, 31)
@@ -42,12 +39,20 @@ class Ids(NamedTuple):
     further_groups: tuple[int, ...] = ()
 
 
+class ProcessTree(Protocol):
+    """What a container needs of a `Tree`."""
+
+    first_pid: int
+
+    def reap_first(self) -> None: ...
+
+
 class Container:
     """`ids` are those with which each program starts.  `trees` has the programs, each with a call that wakes it."""
 
     def __init__(self, root: Root, hostname: str, ids: Ids) -> None:
         self.root, self.hostname, self.ids = root, hostname, ids
-        self.trees: dict[Tree, Callable[[], None]] = {}
+        self.trees: dict[ProcessTree, Callable[[], None]] = {}
         self.first_pid: int | None = None
         self._first_pidfd = -1
         self._has_own_init = False

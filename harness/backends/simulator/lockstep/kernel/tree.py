@@ -15,6 +15,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from random import Random
+from typing import cast
 
 from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import Call
@@ -178,7 +179,7 @@ class Tree:
 
     def visible_processes(self) -> dict[Process, Tree]:
         """Return the processes that the program can name, each with its tree.  These are all of its container."""
-        trees = self.container.trees if self.container else [self]
+        trees = cast("list[Tree]", list(self.container.trees)) if self.container else [self]
         return {process: tree for tree in trees for process in tree.processes if not process.is_reaped()}
 
     def wake_soon(self) -> None:
