@@ -3,6 +3,7 @@
 import pytest
 
 from faults.kinds.kill import Kill
+from harness.backends import registry
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
@@ -171,7 +172,8 @@ def plan_of(subject, campaign, backend="docker"):
     return plan_for(read_campaign(bundled()[campaign]), 0, Where(backend, subject), source=campaign)
 
 
-def test_processes_of_this_machine_cannot_run_a_compose_project(subject_of):
+def test_processes_of_this_machine_cannot_run_a_compose_project(subject_of, monkeypatch):
+    monkeypatch.setattr(registry, "obstacle_here", lambda backend, subject: None)  # also where no engine runs
     subject = subject_of(SHOP)
     [reason] = plan_obstacles(plan_of(subject, "opening-race", "local"), "local", subject)
     assert "--backend sim or docker" in reason
