@@ -1,7 +1,7 @@
 """Gives the unpacked tree of an image, from the user's cache.  An image is unpacked once for each id.
 
-One process at a time unpacks, in the folder WORK.  A rename puts the finished image in its place, so a reader needs
-no lock.  WORK is removed on each exit.  After a SIGKILL, the next process that unpacks removes it, and so does `clean`.
+One process at a time unpacks, in the folder WORK.  A rename puts the finished image in its place, so a reader does not
+wait.  WORK is removed on each exit.  After a SIGKILL, the next process that unpacks removes it, and so does `clean`.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from harness.subjects.images.archive import Archive, StoredImage
 from harness.subjects.images.archives import find_in_archives, named_paths, wrong_platform
 from harness.subjects.images.configuration import read_configuration
 from harness.subjects.images.directory import cache_directory, cache_errors, cache_path, exclusive
+from harness.subjects.images.eviction import evict, hold
 from harness.subjects.images.layers import read_layers
 from harness.subjects.images.names import DIGEST
 from harness.subjects.images.streams import Damaged
@@ -94,10 +95,10 @@ def _folder_of(digest: str, images: Path) -> Path:
 
 def _from_archive(name: str, stored: StoredImage, images: Path) -> Path:
     folder = _folder_of(stored.configuration.id, images)
-    if folder.exists():
+    if hold(folder):
         return folder
     with _work_folder(images) as work:
-        if not folder.exists():  # another process may have unpacked it while this one waited
+        if not hold(folder):  # another process may have unpacked it while this one waited
             try:
                 with _progress(name) as tell:
                     _unpack(stored, work, folder, tell)
@@ -111,9 +112,9 @@ def _from_engine(name: str, images: Path) -> Path:
     if not image.platform.fits_here():
         raise HostError(f"image {name}: {wrong_platform([image.platform])}")
     folder = _folder_of(image.engine_id, images)
-    if not folder.exists():
+    if not hold(folder):
         with _work_folder(images) as work:
-            if not folder.exists():
+            if not hold(folder):
                 try:
                     _save_and_unpack(image, work, folder)
                 except Damaged as error:
@@ -130,7 +131,7 @@ def _save_and_unpack(image: engine.EngineImage, work: Path, by_engine_id: Path) 
         if stored is None:
             raise Damaged("it has no image for this machine")
         folder = _folder_of(stored.configuration.id, by_engine_id.parent)
-        if not folder.exists():
+        if not hold(folder):
             _unpack(stored, work, folder, lambda share: tell((1 + share) / 2))
     if folder != by_engine_id:
         by_engine_id.unlink(missing_ok=True)
@@ -145,6 +146,8 @@ def _unpack(stored: StoredImage, work: Path, folder: Path, tell: Callable[[float
     confined.remove(contents)  # until now, each file has had one link too many
     (finished / CONFIGURATION).write_bytes(stored.configuration.text)
     finished.rename(folder)
+    hold(folder)
+    evict(folder.parent, trash=work)
 
 
 @contextmanager

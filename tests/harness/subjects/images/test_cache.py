@@ -58,6 +58,29 @@ def test_what_a_killed_process_has_left_is_removed(own_cache):
     assert left_in(own_cache) == [APP.id[7:]]
 
 
+def unpack_another(tmp_path, monkeypatch, name):
+    """Returns its folder's name.  A process that ends does it, because a process holds its images."""
+    other = image(tar(file(name)))
+    folder = tmp_path / name
+    folder.mkdir(exist_ok=True)
+    offer(folder, monkeypatch, as_tar(saved({"app:latest": other})))
+    limited = f"from harness.subjects.images import eviction\neviction.KEPT_MAX = 2{USER}"
+    subprocess.run([sys.executable, "-c", limited], input="", text=True, check=True, capture_output=True)
+    return other.id[7:]
+
+
+def test_the_least_recently_used_image_is_evicted_unless_it_is_in_use(own_cache, tmp_path, monkeypatch):
+    with start_user() as user:
+        user.stdout.readline()
+        first, second = (unpack_another(tmp_path, monkeypatch, name) for name in ("first", "second"))
+        (own_cache / cache.IMAGES / ("0" * 64)).symlink_to(second)  # as for an engine that has its own ids
+        unpack_another(tmp_path, monkeypatch, "first")
+        third = unpack_another(tmp_path, monkeypatch, "third")
+        assert left_in(own_cache) == sorted([APP.id[7:], first, third])
+    fourth = unpack_another(tmp_path, monkeypatch, "fourth")
+    assert left_in(own_cache) == sorted([third, fourth])
+
+
 def test_clean_empties_the_cache_unless_it_is_in_use(own_cache, tmp_path, capsys):
     assert setup_commands.clean() == 0 and "cache" not in capsys.readouterr().out and not own_cache.exists()
     (own_cache / "starts/closed/inner").mkdir(parents=True)
