@@ -1,5 +1,6 @@
 """A call of a user's class that does not return is a crash with class, call and line, in any thread."""
 
+import gc
 import signal
 import sys
 import threading
@@ -103,3 +104,16 @@ def test_waiting_for_a_processor_is_not_charged(monkeypatch, waited_ns, hangs):
 def test_a_class_is_told_the_frame_limit_of_the_campaign_and_held_to_it(tmp_path):
     _, found = crashes(tmp_path, "start", "yield Send(self.config.peers[0], bytes(self.config.frame_bytes_max + 1))")
     assert "a frame of 52001 bytes; at most 52000" in found[0].message
+
+
+def test_no_garbage_is_collected_while_a_stack_is_read():
+    interrupted, thresholds = set(), gc.get_threshold()
+    gc.callbacks.append(lambda *_: interrupted.add(sys._getframe(1).f_code.co_name))
+    gc.set_threshold(1)
+    try:
+        detect.Sampler(threading.current_thread()).look()
+    finally:
+        gc.set_threshold(*thresholds)
+        gc.callbacks.pop()
+    assert interrupted and interrupted.isdisjoint({"_stack", "walk_stack"})
+    assert gc.isenabled()

@@ -22,6 +22,7 @@ from statistics import mode
 from types import CodeType, FrameType
 from typing import Any, NamedTuple
 
+from checkers.history import gc_disabled
 from harness.support.places import HARNESS
 from harness.support.scheduler import ThreadTimes, thread_times
 
@@ -68,7 +69,10 @@ class Sampler:
 
     def look(self) -> Hang | None:
         """Return the thread's present call if it is over its limit."""
-        stack = self._stack()
+        # Python 3.11 may collect garbage while it makes the object for a frame.  A finalizer then lets the watched
+        # thread run and leave that frame, and the interpreter crashes or deadlocks (CPython's issue 106883).
+        with gc_disabled():
+            stack = self._stack()
         if not stack:
             self._call = None
             return None
