@@ -82,6 +82,22 @@ def test_a_named_pipe_waits_for_its_other_end(project, text):
     assert project.probe(f"mkfifo /tmp/pipe; {text}; grep line /tmp/seen") == "valid"
 
 
+def test_a_program_and_its_children_find_their_files_in_a_root_of_their_own(project):
+    inside = """
+        [ ! -e /jail ]; [ "$(stat -c %s /etc/passwd)" = 7 ]; [ "$(stat -L -c %s ../../link)" = 7 ]
+        mkfifo /pipe; cat /pipe >/seen & sleep 0.1; echo line >/pipe; wait
+    """
+    text = f"""
+        mkdir -p /jail/etc /jail/dev; touch /jail/dev/null; cp -a /bin /lib* /jail || [ -x /jail/bin/sh ]
+        echo inside >/jail/etc/passwd; ln -s /etc/passwd /jail/link
+        if chroot /missing true || chroot /etc/passwd true; then exit 1; fi
+        chroot /jail sh -exc '{inside}'
+        grep line /jail/seen; grep root /etc/passwd
+    """
+    assert project.probe(text) == "valid"
+    assert project.probe("if chroot / true; then exit 1; fi", user="app") == "valid"
+
+
 def test_a_named_pipe_in_a_shared_volume_wakes_another_container(project):
     volumes = [{"type": "volume", "source": "pipes", "target": "/pipes"}]
     echo = script(f"mkfifo /pipes/in /pipes/out; cat /pipes/in >/pipes/out; {SLEEPER}", volumes=volumes)

@@ -8,11 +8,6 @@ from tests.harness.lockstep.kernel.supervised import Supervised, needs_virtual_t
 
 pytestmark = needs_virtual_time
 
-START_TIMER = (
-    "import ctypes; libc, timer = ctypes.CDLL(None), ctypes.c_void_p();"
-    "libc.timer_create({clock}, None, ctypes.byref(timer));"
-    "libc.timer_settime(timer, 0, bytes([1] + 7 * [0]) * 4, None)"
-)
 X32_GETPID = 0x40000000 + 39
 
 
@@ -25,7 +20,6 @@ X32_GETPID = 0x40000000 + 39
         ("os.mkfifo('fifo'); open('fifo')", "blocks in the system call openat"),
         ("os.splice(0, os.pipe()[1], 1)", "blocks in the system call splice"),
         ("import ctypes; ctypes.CDLL(None).syscall(209, 0, 0, 0)", "uses Linux's native AIO"),
-        (START_TIMER.format(clock="time.CLOCK_PROCESS_CPUTIME_ID"), "POSIX timer with a clock of processor time"),
         ("import ctypes; ctypes.CDLL(None).syscall(202, 0, 6)", "uses a futex with priority inheritance"),
         ("import ctypes; ctypes.CDLL(None).syscall(56, 0x8000, 0)", "uses clone for a sibling"),
         ("os.kill(os.getpid(), 19)", "uses the signal SIGSTOP"),

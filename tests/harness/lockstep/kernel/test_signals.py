@@ -81,6 +81,19 @@ def test_only_one_thread_is_interrupted_and_only_by_a_signal_that_it_takes():
     assert output_of(python(HANDLERS + source)) == ["[(-1, 10), (0, 100), (0, 100), (0, 100)]"]
 
 
+def test_a_timer_of_processor_time_keeps_its_setting_and_does_not_count_a_wait():
+    source = """
+        print(signal.setitimer(signal.ITIMER_PROF, 30, 5), signal.getitimer(signal.ITIMER_VIRTUAL))
+        time.sleep(100)
+        if os.fork() == 0:
+            print(signal.getitimer(signal.ITIMER_PROF), flush=True)
+            os._exit(0)
+        os.wait()
+        print(signal.setitimer(signal.ITIMER_PROF, 0), libc.setitimer(3, bytes(32), None))
+    """
+    assert output_of(python(HANDLERS + source)) == ["(0.0, 0.0) (0.0, 0.0)", "(0.0, 0.0)", "(30.0, 5.0) -1"]
+
+
 def test_a_program_kills_its_own_children_and_sees_no_other_process():
     script = "sleep 100 & sleep 1; kill $!; wait $! 2>/dev/null; echo $?; kill -0 $PPID 2>/dev/null || echo alone"
     assert output_of(["sh", "-c", script]) == ["143", "alone"]

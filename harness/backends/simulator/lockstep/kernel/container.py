@@ -27,8 +27,8 @@ from harness.backends.simulator.lockstep.kernel.isolation import CLONE_NEWIPC, C
 from harness.backends.simulator.lockstep.kernel.root import Root
 
 PR_CAPBSET_DROP, CAPABILITIES_MAX = 24, 64
-KEPT_CAPABILITIES = (0, 1, 3, 4, 5, 6, 7, 8, 10, 13, 29, 31)
-"""Docker's defaults, without MKNOD and SYS_CHROOT."""
+KEPT_CAPABILITIES = (0, 1, 3, 4, 5, 6, 7, 8, 10, 13, 18, 29, 31)
+"""Docker's defaults, without MKNOD."""
 
 
 class Ids(NamedTuple):

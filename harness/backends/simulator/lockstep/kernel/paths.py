@@ -40,7 +40,7 @@ def reach(thread: Thread, argument: PathArgument, *, follows: bool = False) -> s
     """
     process = thread.process
     if process.container is not None:
-        return _reach_in(process.container.root, inner_path(thread, argument), follows=follows)
+        return _reach_in(*inner_path(thread, argument), follows=follows)
     path = read_path(thread, argument)
     if not path:
         return ""
@@ -50,17 +50,21 @@ def reach(thread: Thread, argument: PathArgument, *, follows: bool = False) -> s
     return process.tmp.outer_of(path) if process.tmp else path
 
 
-def inner_path(thread: Thread, argument: PathArgument) -> str:
-    """Return the absolute path in the thread's container, or "" if there is none."""
-    assert thread.process.container is not None
+def inner_path(thread: Thread, argument: PathArgument) -> tuple[Root, str]:
+    """Return a root in the thread's container, and the absolute path below it.  The path is "" if there is none."""
+    container, root = thread.process.container, thread.process.root
+    assert container is not None and root is not None
     path = read_path(thread, argument)
     if not path or path.startswith("/"):
-        return path
+        return root, path
     try:
-        start = thread.process.container.root.inner_of(os.readlink(_start_of(thread, argument)))  # noqa: PTH115
+        outer_start = os.readlink(_start_of(thread, argument))  # noqa: PTH115
     except OSError:
-        return ""
-    return "" if start is None else f"{start}/{path}"
+        return root, ""
+    if root.inner_of(outer_start) is None:  # a directory stays open after a `chroot` has left it outside
+        root = container.root
+    start = root.inner_of(outer_start)
+    return root, "" if start is None else f"{start}/{path}"
 
 
 def _reach_in(root: Root, inner: str, *, follows: bool) -> str:

@@ -15,6 +15,7 @@ from harness.backends.simulator.lockstep.kernel.clock_loop import ClockLoop
 from harness.backends.simulator.lockstep.kernel.container import Ids
 from harness.backends.simulator.lockstep.kernel.memory import Memory
 from harness.backends.simulator.lockstep.kernel.procfs import own_id
+from harness.backends.simulator.lockstep.kernel.root import Root
 from harness.backends.simulator.lockstep.kernel.spawn import Launch, tie_to_this_process
 
 RANDOM_DEVICES = (os.makedev(1, 8), os.makedev(1, 9))
@@ -77,7 +78,7 @@ def _kind_of(status: os.stat_result) -> str:
 class Process:
     """`descriptors` caches our copies.  A copy keeps its file open, so each call that closes a descriptor is held.
 
-    `own_pid` is the id by which its program knows it.  `ids` count only in a container.
+    `own_pid` is the id by which its program knows it.  `ids` and `root` count only in a container.
     """
 
     def __init__(self, pid: int, parent: Process | None, launch: Launch) -> None:
@@ -85,8 +86,9 @@ class Process:
         self.container, self.tmp = launch.container, launch.tmp
         self.own_pid = own_id(pid) if self.container else pid
         self.ids = self.container.ids if self.container else Ids()
+        self.root: Root | None = self.container.root if self.container else None
         if parent is not None:
-            self.ids = parent.ids
+            self.ids, self.root = parent.ids, parent.root
         with ExitStack() as opened:
             self.pidfd = open_pidfd(pid)
             opened.callback(os.close, self.pidfd)
@@ -98,6 +100,7 @@ class Process:
         self.children: list[Process] = []  # until they are reaped
         self.descriptors: dict[int, Descriptor] = {}
         self.held_calls = 0
+        self.processor_timers: dict[Hashable, bytes] = {}  # the setting of each
         self.clock_loop = ClockLoop(pid)
         self.has_ended = False
         self.vfork_caller: Thread | None = None  # the kernel suspends it until this process execs or ends

@@ -19,6 +19,7 @@ from harness.backends.simulator.lockstep.kernel.abi import Call, failure
 RESOLVE_NO_MAGICLINKS, RESOLVE_IN_ROOT = 0x2, 0x10
 OPEN_HOW = struct.Struct("<QQQ")  # the flags, the mode, and how to resolve
 LINKS_MAX = 40
+NESTED_MAX = 64
 TEXT_BYTES_MAX = 1 << 24
 
 _HOW_BY_FOLLOWS = {
@@ -40,9 +41,21 @@ class Root:
         self.path = str(path)
         self._descriptor = os.open(path, os.O_PATH | os.O_DIRECTORY)
         self._sources: list[tuple[str, str]] = []
+        self._nested: dict[str, Root] = {}
 
     def close(self) -> None:
+        while self._nested:
+            self._nested.popitem()[1].close()
         os.close(self._descriptor)
+
+    def nested(self, outer: str) -> Root:
+        """Return the root of a process that has called `chroot` itself.  It is closed with this one."""
+        if outer not in self._nested:
+            if len(self._nested) >= NESTED_MAX:
+                raise failure(errno.ENOMEM)
+            self._nested[outer] = Root(Path(outer))
+            self._nested[outer]._sources = self._sources
+        return self._nested[outer]
 
     def note_mount(self, point: Path, source: Path) -> None:
         """Call this in the order of mounting."""

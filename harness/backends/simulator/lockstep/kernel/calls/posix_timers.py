@@ -1,8 +1,7 @@
 """The timers of timer_create(2).  Ruby interrupts its threads with one, and so does the command `timeout`.
 
 The kernel never sees such a timer.  We keep it, and send its signal with the information that the kernel would give.
-A timer that counts processor time, or that aims at one thread, can be made but not started.  Some runtimes make one in
-case they need it.
+A timer that aims at one thread can be made but not started.  Some runtimes make one in case they need it.
 """
 
 from __future__ import annotations
@@ -17,7 +16,12 @@ from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import Call, as_int, failure
 from harness.backends.simulator.lockstep.kernel.calls.signals import send_signal
 from harness.backends.simulator.lockstep.kernel.calls.table import handles
-from harness.backends.simulator.lockstep.kernel.calls.timers import read_setting, set_on_clock, tell_setting
+from harness.backends.simulator.lockstep.kernel.calls.timers import (
+    read_setting,
+    set_on_clock,
+    swap_processor_timer,
+    tell_setting,
+)
 from harness.backends.simulator.lockstep.kernel.process import Process, Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import MONOTONIC_CLOCKS, WALL_CLOCKS, Timer
 from harness.backends.simulator.lockstep.kernel.stuck import refuse
@@ -45,6 +49,7 @@ class PosixTimer(Timer):
     def __init__(self, tree: Tree, process: Process, number: int, clock: int, event: SignalEvent) -> None:
         super().__init__(self._ring)
         self.number, self.clock, self.event = number, clock, event
+        self.counts_processor_time = clock not in WALL_CLOCKS + MONOTONIC_CLOCKS
         self.overruns = 0
         self._tree, self._process, self._memory = tree, process, process.memory
 
@@ -95,8 +100,8 @@ def timer_settime(tree: Tree, thread: Thread) -> int:
     _, flags, new_at, old_at = thread.arguments[:4]
     timer = _timer_of(tree, thread)
     interval, time = read_setting(thread, new_at)
-    if time and timer.clock not in WALL_CLOCKS + MONOTONIC_CLOCKS:
-        raise refuse("a POSIX timer with a clock of processor time")
+    if timer.counts_processor_time:
+        return swap_processor_timer(thread, timer, new_at, old_at)
     if time and timer.event.notify not in (SIGEV_SIGNAL, SIGEV_NONE):
         raise refuse("a POSIX timer that wakes one thread (SIGEV_THREAD or SIGEV_THREAD_ID)")
     tell_setting(tree, thread, timer, old_at)
@@ -106,7 +111,10 @@ def timer_settime(tree: Tree, thread: Thread) -> int:
 
 @handles(Call.TIMER_GETTIME)
 def timer_gettime(tree: Tree, thread: Thread) -> int:
-    tell_setting(tree, thread, _timer_of(tree, thread), thread.arguments[1])
+    timer, setting_at = _timer_of(tree, thread), thread.arguments[1]
+    if timer.counts_processor_time:
+        return swap_processor_timer(thread, timer, 0, setting_at)
+    tell_setting(tree, thread, timer, setting_at)
     return 0
 
 
@@ -117,7 +125,9 @@ def timer_getoverrun(tree: Tree, thread: Thread) -> int:
 
 @handles(Call.TIMER_DELETE)
 def timer_delete(tree: Tree, thread: Thread) -> int:
-    del tree.scheduler.timers[thread.process, _timer_of(tree, thread).number]
+    timer = _timer_of(tree, thread)
+    del tree.scheduler.timers[thread.process, timer.number]
+    thread.process.processor_timers.pop(timer, None)
     return 0
 
 

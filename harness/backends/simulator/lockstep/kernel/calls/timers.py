@@ -1,6 +1,9 @@
 """Timers that run beside the threads: the alarm of a process, and timerfds.
 
 A program that asks for a timerfd gets an eventfd.  Both are read and polled in the same way, and we can write to it.
+
+A timer of processor time keeps its setting and never expires, because a computation takes no virtual time.  PHP sets
+one for each request, and so do profilers.
 """
 
 from __future__ import annotations
@@ -9,6 +12,7 @@ import errno
 import os
 import select
 import signal
+from collections.abc import Hashable
 from functools import partial
 from pathlib import Path
 
@@ -27,10 +31,9 @@ from harness.backends.simulator.lockstep.kernel.calls.sleeps import TIMER_ABSTIM
 from harness.backends.simulator.lockstep.kernel.calls.table import handles
 from harness.backends.simulator.lockstep.kernel.process import Process, Thread, readiness
 from harness.backends.simulator.lockstep.kernel.scheduler import MONOTONIC_CLOCKS, WALL_CLOCKS, Timer
-from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
-from harness.backends.simulator.lockstep.kernel.stuck import refuse
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
+SETTING_BYTES = 2 * TIME.size
 TIMERS_BEFORE_A_SEARCH = 16
 """We see no last close of a timerfd.  So a program with many timers is searched for those that it still has."""
 
@@ -48,9 +51,7 @@ def setitimer(tree: Tree, thread: Thread) -> int:
     which, new_at, old_at = thread.arguments[:3]
     interval, duration = read_setting(thread, new_at, MICROSECOND) if new_at else (0, 0)
     if as_int(which) != signal.ITIMER_REAL:
-        if duration:
-            raise refuse("setitimer with a clock of processor time")
-        return KERNEL
+        return swap_processor_timer(thread, _processor_itimer(which), new_at, old_at)
     timer = _alarm_of(tree, thread.process)
     tell_setting(tree, thread, timer, old_at, MICROSECOND)
     _set(tree, timer, duration, interval)
@@ -61,8 +62,25 @@ def setitimer(tree: Tree, thread: Thread) -> int:
 def getitimer(tree: Tree, thread: Thread) -> int:
     which, setting_at = thread.arguments[:2]
     if as_int(which) != signal.ITIMER_REAL:
-        return KERNEL
+        return swap_processor_timer(thread, _processor_itimer(which), 0, setting_at)
     tell_setting(tree, thread, _alarm_of(tree, thread.process), setting_at, MICROSECOND)
+    return 0
+
+
+def _processor_itimer(which: int) -> int:
+    if as_int(which) not in (signal.ITIMER_VIRTUAL, signal.ITIMER_PROF):
+        raise failure(errno.EINVAL)
+    return as_int(which)
+
+
+def swap_processor_timer(thread: Thread, timer: Hashable, new_at: int, old_at: int) -> int:
+    """Tell the timer's setting at `old_at`, and keep the one at `new_at`.  Either address may be 0."""
+    memory, settings = thread.process.memory, thread.process.processor_timers
+    old = settings.get(timer, bytes(SETTING_BYTES))
+    if new_at:
+        settings[timer] = memory.read(new_at, SETTING_BYTES)
+    if old_at:
+        memory.write(old_at, old)
     return 0
 
 

@@ -31,7 +31,7 @@ ROWS = (
         "getpid getppid getpgid getpgrp setpgid getsid setsid capget capset",
     ),
     on_a_machine(
-        "In a container, users and owners are pretended, and the root cannot change.",
+        "In a container, users and owners are pretended, and we follow a change of the root.",
         """getuid geteuid getgid getegid getresuid getresgid getgroups setuid setgid setreuid setregid setresuid
         setresgid setfsuid setfsgid setgroups chown fchown lchown fchownat chroot""",
     ),

@@ -137,12 +137,12 @@ class FileFacts:
             return None
 
     def _file_of_path(self, thread: Thread, argument: PathArgument, *, follows: bool) -> File | None:
-        container = thread.process.container
         try:
-            if container is None:
+            if thread.process.container is None:
                 descriptor = os.open(reach(thread, argument), os.O_PATH if follows else os.O_PATH | os.O_NOFOLLOW)
             else:
-                descriptor = container.root.open(inner_path(thread, argument), follows=follows)
+                root, path = inner_path(thread, argument)
+                descriptor = root.open(path, follows=follows)
         except OSError:
             return None
         try:

@@ -9,11 +9,19 @@ from __future__ import annotations
 import errno
 import os
 import socket
+import stat
 import struct
 
 from harness.backends.simulator.lockstep.kernel.abi import Call, as_int
 from harness.backends.simulator.lockstep.kernel.calls import Handler
-from harness.backends.simulator.lockstep.kernel.paths import AT, AT_SYMLINK_NOFOLLOW, FIRST, reach, read_path
+from harness.backends.simulator.lockstep.kernel.paths import (
+    AT,
+    AT_SYMLINK_NOFOLLOW,
+    FIRST,
+    inner_path,
+    reach,
+    read_path,
+)
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
@@ -123,9 +131,23 @@ def _get_option(tree: Tree, thread: Thread) -> int:
 
 
 def _change_root(tree: Tree, thread: Thread) -> int:
-    """We could not find the files of a process with another root."""
-    tree.note_absent("chroot")
-    return -errno.EPERM
+    """Servers such as HAProxy and sshd lock themselves in a directory.  We must then look for their files there."""
+    process = thread.process
+    assert process.container is not None
+    root, path = inner_path(thread, FIRST)
+    if not path:
+        return -errno.ENOENT
+    try:
+        outer = root.outer_of(path)
+        mode = os.stat(outer).st_mode  # noqa: PTH116
+    except OSError as error:
+        return -(error.errno or errno.ENOENT)
+    if not stat.S_ISDIR(mode):
+        return -errno.ENOTDIR
+    if process.ids.users[EFFECTIVE] != 0:
+        return -errno.EPERM
+    process.root = process.container.root.nested(outer)
+    return KERNEL
 
 
 CALLS: dict[int, Handler] = {
