@@ -35,6 +35,8 @@ def test_the_user_of_a_service_is_pretended_with_its_groups(project):
         [ "$(id -u):$(id -G):$HOME" = "1000:1000 7 2000:/home/app" ]
         touch /tmp/own; chown 5 /tmp/own; [ -O /tmp/own ]
         if chown 5 /tmp/missing; then exit 1; fi
+        start-stop-daemon -S -n own -c app:app -a /bin/true
+        if start-stop-daemon -S -n own -c app:root -a /bin/true; then exit 1; fi
     """
     assert project.probe(text, user="app", group_add=["7"]) == "valid"
 

@@ -21,6 +21,7 @@ import warnings
 libc = ctypes.CDLL(None, use_errno=True)
 A_WHILE = 0.01
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
+PRIO_NONE, PRIO_INHERIT = 0, 1
 SYS_FUTEX, SYS_PIDFD_OPEN, P_PIDFD = 202, 434, 3
 
 
@@ -173,23 +174,51 @@ def the_end_of_its_holder_frees_a_robust_mutex():
     def kill_itself():
         os.kill(os.getpid(), signal.SIGKILL)
 
-    for end in (rest, kill_itself, lambda: os.execv("/bin/sh", ["sh", "-c", ""])):
-        yield lock_after(lambda *steps, end=end: in_child(*steps, end))
-    yield lock_after(lambda *steps: threading.Thread(target=lambda: [step() for step in steps]).start())
+    for protocol in (PRIO_NONE, PRIO_INHERIT):
+        for end in (rest, kill_itself, lambda: os.execv("/bin/sh", ["sh", "-c", ""])):
+            yield lock_after(lambda *steps, end=end: in_child(*steps, end), protocol)
+        yield lock_after(lambda *steps: threading.Thread(target=lambda: [step() for step in steps]).start(), protocol)
 
 
-def lock_after(start_holder):
+def shared_mutex(protocol):
     memory, attributes = mmap.mmap(-1, mmap.PAGESIZE), ctypes.create_string_buffer(8)
     mutex = ctypes.byref(ctypes.c_char.from_buffer(memory))
     libc.pthread_mutexattr_setpshared(attributes, 1)
     libc.pthread_mutexattr_setrobust(attributes, 1)
+    libc.pthread_mutexattr_setprotocol(attributes, protocol)
     libc.pthread_mutex_init(mutex, attributes)
+    return mutex
+
+
+def lock_after(start_holder, protocol):
+    mutex = shared_mutex(protocol)
     locked, tell = os.pipe()
     start_holder(lambda: libc.pthread_mutex_lock(mutex), lambda: os.write(tell, b"x"), rest)
     os.read(locked, 1)
     result = errno.errorcode[libc.pthread_mutex_lock(mutex)]
     libc.pthread_mutex_unlock(mutex)
     return result
+
+
+def a_mutex_that_inherits_priorities_has_one_holder_despite_signals_and_timeouts():
+    mutex, (turns, tell) = shared_mutex(PRIO_INHERIT), os.pipe()
+    lock, unlock = (lambda: libc.pthread_mutex_lock(mutex)), (lambda: libc.pthread_mutex_unlock(mutex))
+    signal.signal(signal.SIGUSR1, lambda *_: None)
+
+    def give_up():
+        until = struct.pack("qq", *divmod(time.time_ns() + 10_000_000, 10**9))
+        os.write(tell, bytes([libc.pthread_mutex_trylock(mutex), libc.pthread_mutex_timedlock(mutex, until)]))
+
+    lock()
+    os.waitpid(in_child(give_up), 0)
+    yield [errno.errorcode[number] for number in os.read(turns, 2)]
+    turn = (lock, lambda: os.write(tell, b"("), rest, lambda: os.write(tell, b")"), unlock)
+    children = [in_child(*turn, *turn) for _ in range(3)]
+    rest()
+    os.kill(children[0], signal.SIGUSR1)
+    rest()
+    os.write(tell, b"first")
+    yield unlock(), [os.waitpid(child, 0)[1] for child in children], os.read(turns, 100)
 
 
 def a_ready_descriptor_signals_its_owner():
@@ -266,6 +295,7 @@ SCENES = (
     a_child_gets_the_signal_that_it_wants_at_its_parents_end,
     a_subreaper_waits_for_an_orphan,
     the_end_of_its_holder_frees_a_robust_mutex,
+    a_mutex_that_inherits_priorities_has_one_holder_despite_signals_and_timeouts,
     a_ready_descriptor_signals_its_owner,
     the_end_of_its_holder_frees_the_lock_of_a_file,
     one_futex_call_changes_a_second_word_and_wakes_its_waiter,

@@ -20,7 +20,7 @@ X32_GETPID = 0x40000000 + 39
         ("os.mkfifo('fifo'); open('fifo')", "blocks in the system call openat"),
         ("os.splice(0, os.pipe()[1], 1)", "blocks in the system call splice"),
         ("import ctypes; ctypes.CDLL(None).syscall(209, 0, 0, 0)", "uses Linux's native AIO"),
-        ("import ctypes; ctypes.CDLL(None).syscall(202, 0, 6)", "uses a futex with priority inheritance"),
+        ("import ctypes; ctypes.CDLL(None).syscall(202, 0, 11)", "uses a requeue to a futex with priority inheritance"),
         ("import ctypes; ctypes.CDLL(None).syscall(56, 0x8000, 0)", "uses clone for a sibling"),
         ("os.kill(os.getpid(), 19)", "uses the signal SIGSTOP"),
         (f"import ctypes; ctypes.CDLL(None).syscall({X32_GETPID})", "32-bit"),

@@ -9,16 +9,21 @@ from __future__ import annotations
 
 import errno
 import operator
-from collections.abc import Hashable
 from functools import partial
-from typing import NamedTuple
 
-from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import (
     INT,
     Call,
     as_int,
     failure,
+)
+from harness.backends.simulator.lockstep.kernel.calls import futex_locks
+from harness.backends.simulator.lockstep.kernel.calls.futex_words import (
+    ON_WALL_CLOCK,
+    OPERATION_BITS,
+    PRIVATE,
+    SharedWord,
+    key_of,
 )
 from harness.backends.simulator.lockstep.kernel.calls.table import handles
 from harness.backends.simulator.lockstep.kernel.process import Process, Thread
@@ -27,8 +32,6 @@ from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 WAIT, WAKE, REQUEUE, CMP_REQUEUE, WAIT_BITSET, WAKE_BITSET = 0, 1, 3, 4, 9, 10
 WAIT_OPERATIONS = (WAIT, WAIT_BITSET)
-PRIVATE, ON_WALL_CLOCK = 128, 256
-OPERATION_BITS = PRIVATE - 1
 ANY_BIT = -1
 WAKE_OP = 5
 CHANGES = (lambda old, operand: operand, operator.add, operator.or_, lambda old, operand: old & ~operand, operator.xor)
@@ -36,18 +39,13 @@ COMPARISONS = (operator.eq, operator.ne, operator.lt, operator.le, operator.gt, 
 """Both are in the order of their numbers in FUTEX_WAKE_OP."""
 
 
-class SharedWord(NamedTuple):
-    """Processes may have one piece of shared memory at different addresses."""
-
-    inode: int
-    offset: int
-
-
 @handles(Call.FUTEX)
 def futex(tree: Tree, thread: Thread) -> int:
     address, flags, value, timeout_at, _, third_value = thread.arguments
     operation, process, scheduler = flags & OPERATION_BITS, thread.process, tree.scheduler
-    key = (process, address) if flags & PRIVATE else _shared_key(process, address)
+    if operation in futex_locks.OPERATIONS:
+        return futex_locks.carry_out(tree, thread, operation)
+    key = key_of(process, address, flags)
     if operation in WAIT_OPERATIONS:
         if not _holds(process, address, value):
             return -errno.EAGAIN
@@ -96,7 +94,7 @@ def _change_second_word(tree: Tree, thread: Thread) -> list[Thread]:
     process.memory.write(address, INT.pack(as_int(CHANGES[change](old, operand))))
     if not COMPARISONS[comparison](old, compared):
         return []
-    return tree.scheduler.futexes.get((process, address) if flags & PRIVATE else _shared_key(process, address), [])
+    return tree.scheduler.futexes.get(key_of(process, address, flags), [])
 
 
 def wake_joiners(tree: Tree, process: Process) -> None:
@@ -122,10 +120,3 @@ def _bits_of(waiter: Thread) -> int:
     if waiter.arguments[1] & OPERATION_BITS == WAIT_BITSET:
         return as_int(waiter.arguments[5])
     return ANY_BIT
-
-
-def _shared_key(process: Process, address: int) -> Hashable:
-    for area in procfs.areas_of(process.pid):
-        if area.is_shared and area.start <= address < area.end:
-            return SharedWord(area.inode, area.offset + address - area.start)
-    return (process, address)

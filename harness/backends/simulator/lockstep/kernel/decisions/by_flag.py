@@ -24,13 +24,9 @@ FUTEX = Operations(
     held(
         "They are emulated.",
         """FUTEX_WAIT=0 FUTEX_WAKE=1 FUTEX_REQUEUE=3 FUTEX_CMP_REQUEUE=4 FUTEX_WAKE_OP=5 FUTEX_WAIT_BITSET=9
-        FUTEX_WAKE_BITSET=10""",
+        FUTEX_WAKE_BITSET=10 FUTEX_LOCK_PI=6 FUTEX_UNLOCK_PI=7 FUTEX_TRYLOCK_PI=8 FUTEX_LOCK_PI2=13""",
     ),
-    refused(
-        "a futex with priority inheritance",
-        """FUTEX_LOCK_PI=6 FUTEX_UNLOCK_PI=7 FUTEX_TRYLOCK_PI=8 FUTEX_WAIT_REQUEUE_PI=11 FUTEX_CMP_REQUEUE_PI=12
-        FUTEX_LOCK_PI2=13""",
-    ),
+    refused("a requeue to a futex with priority inheritance", "FUTEX_WAIT_REQUEUE_PI=11 FUTEX_CMP_REQUEUE_PI=12"),
     mask=~0x180 & 0xFFFFFFFF,  # without FUTEX_PRIVATE_FLAG and FUTEX_CLOCK_REALTIME
     error=errno.ENOSYS,
 )

@@ -54,16 +54,19 @@ def _get_all(tree: Tree, thread: Thread) -> int:
 
 
 def _set(tree: Tree, thread: Thread) -> int:
-    """Groups may always change, because `setpriv` keeps that right while it changes its user."""
+    """The group may change for as long as it is root's: `setpriv` keeps that right while it changes its user.
+
+    Afterwards it may not, because servers such as sshd try whether they can get it back.
+    """
     process, old = thread.process, _ids_of(thread)
-    is_root = process.ids.users[EFFECTIVE] == 0
+    is_root = 0 in (process.ids.users[EFFECTIVE], old[EFFECTIVE])
     new = _wanted_ids(thread, old, is_root=is_root)
-    if thread.number not in OF_USERS:
-        process.ids = process.ids._replace(groups=new)
-    elif is_root or set(new).issubset(old):
+    if not (is_root or set(new).issubset(old)):
+        return -errno.EPERM
+    if thread.number in OF_USERS:
         process.ids = process.ids._replace(users=new)
     else:
-        return -errno.EPERM
+        process.ids = process.ids._replace(groups=new)
     return 0
 
 
