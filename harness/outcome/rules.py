@@ -16,6 +16,7 @@ from checkers.verdict import CheckResult, Verdict
 from harness.fit import single_node
 from harness.fit.claims import splits_every_majority
 from harness.fit.pace import SLOW_MS
+from harness.fit.role_outages import mostly_lacks_a_role
 from harness.plan.campaign import Campaign
 from harness.plan.network import poor_links
 from harness.plan.plan import Plan
@@ -29,6 +30,7 @@ RuleName = Literal[
     "poor-network",
     "too-few-answers",
     "clients-waited",
+    "role-away",
     "fault-impossible",
     "not-started",
     "time-over",
@@ -40,6 +42,7 @@ RuleName = Literal[
 IDLE = "too few operations succeeded under its faults"
 CLIENTS_WAITED = "most of its load never began, because clients waited for answers under its faults"
 POOR_NETWORK = "it does not serve on the campaign's network, which is slow or loses frames throughout"
+ROLE_AWAY = "too few operations succeeded, and its faults take a whole role away for most of the load"
 UNDECIDED_ALONE = "a cluster of one node did not serve enough for a verdict"
 
 
@@ -175,6 +178,12 @@ def _only_waited(doubts: Sequence[CheckResult]) -> bool:
     return all(doubt.validity == "unknown" and doubt.figures.get("too_few_answers") for doubt in others)
 
 
+def _role_away(attempt: Attempt) -> str | None:
+    if not attempt.campaign.fit.enabled or not _is_idle(attempt.result.verdict):
+        return None
+    return ROLE_AWAY if mostly_lacks_a_role(attempt.result.plan) else None
+
+
 def _fault_impossible(attempt: Attempt) -> str | None:
     doubts = _doubts(attempt)
     if not attempt.campaign.fit.enabled or len(doubts) != 1:
@@ -238,6 +247,15 @@ _RULES = (
         WholeCampaign(),
         _clients_waited,
         cure="let the client give up sooner, or raise round_s in the subject's file",
+    ),
+    Rule(
+        "role-away",
+        "the plan of a bundled campaign takes a whole role away for most of the load, and the run is unknown only "
+        "because too few operations succeeded",
+        "A front end cannot answer without its only database.",
+        "leave out the seed",
+        WholeCampaign(),
+        _role_away,
     ),
     Rule(
         "fault-impossible",

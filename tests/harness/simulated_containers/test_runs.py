@@ -175,6 +175,21 @@ def test_a_project_that_cannot_start_on_a_very_slow_network_is_left_out_there(pr
     assert result.as_expected or rule
 
 
+@pytest.mark.parametrize(("backs", "rule"), [(1, "role-away"), (2, None)])
+def test_a_run_without_answers_is_left_out_only_if_its_faults_take_a_whole_role_away(project, backs, rule):
+    """The front needs all its back ends, and one of them is killed."""
+    handler = "for back in $(cat /tmp/backs); do timeout 0.2 nc $back 80 </dev/null || exit; done; exec set-server"
+    front = f"""
+        sleep 0.2; nslookup -type=a back | sed -n 's/^Address: 10/10/p' >/tmp/backs
+        exec nc -ll -p 7000 -e sh -c '{handler}'
+    """
+    project.write({"store": script(front), "back": script("nc -ll -p 80 -e true", deploy={"replicas": backs})})
+    text = f'{CAMPAIGN}faults = [{{ fault = "kill", role = "back", pick = 1 }}]\nfit.enabled = true'
+    campaign = parse_campaign(text.encode(), source="away")
+    result = run_seed(campaign, 0, Where("sim", read_subject(project.subject)), None)
+    assert (result.validity, result.rule) == ("unknown", rule)
+
+
 @pytest.mark.parametrize(("name", "is_unclaimed"), [("lossy", True), ("distant-pair", True), ("swarm-gossip", False)])
 def test_which_bundled_networks_a_project_need_not_serve_on(project, name, is_unclaimed):
     project.write({"store": script(f"exec {' '.join(SERVE)}"), "back": script("nc -ll -p 80 -e true")})
