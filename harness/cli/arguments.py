@@ -12,6 +12,7 @@ from harness.support.errors import EXIT_BAD_INPUT
 from harness.support.output import say
 from harness.support.places import in_checkout
 
+SEED_MAX = 1 << 62
 SHELLS = ("bash", "zsh")
 FOR_DEVELOPERS = ("mutants", "bench")
 GROUPS = {
@@ -62,6 +63,13 @@ def seed_range(text: str) -> range:
     if not seeds or seeds[0] < 0:
         raise argparse.ArgumentTypeError(f'"{text}" holds no seed')
     return seeds
+
+
+def one_seed(text: str) -> int:
+    """Half of all seeds lie above SEED_MAX, so that a search can count upwards."""
+    if not (text.isdecimal() and len(text) <= len(str(SEED_MAX)) and int(text) <= SEED_MAX):
+        raise argparse.ArgumentTypeError(f'"{text}" is not a seed from 0 to {SEED_MAX}')
+    return int(text)
 
 
 def _duration(text: str) -> float:

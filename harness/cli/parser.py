@@ -32,6 +32,7 @@ from harness.cli.arguments import (
     add_subject_as_argument,
     add_where,
     count,
+    one_seed,
     positive,
     seconds_or_duration,
     seed_range,
@@ -365,6 +366,9 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     add_backend(nightly, default=None, help="run campaigns only on sim, local or docker; default: on all that are here")
     add_subject(nightly)
     nightly.add_argument("--nights", type=Path, default=project.store / "nights", help="default STORE/nights")
+    nightly.add_argument(
+        "--seed", type=one_seed, default=0, help="the first seed, unless the last nightly run came further; default 0"
+    )
     nightly.add_argument("--jobs", type=positive, default=None, help="runs at once; default: as many as fit")
     nightly.add_argument("--dask", metavar="ADDRESS", help="use the cluster of this dask scheduler")
     add_junit(nightly)
@@ -374,6 +378,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
             subject=_subject(a),
             nights=a.nights,
             bugs=BUGS,
+            first_seed=a.seed,
             jobs=a.jobs,
             dask=a.dask,
             backend=a.backend,

@@ -273,6 +273,7 @@ def nightly(
     backend: str | None = None,
     verbose: bool = False,
     junit: Path | None = None,
+    first_seed: int = 0,
 ) -> int:
     """Search for failures for a time, and write a report that compares the night with earlier ones.
 
@@ -284,7 +285,15 @@ def nightly(
     begun = time.monotonic()
     ledger = Ledger()
     store, night = run_night(
-        nights, seconds=seconds, subject=subject, bugs=bugs, jobs=jobs, dask=dask, backend=backend, ledger=ledger
+        nights,
+        seconds=seconds,
+        subject=subject,
+        bugs=bugs,
+        jobs=jobs,
+        dask=dask,
+        backend=backend,
+        ledger=ledger,
+        first_seed=first_seed,
     )
     say(*night_lines(night, store, verbose=verbose))
     say(f"the nightly run is {NIGHT_WORDS[night.result]}")

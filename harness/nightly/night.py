@@ -91,11 +91,13 @@ def run_night(
     dask: str | None = None,
     backend: str | None = None,
     ledger: Ledger | None = None,
+    first_seed: int = 0,
 ) -> tuple[Path, Night]:
     """Search for failures for `seconds`, and add the result to nights.jsonl.  Return the night's store and the result.
 
     `subject` is the file of the mesh, or None for the reference mesh.  With `backend`, campaigns run only there.  Old
-    stores are removed.  `ledger` gets all outcomes.  Raises BadInput.
+    stores are removed.  `ledger` gets all outcomes.  The seeds begin at `first_seed`, or after those of the last night
+    if that is later.  Raises BadInput.
     """
     until = time.monotonic() + seconds
     unlink_latest(nights)
@@ -107,7 +109,8 @@ def run_night(
     real, simulated, left_out = _choose_campaigns(project, subject, coverage, jobs=jobs, dask=dask, only=backend)
     commit = commit_under_test(project, subject, nights)
     store = new_store(nights)
-    first_seed = earlier[-1].next_seed if earlier else 0
+    if earlier:
+        first_seed = max(first_seed, earlier[-1].next_seed)
 
     acceptance = AcceptanceResult()
     if subject is None:
