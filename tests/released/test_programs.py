@@ -1,10 +1,11 @@
-"""The users' projects of 0.3.0, 0.4.0 and 0.5.0 still give their results, in another folder than they were made in."""
+"""The users' projects of each release since 0.3.0 still give their results, wherever they are unpacked."""
 
 import json
 import os
 import socket
 import sys
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 
@@ -14,18 +15,18 @@ from harness.report.write import write_report
 from tests.compose.test_compose import needs_compose
 from tests.harness.disks.nodes import needs_servers
 from tests.harness.lockstep.odd_subject import needs_virtual_time
-from tests.released.stored_files import V0_3, V0_4, V0_5, harness_without_shrinking, program, unpack
+from tests.released.stored_files import V0_3, V0_4, V0_5, V0_6, harness_without_shrinking, program, unpack
 
 MADE_IN = Path("/srv/project")
 BASE_IMAGE = os.environ.get("BASE_IMAGE") or "knhk-base"  # as for `make images`
-NOTES_PORTS = (17301, 17302, 17303)
-NOTES_OUTPUT = [
-    "id: dae5d5b0be63",
+NOTES_VALUES = [
     'alone: [["blue"], 3, {"ada:lwwregister": "away"}, [17]]',
     'new node: [["blue"], 3, {"ada:lwwregister": "away"}, [17, 18]]',
     "quorum read: [17, 18]",
 ]
 CAUSAL_BUG = "transactions/writes-follow-reads"
+CRASH = "crashes/node-crashed"
+DUPLICATE = "set_full/duplicate"
 LOST_WRITE = "durability/lost-write"
 STALE_READ = "linearizable/not-linearizable"
 
@@ -81,6 +82,17 @@ def case(release, folder, command, anomaly=None, trace_hash=None, *, marks=()):
         case(V0_5, "large", "replay store/slow/latest", None, on_python_3_11("ef1923fcc68b")),
         case(V0_5, "maelstrom", "replay store/maelstrom-test/latest", marks=needs_virtual_time),
         case(V0_5, "maelstrom", "run maelstrom-test", marks=needs_virtual_time),
+        case(V0_6, "lies", "replay store/liar/latest", None, "f7170ee84afe"),
+        case(V0_6, "lies", "replay store-bug/lie/latest", CRASH, "6bbf28c56fa0"),
+        case(V0_6, "lies", "replay store-bug/lie/latest/smallest", CRASH),
+        case(V0_6, "lies", "run lie.toml --subject subject.toml"),
+        case(V0_6, "scenes", "replay store/scenes/latest", None, "f1e9de4e3427"),
+        case(V0_6, "scenes", "run scenes.toml --subject subject.toml"),
+        case(V0_6, "reset", "replay store/reset/latest", DUPLICATE, on_python_3_11("7d56265c12ab")),
+        case(V0_6, "reset", "replay store/reset/latest/smallest", DUPLICATE),
+        case(V0_6, "packed", "replay .", DUPLICATE, on_python_3_11("f3b37dd45ad9")),
+        case(V0_6, "latency", "replay store/burst/latest", None, on_python_3_11("77b7e6e9c6dc")),
+        case(V0_6, "latency", "replay store-bug/burst/latest", "latency/slow-recovery", on_python_3_11("0231a0cc7745")),
     ],
 )
 def test_a_run_keeps_its_verdict_and_trace_hash(project, command, anomaly, trace_hash):
@@ -136,6 +148,28 @@ def test_tests_and_subjects_give_their_results(project, command, exit_code, expe
     assert code == exit_code and expected in output, output
 
 
+@pytest.mark.parametrize(("release", "folder"), [(V0_6, "packed")])
+def test_a_packed_failure_is_shown(project, capsys):
+    assert main(["show", "."]) == 0
+    assert "duplicate" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("release", "folder"), [(V0_6, "latency")])
+def test_a_sweep_writes_its_campaign_as_a_junit_case(project):
+    command = "sweep burst.toml --seeds 0 --subject repaired.toml --backend sim --junit junit.xml"
+    code, output = program(project, "harness", *command.split())
+    assert code == 0, output
+    assert ElementTree.parse(project / "junit.xml").find(".//testcase[@name='burst']") is not None
+
+
+@pytest.mark.parametrize(("release", "folder"), [(V0_6, "laws")])
+def test_the_laws_fail_only_the_wrong_program(project):
+    code, output = program(project, "pytest", "--junitxml=junit.xml")
+    assert code == 1 and "1 failed, 2 passed" in output, output
+    failure = ElementTree.parse(project / "junit.xml").find(".//testcase[@name='test_wrong']/failure")
+    assert "LawBroken" in failure.get("message")
+
+
 @pytest.mark.parametrize(("release", "folder", "campaign"), [(V0_4, "night", "bridge"), (V0_5, "night", "crashes")])
 def test_the_next_nightly_run_knows_the_stored_failure(project, campaign):
     """A failure is new if no earlier line of nights.jsonl has its fingerprint."""
@@ -156,10 +190,14 @@ def is_free(port):
 
 
 @pytest.mark.real_nodes
-@pytest.mark.parametrize(("release", "folder"), [(V0_5, "mesh")])
-def test_a_program_that_embeds_the_mesh_has_its_data(project):
+@pytest.mark.parametrize(
+    ("release", "folder", "ports", "node_id"),
+    [(V0_5, "mesh", (17301, 17302, 17303), "dae5d5b0be63"), (V0_6, "mesh", (17311, 17312, 17313), "4bc2bbb9de72")],
+)
+def test_a_program_that_embeds_the_mesh_has_its_data(project, ports, node_id):
     """The ports are fixed, because the nodes have stored each other's addresses."""
-    if not all(map(is_free, NOTES_PORTS)):
-        pytest.skip(f"another program uses one of the ports {NOTES_PORTS}")
+    if not all(map(is_free, ports)):
+        pytest.skip(f"another program uses one of the ports {ports}")
     code, output = program(project, "notes")
-    assert code == 0 and output.splitlines()[: len(NOTES_OUTPUT)] == NOTES_OUTPUT, output
+    expected = [f"id: {node_id}", *NOTES_VALUES]
+    assert code == 0 and output.splitlines()[: len(expected)] == expected, output
