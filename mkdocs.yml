@@ -8,7 +8,6 @@ exclude_docs: |
   __pycache__/
   node_modules/
   target/
-  /examples/dbft/dbft-kv
   /examples/dragonboat/dbkv
   /examples/memberlist/memberlist-gset
 

@@ -19,12 +19,13 @@ from faults.kinds.byzantine import ByzantineSpec
 from harness.dev.bench.run import BENCHES
 from harness.plan import limits
 from harness.plan.bundled import bundled
-from harness.plan.campaign import OpenCampaign, Takes, read_campaign
+from harness.plan.campaign import OpenCampaign, Takes, parse_campaign, read_campaign
 from harness.plan.workloads import BUNDLED
 from harness.plan.workloads.owned_keys import Keys
 from harness.plan.workloads.workload import Shares
 from harness.subjects.kinds import Offer
 from harness.subjects.subject import Subject, Tolerated
+from tests.docs.test_examples import blocks
 
 ROOT = Path(__file__).parents[2]
 PRODUCT = ("knhk_mesh", "harness", "faults", "checkers")
@@ -145,7 +146,9 @@ def test_the_campaigns_cover_the_sizes_and_the_faults():
     campaigns = [read_campaign(path) for path in bundled().values()]
     assert {campaign.cluster.nodes for campaign in campaigns} >= {3, 4, 7, 25}
     campaigns.append(read_campaign(ROOT / "docs/examples/etcd/toxics.toml"))  # a toxic names a port of its subject
-    campaigns.append(read_campaign(ROOT / "docs/examples/dbft/early-commits.toml"))  # and a lie names a kind of message
+    head = 'name = "lies"\nshows = "The example of the manual."\nworkloads = [{ type = "gset" }]\n'
+    lies = head + blocks("byzantine.md", "toml")[-1]  # and a lie names a kind of message
+    campaigns.append(parse_campaign(lies.encode(), source="byzantine.md"))
     kinds = {type(fault).__name__ for campaign in campaigns for fault in campaign.faults}
     kinds.add("OldMessagesSpec")  # an ambush injects it
     assert kinds == {kind.spec.__name__ for kind in KINDS.values()}
