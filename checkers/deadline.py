@@ -37,7 +37,7 @@ SHOWN_BY_THE_END = {"convergence": ("late",), "log": ("lost-entry",), "queue": (
 """These rest on all final requests together, and need not cite any.  So may each anomaly of a user's checker."""
 LONG_STILL = 0.5
 """Answers have long stood still if they did not change for this share of the wait."""
-WHERE = "`deadline_s` in the subject's file, or in [cluster] of your own campaign"
+WHERE = "`deadline_s` in the subject's file (if your own campaign sets it in [cluster]: there, and run it again)"
 
 
 def deadline_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[str]:

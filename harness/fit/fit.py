@@ -53,6 +53,7 @@ from harness.fit.claims import (
 )
 from harness.fit.commands import with_command_load
 from harness.fit.crash_points import with_fitted_crash_points
+from harness.fit.deadline import with_subjects_deadline
 from harness.fit.decisions import with_decisions
 from harness.fit.failover import with_failover_check
 from harness.fit.fitting import Fitting
@@ -184,6 +185,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
     can_do = partial(_can_do, plan=plan, where=where)
     slowdown = slowdown_of_commands(_drawn(campaign, plan.seed, campaign.name), where.operation_s)
+    plan = with_subjects_deadline(plan, subject)
     plan = without_absent_actions(plan, subject)
     plan = with_fitted_ambush(plan, subject, can_do, is_bundled=campaign.fit.enabled)
     plan = with_fitted_scenes(plan, subject, can_do, is_bundled=campaign.fit.enabled)

@@ -269,6 +269,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """The first and the final test command, if the load consists of test commands."""
     absent_actions: tuple[str, ...] = ()
     """The optional actions that were left out of the load, because the subject's adapter lacks them."""
+    subject_deadline_ns: Annotated[int, in_ns(limits.DEADLINE_S, limits.SECOND)] | None = None
+    """The `deadline_s` of the subject's file when the plan was made.  Older plans and the reference mesh lack it."""
 
     @property
     def takers(self) -> tuple[int, ...]:

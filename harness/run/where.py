@@ -15,7 +15,10 @@ from msgspec.structs import replace
 from checkers.history import Header, HistoryError, SubjectEntry, read_header
 from faults.planned import PlannedFault
 from harness.backends.registry import BACKENDS, has_virtual_time
+from harness.fit.deadline import asked_deadline_ns, planned_deadline_ns, with_deadline
 from harness.fit.fit import Where
+from harness.plan.bundled import bundled, large
+from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
 from harness.project import find_project
@@ -50,9 +53,35 @@ def where_to(backend: str, subject: Path | None, transport: str | None = None) -
 def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Replay:
     """Return the plan at `path`, to run as the stored run did, unless `backend` or `subject` says otherwise.
 
-    A plan without a history beside it runs with the reference mesh in the simulator.  Raises BadInput.
+    A plan without a history beside it runs with the reference mesh in the simulator.  The plan has the subject's
+    deadline, if that was raised.  Raises BadInput.
     """
     found = find(path, PLAN)
+    stored, where, instead = _as_stored(found, backend, subject)
+    plan, about_deadline = with_raised_deadline(stored, where)
+    if plan is stored and read_packed(found.parent) is not None:  # the subject's file was packed with this plan
+        about_deadline = None
+    return Replay(plan, where, "; ".join(filter(None, [instead, about_deadline])) or None)
+
+
+def with_raised_deadline(plan: Plan, where: Where) -> tuple[Plan, str | None]:
+    """Return the plan to run in place of a stored one, and a line for the user.
+
+    If the subject's `deadline_s` was raised after the plan was made, the plan gets it.  Otherwise the stored plan
+    itself is returned.  There is then a line only if the plan is too old to tell whether a longer `deadline_s` is new.
+    """
+    asked_ns, planned_ns = asked_deadline_ns(where.subject), planned_deadline_ns(plan)
+    if asked_ns <= max(planned_ns, plan.subject_deadline_ns or 0):
+        return plan, None
+    asked = f"`deadline_s` of {where.subject.name} is {asked_ns / SECOND:g} s"
+    planned = f"{planned_ns / SECOND:.4g} s"
+    is_bundled = plan.campaign in bundled() | large()  # such a plan had at least the subject's deadline
+    if plan.subject_deadline_ns is None and not is_bundled:
+        return plan, f"{asked}, but this older plan keeps its deadline of {planned}; run its campaign again to use that"
+    return with_deadline(plan, asked_ns), f"{asked} now, so this run has that deadline in place of the stored {planned}"
+
+
+def _as_stored(found: Path, backend: str | None, subject: Path | None) -> Replay:
     plan = read_plan(found)
     history = found.with_name(HISTORY)
     if read_packed(found.parent) is not None:

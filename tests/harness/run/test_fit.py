@@ -113,6 +113,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
     assert fitted("baseline", Where("local", planted("leak", tmp_path, "local"))) == written
     assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {
         "absent_actions",
+        "subject_deadline_ns",
         "quiet",
         "punctual",
         "log_groups",
@@ -141,7 +142,8 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
 def test_a_copy_stays_as_written_unless_it_asks_to_fit(tmp_path):
     copy, where = tmp_path / "baseline.toml", only("gset")
     copy.write_text(bundled()["baseline"].read_text())
-    assert plan_for(read_campaign(copy), 0, where, source="copy") == fitted("baseline", SIMULATOR)
+    as_written = replace(fitted("baseline", SIMULATOR), subject_deadline_ns=0)
+    assert plan_for(read_campaign(copy), 0, where, source="copy") == as_written
     assert campaign_obstacles(read_campaign(copy), where, source="copy") == ["mine has no orset or pncounter"]
     copy.write_text(copy.read_text() + "[fit]\nenabled = true\n")
     assert plan_for(read_campaign(copy), 0, where, source="copy") == fitted("baseline", where)

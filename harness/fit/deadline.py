@@ -1,0 +1,44 @@
+"""Gives a plan the `deadline_s` of the subject's file, when the plan is made and when it is replayed.
+
+Bundled campaigns get that deadline while they are fitted.  A user's campaign gets it here, unless the campaign has its
+own.  So a plan's deadline may be shorter than the subject's on purpose, and a replay must keep it.  For that reason
+each plan notes the subject's deadline: only a later change of the file makes a replay wait longer.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from harness.plan.bounds import Allowance, deadline_on
+from harness.plan.limits import SECOND
+from harness.plan.observation import observation_named
+from harness.plan.plan import Plan
+from harness.subjects.subject import Subject
+
+
+def with_subjects_deadline(plan: Plan, subject: Subject) -> Plan:
+    """Return the new plan with the subject's deadline noted, and in force if the campaign has set none."""
+    if subject.file is None:
+        return plan
+    asked_ns = asked_deadline_ns(subject)
+    if not plan.cluster.deadline_ns and asked_ns > planned_deadline_ns(plan):
+        return with_deadline(plan, asked_ns)
+    return replace(plan, subject_deadline_ns=asked_ns)
+
+
+def with_deadline(plan: Plan, asked_ns: int) -> Plan:
+    """Return the plan with a longer deadline that the subject's file asks for."""
+    cluster = replace(plan.cluster, deadline_ns=asked_ns)
+    deadline = observation_named(plan.adapter).deadline(cluster, plan.core, plan.operations)
+    if deadline.total_ns <= plan.deadline.total_ns:  # a computed deadline stays; that of a shrunk plan may be longer
+        deadline = plan.deadline
+    quiet = plan.quiet and replace(plan.quiet, for_ns=max(plan.quiet.for_ns, deadline.total_ns))
+    return replace(plan, cluster=cluster, deadline=deadline, quiet=quiet, subject_deadline_ns=asked_ns)
+
+
+def asked_deadline_ns(subject: Subject) -> int:
+    return int(subject.deadline_s * SECOND)
+
+
+def planned_deadline_ns(plan: Plan) -> int:
+    return deadline_on(plan, Allowance()).total_ns

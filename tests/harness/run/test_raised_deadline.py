@@ -1,0 +1,111 @@
+"""A note advises a longer `deadline_s`.  `run` and `replay` then use it, and an unchanged file changes no replay."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from harness.cli.parser import main
+from harness.fit.fit import plan_for
+from harness.plan.bundled import bundled_file
+from harness.plan.campaign import read_campaign
+from harness.plan.limits import SECOND
+from harness.plan.stored_plan import check_plan
+from harness.run.where import read_replay, where_to, with_raised_deadline
+
+LATE = '''"""A set that shows each element after 15 s."""
+import time
+
+async def start(node):
+    return Late()
+
+class Late:
+    def __init__(self):
+        self.added = {}
+
+    async def add(self, key, value):
+        self.added.setdefault(key, {})[value] = time.monotonic()
+
+    async def read(self, key):
+        return [value for value, at in self.added.get(key, {}).items() if time.monotonic() > at + 15]
+'''
+SUBJECT = 'name = "late"\nadapter = "late.py"\ntypes = ["gset"]\nnodes = 1\ndurable = false\n'
+CAMPAIGN = 'name = "own"\nshows = "y"\nload.duration_s = 0.5\nworkloads = [{ type = "gset", rate = 5, objects = 1 }]\n'
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path: Path, monkeypatch, without_shrinking) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("late.py").write_text(LATE)
+    Path("own.toml").write_text(CAMPAIGN)
+    set_deadline(0)
+
+
+def set_deadline(seconds: int) -> None:
+    Path("subject.toml").write_text(f"{SUBJECT}deadline_s = {seconds}\n")
+
+
+def run() -> tuple[int, Path]:
+    code = main(["run", "own.toml", "--subject", "subject.toml", "--seed", "1"])
+    return code, Path("store/own/latest").resolve()
+
+
+def trace_hash(output: str) -> str:
+    return next(line for line in output.splitlines() if line.startswith("trace hash"))
+
+
+@pytest.mark.smoke
+def test_the_advice_works_for_a_new_run_and_for_a_replay(capsys) -> None:
+    code, failed = run()
+    assert code == 1 and "`deadline_s` in the subject's file" in " ".join(capsys.readouterr().out.split())
+    set_deadline(30)
+    assert run()[0] == 0
+    of_new_run = trace_hash(capsys.readouterr().out)
+    assert main(["replay", str(failed)]) == 0
+    output = capsys.readouterr().out
+    assert "`deadline_s` of late is 30 s now" in output and trace_hash(output) == of_new_run
+
+
+def test_a_campaigns_own_deadline_stays_while_the_subjects_file_is_unchanged(capsys) -> None:
+    set_deadline(30)
+    Path("own.toml").write_text(f"{CAMPAIGN}cluster.deadline_s = 2\n")
+    code, failed = run()
+    stored = trace_hash(capsys.readouterr().out)
+    assert code == main(["replay", str(failed)]) == 1
+    output = capsys.readouterr().out
+    assert trace_hash(output) == stored and "`deadline_s` of late" not in output
+    set_deadline(31)
+    assert main(["replay", str(failed)]) == 0
+
+
+@pytest.mark.parametrize(("campaign", "seconds"), [("own", 10), ("baseline", 30)])
+def test_an_older_plan_gets_the_deadline_only_if_that_is_surely_new(campaign: str, seconds: int) -> None:
+    _, failed = run()
+    older = json.loads((failed / "plan.json").read_text()) | {"campaign": campaign}
+    del older["subject_deadline_ns"]
+    (failed / "plan.json").write_text(json.dumps(older))
+    set_deadline(30)
+    plan, _, line = read_replay(failed, backend=None, subject=None)
+    assert plan.deadline.total_ns == seconds * SECOND and "is 30 s" in line
+
+
+SUBJECTS = {
+    "adapter": SUBJECT,
+    "node contract": 'name = "mesh"\ncommand = ["true", "{config}"]\ntypes = ["gset"]\n',
+    "maelstrom": 'name = "set"\nmaelstrom = "true"\ntypes = ["g-set"]\n',
+}
+
+
+@pytest.mark.parametrize("kind", SUBJECTS)
+def test_the_raised_plan_has_the_times_of_a_new_plan(kind: str) -> None:
+    def planned(seconds: int):
+        Path("subject.toml").write_text(f"deadline_s = {seconds}\n{SUBJECTS[kind]}")
+        where = where_to("local", Path("subject.toml"))
+        return plan_for(read_campaign(bundled_file("baseline")), 0, where, source="baseline"), where
+
+    (stored, before), (new, after) = planned(25), planned(90)
+    raised, line = with_raised_deadline(stored, after)
+    check_plan(raised, "raised")
+    assert (raised.cluster, raised.deadline, raised.quiet) == (new.cluster, new.deadline, new.quiet) and "90 s" in line
+    assert with_raised_deadline(stored, before) == (stored, None)
+    assert with_raised_deadline(new, before) == (new, None), "a lower deadline changes no replay"
