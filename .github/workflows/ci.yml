@@ -16,13 +16,13 @@ jobs:
           - real-tests container-tests
           - acceptance servers campaign simulated
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/machine
       - run: sudo --preserve-env=PYTHON,BASE_IMAGE env "PATH=$PATH" .ci/run ${{ matrix.stages }}
       - if: always()
         run: sudo chown -R "$USER" .
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: store of ${{ matrix.stages }}
           path: store
@@ -35,7 +35,7 @@ jobs:
       fail-fast: false
       matrix: { python: ["3.11", "3.12", "3.13", "3.14", "3.15"] }
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/machine
         with: { python: "${{ matrix.python }}" }
       - run: .ci/run test slow-tests real-tests
@@ -44,7 +44,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/machine
       - run: python -m pip install uv
       - run: .ci/run lowest
@@ -54,8 +54,8 @@ jobs:
     timeout-minutes: 30
     env: { PYTHON: python3.11 }
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with: { python-version: "3.11" }
       - run: |
           brew install bash coreutils

@@ -16,14 +16,14 @@ jobs:
       fail-fast: false
       matrix: { stages: [containers, examples, nightly, seeds, local, suites] }
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/machine
         with: { python: "3.13" }
       - run: sudo --preserve-env=PYTHON,BASE_IMAGE env "PATH=$PATH" .ci/run ${{ matrix.stages }}
       - if: always()
         run: sudo chown -R "$USER" .
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: store of ${{ matrix.stages }}
           path: store
@@ -33,9 +33,9 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 350
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/machine
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: store/nights
           key: nights-${{ github.run_id }}
@@ -47,12 +47,12 @@ jobs:
       - if: always()
         run: cat store/nights/latest/report/summary.md >> "$GITHUB_STEP_SUMMARY"
       - if: always()
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: store/nights
           key: nights-${{ github.run_id }}
       - if: always()
-        uses: actions/upload-pages-artifact@v3
+        uses: actions/upload-pages-artifact@v5
         with: { path: store/nights/latest }
 
   pages:
@@ -66,4 +66,4 @@ jobs:
       url: ${{ steps.deployment.outputs.page_url }}report/index.html
     steps:
       - id: deployment
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

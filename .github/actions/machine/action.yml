@@ -7,9 +7,9 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-python@v5
+    - uses: actions/setup-python@v7
       with: { python-version: "${{ inputs.python }}" }
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v7
       with: { go-version: stable, cache: false }
     # Since Ubuntu 24.04, AppArmor allows no user namespaces by default.
     # Yama lets only root trace another process, which the fault slow-disk does.
