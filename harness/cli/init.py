@@ -1,26 +1,23 @@
 """The command `init`: gives a project its settings, an example, a campaign and a nightly workflow.
 
-With `--compose` it writes only the settings, a subject's file for the compose project, and a client to fill in.
-With `--maelstrom` it writes only the settings, and the subject and the campaign of a `maelstrom test` line.
+With `--compose`, a subject's file for the compose project and a client to fill in take the example's place.
+With `--maelstrom`, the subject and the campaign are those of a `maelstrom test` line.
 
 It creates only missing files.  Its one change to an existing file is a table at the end of pyproject.toml.
 """
 
 from __future__ import annotations
 
-import json
 import os
-import re
 import shlex
 from codecs import BOM_UTF8
 from collections.abc import Mapping, Sequence
-from importlib import metadata
 from pathlib import Path
 from typing import NamedTuple
-from urllib.parse import quote, urlsplit
 
 import msgspec
 
+from harness.cli.init_workflow import harness_source, images_of, workflow_text
 from harness.plan.reading import decode, read_bytes
 from harness.subjects.compose.choices import choice_lines, load_choices
 from harness.subjects.compose.commands import has_commands
@@ -42,6 +39,8 @@ TEMPLATES = HARNESS / "templates"
 PYPROJECT = "pyproject.toml"
 MESH = "my_mesh.py"
 CAMPAIGN = "my-campaign.toml"
+SERVER_CAMPAIGN = "server-campaign.toml"
+"""The template for real nodes.  They may start slowly, above all in containers, so no fault follows a restart."""
 SERVER = "my_server.py"
 
 
@@ -58,7 +57,7 @@ class Example(NamedTuple):
 
 EXAMPLES = {
     "class": Example("subject.toml", {MESH: MESH}),
-    "server": Example("adapter-subject.toml", {SERVER: SERVER, "adapter.py": "server_adapter.py.txt"}),
+    "server": Example("adapter-subject.toml", {SERVER: SERVER, "adapter.py": "server_adapter.py.txt"}, SERVER_CAMPAIGN),
     "asyncio": Example("adapter-subject.toml", {SERVER: SERVER, "adapter.py": "asyncio_adapter.py.txt"}),
     "maelstrom": Example(
         "maelstrom-subject.toml", {"node.py": "maelstrom_node.py.txt"}, "maelstrom-campaign.toml", "RETRY = False"
@@ -79,6 +78,7 @@ COMMON_STEPS = (
     "knhk sweep --for 2m      looks for bugs, with many campaigns and seeds",
 )
 """The next steps of each form of `init` begin with these, as those of README.md do."""
+PYTEST_STEP = "pytest                   runs the project's campaigns"
 CLIENTS = ("client.py", "compose_client.py")
 """The names for a new client.  A project may well have its own client.py."""
 
@@ -106,23 +106,12 @@ class _Pyproject(msgspec.Struct):
 def init(directory: Path, *, template: str = "class") -> int:
     """Set up the project in `directory`, and print what was done.  Return the exit code.  Raises BadInput."""
     table = _add_table(directory / PYPROJECT, TABLE)
-    steps = [
-        "pytest                   runs the project's campaigns",
-        "knhk nightly --for 1m    runs what the nightly workflow runs",
-    ]
+    steps = [PYTEST_STEP, "knhk nightly --for 1m    runs what the nightly workflow runs"]
     example = EXAMPLES[template]
     if program := _add_example(directory, table, example):
         steps.append(f"to see a failure, set {example.bug} in {program} and sweep again")
-    for folder in table.folders:
-        if not (directory / folder).is_dir():  # a named folder must exist, and git keeps no empty one
-            _create(directory, Path(folder, ".gitkeep"), b"")
     steps.append(f"add {table.store}/ to .gitignore")
-    source = _source()
-    if _create(directory, WORKFLOW, _workflow(source, table.store)):
-        if source:
-            steps.append(f"make sure that the workflow can read {source}")
-        else:
-            steps.append(f"fill in KNHK_SOURCE in {WORKFLOW}: a git URL or a wheel of the harness (it is not on PyPI)")
+    steps += _prepare_jobs(directory, table)
     _say_next(directory, steps)
     return EXIT_VALID
 
@@ -137,21 +126,26 @@ def init_compose(directory: Path, files: Sequence[Path]) -> int:
     folder = (directory / subject).parent.resolve()
     client = next((name for name in CLIENTS if not os.path.lexists(folder / name)), CLIENTS[-1])
     relative = [Path(os.path.relpath(path, folder)).as_posix() for path in paths]
-    ignore = f"add {table.store}/ to .gitignore and .dockerignore"
-    if has_commands(project):
-        _create(directory, subject, commands_text(project, relative).encode())
+    needs_client = not has_commands(project)
+    text = subject_text(project, roles, relative, client) if needs_client else commands_text(project, relative)
+    is_new = _create(directory, subject, text.encode())
+    if is_new and needs_client:
+        _create(directory, subject.with_name(client), client_text(project, roles).encode())
+    _add_campaign(directory, table, SERVER_CAMPAIGN)
+    steps = [PYTEST_STEP, f"add {table.store}/ to .gitignore and .dockerignore", *_prepare_jobs(directory, table)]
+    if not needs_client:
         say("no client: the project has test commands")
-        _say_next(directory, [ignore])
+        _say_next(directory, steps)
         return EXIT_VALID
-    if not _create(directory, subject, subject_text(project, roles, relative, client).encode()):
+    if not is_new:
         say(f"no client: the project has its own subject; to start anew, remove {directory / subject}")
+        _say_next(directory, steps)
         return EXIT_VALID
-    _create(directory, subject.with_name(client), client_text(project, roles).encode())
     _say_guesses(project, roles, subject)
     for note in (*project.notes, *_overrides_left_out(paths)):
         if TAKES_THE_LOAD not in note:  # the choices have shown that guess
             say(f"  note: {note}")
-    _say_next(directory, [ignore], first=[f"fill in add and read in {subject.with_name(client)}"])
+    _say_next(directory, steps, first=[f"fill in add and read in {subject.with_name(client)}"])
     return EXIT_VALID
 
 
@@ -172,6 +166,7 @@ def init_maelstrom(directory: Path, line: str) -> int:
     if not (directory / campaign).is_file() or read_bytes(directory / campaign) != text:
         say(f"the campaign is not that of this line; remove {directory / campaign}, and run init again")
         return EXIT_VALID
+    workflow_steps = _prepare_jobs(directory, table)
     if reasons := maelstrom.left_out(test):
         say("not carried over:", *(f"  {option}: {reason}" for option, reason in reasons.items()))
     else:
@@ -181,7 +176,10 @@ def init_maelstrom(directory: Path, line: str) -> int:
     steps = [
         f"knhk run {maelstrom.CAMPAIGN}  runs the test of your line",
         f"add {table.store}/ to .gitignore",
+        *workflow_steps,
     ]
+    if workflow_steps:
+        steps.append(f"if your program must be built, add that step to {WORKFLOW}")
     first = []
     try:
         read_subject(subject)
@@ -258,8 +256,7 @@ def _add_example(directory: Path, table: _Table, example: Example) -> str | None
     if not table.subject:
         say("no example: [tool.knhk] names no subject")
         return None
-    if table.folders and all(path.name == CAMPAIGN for path in (directory / table.folders[0]).glob("*.toml")):
-        _create(directory, Path(table.folders[0], CAMPAIGN), read_bytes(TEMPLATES / example.campaign))
+    _add_campaign(directory, table, example.campaign)
     subject, files = Path(table.subject), example.files
     description = read_bytes(TEMPLATES / example.subject)
     _create(directory, subject, description)
@@ -268,6 +265,26 @@ def _add_example(directory: Path, table: _Table, example: Example) -> str | None
         return None
     new = [_create(directory, subject.with_name(name), read_bytes(TEMPLATES / files[name])) for name in files]
     return next(iter(files)) if all(new) else None
+
+
+def _add_campaign(directory: Path, table: _Table, template: str) -> None:
+    """Write a first campaign, unless the project has another.  Without any, pytest would have no test, and fail."""
+    if table.folders and all(path.name == CAMPAIGN for path in (directory / table.folders[0]).glob("*.toml")):
+        _create(directory, Path(table.folders[0], CAMPAIGN), read_bytes(TEMPLATES / template))
+
+
+def _prepare_jobs(directory: Path, table: _Table) -> list[str]:
+    """Write the nightly workflow, and the folders that a fresh checkout needs.  Return what is left to the user."""
+    for folder in table.folders:
+        if not (directory / folder).is_dir():  # a named folder must exist, and git keeps no empty one
+            _create(directory, Path(folder, ".gitkeep"), b"")
+    source = harness_source()
+    text = workflow_text(source=source, store=table.store, images=images_of(directory, Path(table.subject)))
+    if not _create(directory, WORKFLOW, text.encode()):
+        return []
+    if source:
+        return [f"make sure that the workflow can read {source}"]
+    return [f"fill in KNHK_SOURCE in {WORKFLOW}: a git URL or a wheel of the harness (it is not on PyPI)"]
 
 
 def _create(directory: Path, name: Path, content: bytes) -> bool:
@@ -301,31 +318,3 @@ def _write(path: Path, content: bytes, *, append: bool) -> None:
                 raise
     except OSError as error:
         raise BadInput(str(error.filename or path), "", f"cannot be written: {error.strerror}") from None
-
-
-def _workflow(source: str, store: str) -> bytes:
-    values = {"SOURCE": source, "NIGHTS": Path(store, "nights").as_posix()}
-
-    def quoted(match: re.Match[str]) -> str:
-        # GitHub evaluates "${{" also inside quotes.
-        return json.dumps(values[match[1]].replace("${{", "${{ '${{' }}"), ensure_ascii=False)
-
-    return re.sub(r'"@(\w+)@"', quoted, read_bytes(TEMPLATES / "nightly.yml").decode()).encode()
-
-
-def _source() -> str:
-    """Return the URL that this harness was installed from, without credentials.  Return "" if CI could not use it."""
-    try:
-        origin = json.loads(metadata.distribution("knhk-harness").read_text("direct_url.json") or "{}")
-        url = urlsplit(origin["url"])
-        # A query may hold a token, and the URL may not work without it.
-        if url.scheme != "https" or url.query or url.hostname in (None, "localhost", "127.0.0.1", "::1"):
-            return ""
-        source = f"https://{url.netloc.rpartition('@')[2]}{url.path}"
-        if vcs := origin.get("vcs_info"):
-            source = f"{vcs['vcs']}+{source}@{vcs['commit_id']}"
-        if folder := origin.get("subdirectory"):
-            source += f"#subdirectory={quote(folder)}"
-    except (metadata.PackageNotFoundError, KeyError, TypeError, ValueError):
-        return ""
-    return source

@@ -11,6 +11,7 @@ import yaml
 
 from harness.cli.init import CAMPAIGN, MESH, SERVER, WORKFLOW, init
 from harness.cli.parser import main
+from harness.explain.render import failing_anomalies
 from harness.fit.fit import plan_for
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.compiler import compile_campaign
@@ -111,6 +112,17 @@ def test_the_campaign_passes_the_asyncio_example_and_finds_its_bug(bug, tmp_path
 def test_the_example_server_runs(tmp_path):
     init(tmp_path, template="server")
     assert run(read_subject(tmp_path / "subject.toml"), seconds=1).verdict.validity == "valid"
+
+
+@needs_namespaces
+def test_the_campaign_of_the_example_server_finds_its_bug(tmp_path):
+    """tests/docs/test_ci_jobs.py runs it with the correct server."""
+    init(tmp_path, template="server")
+    (tmp_path / SERVER).write_text((tmp_path / SERVER).read_text().replace("EARLY = False", "EARLY = True"))
+    where = where_to("local", tmp_path / "subject.toml")
+    campaign = read_campaign(tmp_path / "campaigns" / CAMPAIGN)
+    verdict = execute(plan_for(campaign, 0, where, source="x"), backend="local", subject=where.subject).verdict
+    assert "durability/lost-write" in failing_anomalies(verdict)
 
 
 def test_nothing_is_written_through_a_link_to_the_outside(tmp_path):

@@ -7,10 +7,9 @@ from pathlib import Path
 from shutil import copy, rmtree
 
 import pytest
-import yaml
 
 from harness.backends.registry import BACKENDS
-from harness.cli.parser import build_parser, main
+from harness.cli.parser import main
 from harness.dev.mutants import Hunt, PlantedBug
 from harness.diagnose import canary
 from harness.diagnose.canary import Node
@@ -179,20 +178,6 @@ def test_a_night_that_would_find_nothing_is_red(nightly, tmp_path, capsys):
     summary = (tmp_path / "nights" / "latest" / "report" / "summary.md").read_text()
     assert "✗ canary" in summary
     assert "– dockerleft out: no engine" in text_of(tmp_path / "nights/latest/report/index.html")
-
-
-def test_the_workflow_to_copy_uses_options_that_exist():
-    text = (ROOT / "docs" / "ci.md").read_text().partition("To publish the report")[2]
-    ours = yaml.safe_load((ROOT / ".github" / "workflows" / "nightly.yml").read_text())
-    template = (ROOT / "harness" / "templates" / "nightly.yml").read_text()
-    copied = yaml.safe_load(template + re.search(r"```yaml\n(.*?)```", text, re.S)[1])["jobs"]
-    assert copied["pages"] == ours["jobs"]["pages"] | {"needs": "nightly"}
-    assert "upload-pages-artifact" in copied["nightly"]["steps"][-1]["uses"]
-    steps = [re.search(r"stage_long-nightly.*", (ROOT / ".ci" / "commands").read_text())[0]]
-    steps += [one.get("run", "") for one in copied["nightly"]["steps"]]
-    options = [re.search(r"nightly (?:ARGS=\")?(--[^\"]*)", one) for one in steps]
-    found = [build_parser().parse_args(["nightly", *one[1].split()]) for one in options if one]
-    assert [one.seconds for one in found] == [5 * 3600, 15 * 60]
 
 
 def test_a_campaign_that_fits_one_backend_is_not_skipped_for_the_reason_of_another(tmp_path):

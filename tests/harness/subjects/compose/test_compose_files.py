@@ -7,10 +7,14 @@ import subprocess
 
 import pytest
 
+from faults.kinds.kill import Kill
 from harness.backends.containers.compose import binds, program
-from harness.cli.init import init_compose
+from harness.cli.init import WORKFLOW, init_compose
 from harness.cli.parser import main
+from harness.fit.fit import Where, plan_for
+from harness.plan.campaign import read_campaign
 from harness.plan.commands import DIRECTORY
+from harness.plan.plan import nodes_under
 from harness.project import find_project
 from harness.subjects.compose.secret_values import secrets_of
 from harness.subjects.compose.template import BLANK
@@ -186,9 +190,9 @@ def test_init_overwrites_nothing(tmp_path, monkeypatch):
     (tmp_path / "client.py").write_text("# the project's own")
     init_compose(tmp_path, [file])
     fill_in(tmp_path / "compose_client.py")
-    before = {path: path.read_bytes() for path in tmp_path.iterdir()}
+    before = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
     init_compose(tmp_path, [file])
-    assert {path: path.read_bytes() for path in tmp_path.iterdir()} == before
+    assert {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()} == before
     assert before[tmp_path / "client.py"] == b"# the project's own"
     assert read_subject(tmp_path / "subject.toml").adapter == "compose_client.py"
 
@@ -198,3 +202,23 @@ def test_init_writes_nothing_for_a_project_that_cannot_run(tmp_path, monkeypatch
     with pytest.raises(BadInput, match="network_mode"):
         init_compose(tmp_path / "new", [file])
     assert not (tmp_path / "new").exists()
+
+
+def test_a_project_with_its_subject_still_gets_a_campaign_and_a_workflow(tmp_path, monkeypatch):
+    (tmp_path / "subject.toml").write_text('name = "shop"\ncompose = ["compose.yaml", "test.yaml"]')
+    init_compose(tmp_path, [hand_in(SHOP, tmp_path, monkeypatch)])
+    assert list(find_project(tmp_path).own_campaigns()) == ["my-campaign"]
+    assert 'COMPOSE_FILE: "compose.yaml:test.yaml"' in (tmp_path / WORKFLOW).read_text()
+
+
+@pytest.mark.parametrize("services", [SHOP, {"db": service(port=5432)}], ids=["shop", "one container"])
+@pytest.mark.parametrize("workload", ["gset", "register"])
+def test_the_campaign_of_init_fits_the_project_and_kills_each_container(tmp_path, monkeypatch, services, workload):
+    init_compose(tmp_path, [hand_in(services, tmp_path, monkeypatch)])
+    fill_in(tmp_path / "client.py")
+    file = tmp_path / "subject.toml"
+    file.write_text(file.read_text().replace('["gset"]', f'["{workload}"]'))
+    subject = read_subject(file)
+    plan = plan_for(read_campaign(tmp_path / "campaigns/my-campaign.toml"), 0, Where("docker", subject), source="x")
+    assert nodes_under(Kill, plan.faults) == tuple(range(len(subject.compose_project.nodes)))
+    assert {entry.workload or entry.type for entry in plan.objects} == {workload}

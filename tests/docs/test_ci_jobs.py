@@ -1,0 +1,160 @@
+"""The jobs of docs/ci.md and the workflow of `init` really run, in a new project of each kind.  See ci_machines.py."""
+
+import json
+import secrets
+import shutil
+import sys
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from harness.backends.docker.engine import problem_here
+from harness.cli.init import TEMPLATES, WORKFLOW
+from harness.cli.parser import main
+from harness.support.places import ROOT
+from tests.compose.test_compose import needs_compose
+from tests.docs.ci_machines import GitHub, GitLab, assert_both_jobs_are_green, commit, install, report_of
+from tests.docs.image_registry import published, remove_images
+from tests.harness.lockstep.odd_subject import needs_virtual_time
+from tests.harness.namespaces.servers_here import needs_namespaces
+
+SHOP = ROOT / "docs/examples/compose-orders"
+LINE = "maelstrom test -w broadcast --bin ./node --node-count 3 --time-limit 6 --nemesis partition --nemesis-interval 1"
+on_each_service = pytest.mark.parametrize("service", [GitHub, GitLab])
+
+
+@pytest.fixture(scope="session")
+def installed(tmp_path_factory):
+    return install(tmp_path_factory.mktemp("installed"))
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    (tmp_path / "project").mkdir()
+    monkeypatch.chdir(tmp_path / "project")
+    return Path.cwd()
+
+
+@pytest.fixture
+def push(service, project, installed):
+    """Commit the project, and return the service that runs its jobs."""
+
+    def push(**variables):
+        commit(project)
+        return service(project, installed, variables)
+
+    return push
+
+
+def edit(file, old, new):
+    text = Path(file).read_text()
+    assert old in text
+    Path(file).write_text(text.replace(old, new))
+
+
+@on_each_service
+@pytest.mark.parametrize(
+    "template",
+    [
+        "class",
+        "asyncio",
+        pytest.param("maelstrom", marks=needs_virtual_time),
+        pytest.param("server", marks=needs_namespaces),
+    ],
+)
+def test_both_jobs_are_green_for_an_example(push, template):
+    assert main(["init", "--template", template]) == 0
+    assert_both_jobs_are_green(push())
+
+
+@on_each_service
+@needs_virtual_time
+def test_both_jobs_are_green_for_a_maelstrom_line(push):
+    Path("node").write_text(f"#!{sys.executable}\n" + (TEMPLATES / "maelstrom_node.py.txt").read_text())
+    Path("node").chmod(0o755)
+    assert main(["init", "--maelstrom", LINE]) == 0
+    assert_both_jobs_are_green(push())
+
+
+def next_seed_after(job):
+    (night,) = (job.workspace / "store/nights/nights.jsonl").read_text().splitlines()
+    return json.loads(night)["next_seed"]
+
+
+def seeds_of(job):
+    """Return the seeds of the failed runs in a job's artifact."""
+    return [json.loads(plan.read_text())["seed"] for plan in job.artifacts.glob("*/my-campaign/*/plan.json")]
+
+
+@on_each_service
+def test_red_jobs_keep_their_failure_and_a_night_has_new_seeds_even_without_its_cache(push):
+    main(["init"])
+    edit("my_mesh.py", "ACKNOWLEDGE_EARLY = False", "ACKNOWLEDGE_EARLY = True")
+    service = push()
+    job = service.commit_job()
+    assert not job.passed and job.missing == [], job.log
+    assert list(job.artifacts.glob("*/my-campaign/*/plan.json"))
+
+    first = service.nightly_job()
+    assert not first.passed and "lost-write" in report_of(first), first.log
+    service.lose_cache()
+    second = service.nightly_job()
+    assert min(seeds_of(second)) >= next_seed_after(first) > max(seeds_of(first))
+
+    edit("my_mesh.py", "ACKNOWLEDGE_EARLY = True", "ACKNOWLEDGE_EARLY = False")
+    commit(service.project)
+    third = service.nightly_job()
+    assert third.passed and ": gone" in report_of(third), third.log
+
+
+@pytest.mark.containers(problem=problem_here(("knhk-example-python",)))
+class TestImage:
+    """pytest-xdist may give each class to another worker."""
+
+    @on_each_service
+    def test_both_jobs_pull_the_image_and_are_green(self, push):
+        main(["init", "--template", "server"])
+        edit("adapter.py", "sys.executable, my_server.__file__", '"python3", "-c", open(my_server.__file__).read()')
+        with published("knhk-example-python") as image:
+            edit("subject.toml", "types =", f'image = "{image}"\ntypes =')
+            WORKFLOW.unlink()
+            assert main(["init"]) == 0
+            assert_both_jobs_are_green(push(KNHK_IMAGES=image), before_each=partial(remove_images, image))
+
+
+@needs_compose
+@pytest.mark.containers(problem=problem_here(("knhk-example-python", "knhk-example-redis")))
+class TestCompose:
+    @pytest.fixture
+    def forget_images(self, project):
+        """Make the project a shop that pulls one image and builds another.  Calling the result removes both."""
+        shutil.copytree(SHOP / "app", "app")
+        shutil.copy(SHOP / "compose.yaml", project)
+        with published("knhk-example-redis") as pulled:
+            built = f"knhk-test-orders-{secrets.token_hex(4)}"
+            edit("compose.yaml", "knhk-example-redis\n    pull_policy: never", pulled)
+            edit("compose.yaml", "knhk-example-orders", built)
+            yield partial(remove_images, pulled, built)
+            remove_images(built)
+
+    @on_each_service
+    def test_both_jobs_pull_the_images_and_are_green(self, push, project, forget_images):
+        assert main(["init", "--compose", "compose.yaml"]) == 0
+        shutil.copy(SHOP / "client.py", project)
+        assert_both_jobs_are_green(push(COMPOSE_FILE="compose.yaml"), before_each=forget_images)
+
+    @pytest.mark.parametrize("service", [GitHub])
+    def test_both_jobs_are_green_with_test_commands(self, push, project, forget_images):
+        shutil.copytree(SHOP / "tests", "tests")
+        shutil.copy(SHOP / "tests.yaml", project)
+        assert main(["init", "--compose", "compose.yaml", "--compose", "tests.yaml"]) == 0
+        assert_both_jobs_are_green(push(COMPOSE_FILE="compose.yaml:tests.yaml"), before_each=forget_images)
+
+    @pytest.mark.parametrize("service", [GitHub])
+    @pytest.mark.usefixtures("forget_images")
+    def test_a_job_that_pulls_nothing_is_red_and_names_the_image(self, push, project):
+        assert main(["init", "--compose", "compose.yaml"]) == 0
+        shutil.copy(SHOP / "client.py", project)
+        job = push().commit_job()
+        assert not job.passed and "services.redis.image" in job.log, job.log
