@@ -1,4 +1,4 @@
-"""Footprint: the traffic and the memory of the nodes, measured from outside.  It works with any mesh.
+"""Footprint: the nodes' traffic and memory stay within their budgets.  Both are measured from outside, in any mesh.
 
     `too-much-traffic`  the correct nodes together sent more than `traffic_a_commit` bytes for each commit
     `memory-grows`      the memory of a correct node grew by more than `memory_a_commit` bytes for each commit, during

@@ -1,4 +1,4 @@
-"""Work: the amount of work for each commit and for each message, in counts that do not depend on the machine's load.
+"""Work: the work for each commit and for each message stays within its budget.  Its counts do not depend on load.
 
     `too-much-work`  the correct nodes together did more than a budget allows
 

@@ -1,4 +1,4 @@
-"""Leases: a holder may lose its lock at any time, but the writes of two holders must not mix.
+"""Leases: the writes of two holders of a lock do not mix, although a holder may lose its lock at any time.
 
     `stale-holder`   a holder's write was accepted after that of a later holder
     `stale-token`    an integer token is not greater than that of an earlier holder

@@ -1,4 +1,4 @@
-"""Availability: how many operations were answered, and how fast.
+"""Availability: each node answers, and the share of answered operations stays within its budget.
 
     `over-budget`    the share of ok outcomes is too small, or that of info (unknown) outcomes too great
     `unserved-node`  a core node answered none of a level's operations, although nothing disturbed it (`unserved`)

@@ -1,4 +1,4 @@
-"""Test commands: each one that runs to its end exits with 0.
+"""Test commands: each test command that runs to its end exits with 0.
 
     `command-failed`  a test command ended with another exit code
 

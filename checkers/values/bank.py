@@ -1,4 +1,4 @@
-"""Judges banks whose accounts begin at 0.  Each read has a total of 0, and the transfers explain the final ones.
+"""Bank: each read has a total of 0, and the transfers explain the final balances.  All accounts begin at 0.
 
 Cannot see: a stale read, write skew, or lost transfers that those of unknown outcome could make up for.
 """

@@ -1,4 +1,4 @@
-"""Sessions: whether a client that moves between nodes still sees what it has written and read.
+"""Sessions: a client that moves between nodes still sees what it has written and read.
 
     `session-write-unseen`     a read does not include a write that its client had acknowledged before
     `session-went-backwards`   a read does not include a commit that an earlier read of its client included

@@ -1,4 +1,4 @@
-"""set_full: follows every element of a set on every node.
+"""set_full: a set shows each added element once and keeps it, and shows no element that was not added.
 
 For each element that was added to a gset or an orset, the checker decides whether it is stable, lost or never read, and
 how long each node did not show it.  The idea and the words are those of `jepsen.checker/set-full`, with these changes:
