@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import NamedTuple
 
 from checkers.history import ProgramEntry
+from harness.pack.last_search import Doubt
+from harness.pack.privacy import Withheld
 from harness.run.packed import Packed
 from harness.subjects.subject import Subject
 from harness.support.secret_values import Secret
@@ -33,10 +36,19 @@ class Contents(NamedTuple):
     """A line for each program that has changed since the run."""
     problem: str
     """Why a replay of the folder has not shown the failure."""
+    stand_ins: list[str]
+    """The files that have placeholders in place of the sender's values."""
+    masked: list[Path]
+    """The sender's files of variables in which a value has a placeholder only because it may be private."""
+    withheld: dict[Path, Withheld]
+    """The ignored files and directories that the run may need.  Only the sender sees all their names."""
+    doubts: tuple[Doubt, ...] = ()
+    """What may be a secret, and is in the folder.  Only the sender sees this list."""
 
     def omissions(self) -> Iterator[str]:
         yield from (f"{file}: {reason}" for file, reason in self.left_out.items())
         yield from (f"{path}: it lies outside the project, and is needed at this path" for path in self.outside)
+        yield from (f"the private values of {file}: it has placeholders" for file in self.stand_ins)
         for secret in self.secrets:
             yield f"the value of {secret.name}, from {secret.source}: {secret.placeholder} stands in its place"
 

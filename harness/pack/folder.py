@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import chdir, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -21,6 +21,7 @@ from harness.pack.asked_version import with_version
 from harness.pack.contents import Contents
 from harness.pack.copies import Copies
 from harness.pack.files import Needs
+from harness.pack.last_search import doubts_in, remove_secrets
 from harness.pack.other_builds import other_builds
 from harness.pack.readme import readme
 from harness.pack.trial import RUN, Trial, try_folder
@@ -45,11 +46,11 @@ RUN_BYTES_MAX = 512 << 20
 """For the history and the logs together."""
 
 
-def write_folder(run: Path, folder: Path) -> Contents:
-    """Pack the smallest schedule of `run`, or else the run itself.  Raises BadInput."""
+def write_folder(run: Path, folder: Path, included: Sequence[Path] = ()) -> Contents:
+    """Pack the smallest schedule of `run`, or else the run itself.  `included` may be ignored.  Raises BadInput."""
     require(not os.path.lexists(folder), str(folder), "", "exists, and pack overwrites nothing; name a new folder")
     smallest = stored_smallest(run)
-    packer = _Packer(smallest.path if smallest and smallest.path else run)
+    packer = _Packer(smallest.path if smallest and smallest.path else run, included)
     try:
         with _draft_of(folder) as draft, TemporaryDirectory(prefix="knhk-pack-") as scratch:
             return packer.write(draft, Path(scratch), folder.name)
@@ -72,8 +73,8 @@ def _draft_of(folder: Path) -> Iterator[Path]:
 
 
 class _Packer:
-    def __init__(self, run: Path) -> None:
-        self._run = run
+    def __init__(self, run: Path, included: Sequence[Path]) -> None:
+        self._run, self._included = run, included
         plan, self._where, _ = read_replay(run, backend=None, subject=None)
         subject = self._where.subject
         verdict = read_verdict(run)
@@ -91,8 +92,9 @@ class _Packer:
         self._plan = plan
 
     def write(self, folder: Path, scratch: Path, name: str) -> Contents:
-        needs = Needs(self._plan, self._where.subject, self._programs, self._run)
-        copies = self._copies = Copies(needs, self._where.subject, self._secrets, _files_of(self._run))
+        needs = Needs(self._plan, self._where.subject, self._programs, self._run, self._included)
+        plan_text = encode_plan(self._plan).decode()
+        copies = self._copies = Copies(needs, self._where.subject, self._secrets, _files_of(self._run), plan_text)
         copies.write_subject(folder)
         self._python_path = tuple(map(copies.name_of, needs.python_path))
         self._copy_run(self._run, folder)
@@ -107,6 +109,7 @@ class _Packer:
         if trial.trace_hash is not None:
             for file in _files_of(folder):
                 file.unlink()
+            copies.find_in_logs(_files_of(scratch / RUN))
             self._copy_run(scratch / RUN, folder)
         is_shrunk = self._run.resolve().name == SMALLEST and not (self._run / UNFINISHED).exists()
         packed = Packed(
@@ -118,6 +121,9 @@ class _Packer:
         )
         _write_json(folder / PACK, packed)
 
+        removed = remove_secrets(folder, sorted(filter(Path.is_file, folder.rglob("*"))), self._secrets)
+        withheld = {path: why for path, why in needs.privacy.withheld.items() if copies.is_missing(path)}
+        named = {copies.shown_name_of(path): why.reason for path, why in withheld.items() if why.is_named}
         shown = {name: value if value != copies.variables[name] else None for name, value in variables.items()}
         installed = (program.file for program in self._programs if program.on_path)
         named_programs = filter(copies.is_named, installed)
@@ -126,21 +132,25 @@ class _Packer:
             packed=packed,
             anomalies=self._anomalies,
             subject=self._where.subject,
-            files=copies.packed,
-            left_out=copies.left_out,
-            secrets=list(self._secrets.found.values()),
+            files=[file for file in copies.packed if file not in removed],
+            left_out=copies.left_out | named | removed,
+            secrets=[secret for value, secret in self._secrets.found.items() if value in self._secrets.replaced],
             variables={**shown, **project_name},
             packages=list(filter(None, map(package_named, sorted(needs.packages)))),
             outside=sorted(map(copies.cleaned, {*map(str, needs.outside), *named_programs})),
             with_senders_paths=copies.with_senders_paths,
             rebuilt=[copies.cleaned(build.line()) for build in other_builds(self._stored_programs, self._programs)],
             problem=copies.cleaned(trial.problem, folder),
+            stand_ins=sorted(map(copies.name_of, copies.stand_ins)),
+            masked=sorted(copies.masked),
+            withheld=withheld,
         )
         with chdir(folder):  # so that the commands in the page and in the report begin here
             stored = read_run(HERE)
             Path(PAGE).write_text(run_page(stored), encoding="utf-8")
             Path(README).write_text(readme(stored, contents), encoding="utf-8")
-        return contents
+        remove_secrets(folder, [folder / PAGE, folder / README], self._secrets)
+        return contents._replace(doubts=tuple(doubts_in(folder, self._secrets)))
 
     def _copy_run(self, run: Path, folder: Path) -> None:
         names = [file.relative_to(run) for file in _files_of(run)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import PurePath
 
 from checkers.history import Header, History, ProgramEntry
@@ -23,6 +24,8 @@ from harness.run.programs.images import is_image
 from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, messages_if_readable
 from harness.shrink.target import leading_anomaly
 from harness.subjects.images.archives import VARIABLE as ARCHIVES
+from harness.support.errors import BadInput
+from harness.support.named import load
 
 TEXT_MAX = 2000
 FILES_LISTED = 40
@@ -61,8 +64,7 @@ def _failure(run: StoredRun, history: History, checker: str, anomaly: Anomaly, c
     place = "in a simulator with virtual time" if has_virtual_time(header.backend) else "on real nodes"
     yield f"knhk-harness has run {len(header.nodes)} nodes {place}, and has checked what their clients saw."
     yield f"**The claim:** {_text(claim_text(header))}"
-    if demanded := rule(checker):
-        yield f"**The rule that is broken:** {_text(demanded)}."
+    yield f"**The rule that is broken:** {_text(rule(checker) or _own_rule(checker))}."
     yield f"**What happened:** {_text(anomaly_text(header, anomaly.message))}"
     yield "## The schedule"
     if contents.packed.is_shrunk:
@@ -73,6 +75,17 @@ def _failure(run: StoredRun, history: History, checker: str, anomaly: Anomaly, c
     steps = schedule_lines(run.plan, words, cited=anomaly.events, messages=messages_if_readable(run.path))
     lines = [line.removeprefix("    ") for line in (*steps, *final_lines(words, anomaly.events))]
     yield _code(*lines or ["no operation and no fault"])
+
+
+def _own_rule(checker: str) -> str:
+    """The docstring of a user's checker says what it demands."""
+    demanded = ""
+    with suppress(BadInput):
+        check = load(checker)
+        demanded = check.__doc__ or ""
+    first_paragraph = " ".join(demanded.strip().partition("\n\n")[0].split()).rstrip(".")
+    source = f"the sender's checker {checker}"
+    return f"{first_paragraph} ({source})" if first_paragraph else f"that of {source}, whose code is in {SUBJECT}/"
 
 
 def _programs(header: Header, contents: Contents) -> Iterator[str]:
@@ -95,7 +108,10 @@ def _images(header: Header) -> Iterator[str]:
     names = sorted({program.version for program in header.programs if is_image(program)})
     if not names:
         return
-    yield "The images are not in this folder, and the harness pulls none. The sender can save them:"
+    yield (
+        "The images are not in this folder, and the harness pulls none. The sender can save them. "
+        "An image has all that its build has copied, with any secrets:"
+    )
     yield _code(shlex.join(["docker", "save", "--output", "images.tar", *names]))
     if has_virtual_time(header.backend):
         yield "A replay then reads that file, and needs no Docker engine:"

@@ -1,6 +1,7 @@
 """The folder of `knhk pack` repeats a failure where the sender's project does not exist."""
 
 import json
+import re
 import shutil
 import sys
 from pathlib import Path
@@ -125,11 +126,16 @@ faults = [{ fault = "kill", disk = "lose-unsynced", nodes = [0, 1, 2], start_s =
 
 def test_the_reference_mesh_takes_a_users_checker_along(project):
     project.write("pyproject.toml", "[tool.knhk]\n")
-    project.write("test/never_content.py", "import knhk\ndef check(_):\n    yield knhk.Anomaly('wrong', 'x', [])")
+    project.write(
+        "test/never_content.py",
+        "import knhk\ndef check(_):\n    'All is well.'\n    yield knhk.Anomaly('wrong', 'x', [])",
+    )
     campaign = POWER_LOSS.partition("faults")[0].replace("400", "20")
     project.write("test/restart.toml", campaign + 'checks = [{ name = "never_content:check" }]')
     project.fail()
-    assert subject_files(assert_repeats_elsewhere(project)) == {"test/never_content.py"}
+    files = assert_repeats_elsewhere(project)
+    assert subject_files(files) == {"test/never_content.py"}
+    assert b"**The rule that is broken:** All is well (" in files["README.md"]
 
 
 @needs_virtual_time
@@ -194,12 +200,13 @@ for line in sys.stdin:
 def test_a_compose_project_keeps_its_build_and_loses_its_secrets(project, tmp_path):
     plan = read_plan(project.fail() / "plan.json")
     project.write("test/compose.yaml", COMPOSE)
-    project.write("test/app/Dockerfile", "FROM scratch\n")
+    project.write("test/app/Dockerfile", "FROM scratch\nCOPY . /app\n")
     project.write("test/app/.env", "A=1\n")
     project.write("test/app/tls.pem", "-----BEGIN " + "PRIVATE KEY-----\nMIIEvQIBADANBg\n")
     project.write("test/app.conf", "connect with from-a-file-9\n")
     project.write("test/db.txt", "from-a-file-9\n")
-    project.write("test/variables", "DB_PASSWORD=from-variables-9\n")
+    project.write("test/variables", "# of Jo\nDB_PASSWORD=from-variables-9\nPORT=7000\nTENANT='acme'\nPEER=app:1\n")
+    project.write("test/.gitignore", "variables\n")
     project.edit("test/subject.toml", "adapter =", 'compose = "compose.yaml"\nadapter =')
     try:
         subject = read_subject(Path("test/subject.toml"))
@@ -210,8 +217,12 @@ def test_a_compose_project_keeps_its_build_and_loses_its_secrets(project, tmp_pa
     made = Copies(Needs(plan, subject, [], Path("store")), subject, Secrets())
     made.write_subject(tmp_path / "bug")
     files = files_in(tmp_path / "bug" / "subject" / "test")
-    assert files.keys() == {"subject.toml", "adapter.py", "compose.yaml", "app/Dockerfile", "app.conf"}
-    assert {Path(name).name for name in made.left_out} == {".env", "tls.pem", "db.txt", "variables"}
+    stand_ins = {"variables", "db.txt"}
+    assert files.keys() == {"subject.toml", "adapter.py", "compose.yaml", "app/Dockerfile", "app.conf", *stand_ins}
+    assert {Path(name).name for name in made.left_out} == {".env", "tls.pem"}
+    variables = re.sub(r"_\d+", "", files["variables"].decode()).splitlines()[1:]
+    assert variables == ["DB_PASSWORD=SECRET", "PORT=7000", "TENANT=SECRET", "PEER=app:1"]
+    assert files["app.conf"] == b"connect with " + files["db.txt"]
     assert "from-" not in made.cleaned("from-variables-9") + files["app.conf"].decode()
 
 
@@ -254,6 +265,35 @@ def test_a_folder_that_lacks_a_file_says_so(project, monkeypatch, capsys):
     assert "subject/ids/counting.py: it has" in output and "has not shown the failure" in output
     assert "**Warning:**" in (BUG / "README.md").read_text()
     assert files_in(BUG)["verdict.json"] == stored["verdict.json"]
+
+
+def test_an_ignored_file_is_packed_only_if_the_user_names_it(project, capsys):
+    project.write(".gitignore", "local/\n")
+    project.write("test/local/login", "r7Kq2xW9fLp4\n")
+    project.write("test/local/first.txt", "7")
+    project.edit("test/adapter.py", "    return Ids()", READS_LOCAL_FILES)
+    project.fail()
+    assert main(["pack", "store", "bug"]) == 2
+    files = files_in(BUG)
+    assert not any("local" in name for name in files) and b"r7Kq2xW9fLp4" not in b"".join(files.values())
+    output = capsys.readouterr().out
+    assert "test/local/first.txt: .gitignore ignores it" in output and "--include test/local/first.txt" in output
+
+    assert main(["pack", "store", "second", "--include", "test/local/first.txt"]) == 0
+    assert [name for name in files_in(Path("second")) if "local" in name] == ["subject/test/local/first.txt"]
+    assert capsys.readouterr().out.endswith("  second/subject/test/adapter.py:13: a random word\n")
+    assert main(["pack", "store", "third", "--include", "test/locale"]) == 64
+
+
+READS_LOCAL_FILES = """\
+    from pathlib import Path
+
+    login = Path(__file__).parent / "local" / "login"
+    print((Path(__file__).parent / "local" / "first.txt").read_text(), login.exists() and login.read_text())
+    return Ids()
+
+
+# The old one was h3Zt8Qw1Xv6Bn0Rk."""
 
 
 def test_pack_overwrites_nothing_and_leaves_no_half_folder(project, monkeypatch, capsys):
