@@ -321,7 +321,14 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
         "run", type=Path, nargs="?", default=project.store, help="a failed run; default: the one that show explains"
     )
     pack.add_argument("folder", type=Path, nargs="?", help="a new directory; default: one that is named after the run")
-    pack.set_defaults(call=lambda a: pack_command.pack(a.run, a.folder))
+    pack.add_argument(
+        "--include",
+        type=Path,
+        action="append",
+        metavar="PATH",
+        help="pack this file, or the needed files in this directory, even if they are ignored; can be repeated",
+    )
+    pack.set_defaults(call=lambda a: pack_command.pack(a.run, a.folder, a.include or ()))
 
     sweep = parser.add("sweep", "run campaigns with many seeds, and print unexpected verdicts")
     add_campaign(sweep, "campaigns", nargs="*", help="names or TOML files; default: the project's and the bundled")
