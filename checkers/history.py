@@ -152,7 +152,8 @@ of a counter is an integer.  Registers, flags and maps have any plain data.  The
 
 It is the change since an earlier read `base` (its op) of the same object on the same node.  If base is null, it is the
 change since the empty set.  `twice` lists the elements that the reply had more than once.  The changes keep a history
-small: two thousand reads of fifty thousand elements would be a hundred million elements.
+small: two thousand reads of fifty thousand elements would be a hundred million elements.  A short reply with such
+elements is also kept as it came, in `reply`.
 """
 
 from __future__ import annotations
@@ -503,13 +504,14 @@ Event = Invoke | Complete | FaultEvent | Phase | NodeEvent
 class SetRead(msgspec.Struct, frozen=True):
     """A read of a set, as the change since the earlier read with op `base`, or since the empty set if that is None.
 
-    `twice` has the elements that the reply had more than once.
+    `twice` has each further copy of an element in the reply.  If such a reply is short, `reply` has it as it came.
     """
 
     base: int | None
     add: list[Element]
     drop: list[Element] = []
     twice: list[Element] = []
+    reply: list[Element] | msgspec.UnsetType = msgspec.UNSET
 
 
 class History(msgspec.Struct):
@@ -546,6 +548,10 @@ class HistoryWriter:
         self._stream.write(_encoder.encode(value).decode() + "\n")
 
 
+REPLY_KEPT = 8
+"""A longer reply is never shown in full, so its order need not be stored."""
+
+
 class SetReadEncoder:
     """Converts each read of a set to its change since the node's previous read, so that a history stays small."""
 
@@ -568,7 +574,8 @@ class SetReadEncoder:
         gone = before - current
         add = [one for one in value if one in fresh] if fresh else []
         drop = sorted(gone, key=lambda one: (isinstance(one, str), one)) if gone else []
-        return SetRead(base=base, add=list(dict.fromkeys(add)), drop=drop, twice=twice)
+        reply = list(value) if twice and len(value) <= REPLY_KEPT else msgspec.UNSET
+        return SetRead(base=base, add=list(dict.fromkeys(add)), drop=drop, twice=twice, reply=reply)
 
 
 def as_set_read(value: Any) -> SetRead:

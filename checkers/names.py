@@ -12,9 +12,10 @@ lines have no quotes, but the history has them.  So a mention also stays if the 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 
+import msgspec
 from msgspec.structs import replace
 
 from checkers.history import Complete, Header, History, NodeEvent
@@ -40,10 +41,16 @@ _QUOTED_OR_MENTION = re.compile(f"(?P<quoted>{_QUOTED})|{_MENTION.pattern}")
 
 
 class NodeNames:
-    """The names by node number; none if the nodes have only numbers.  `verbatim` has the texts that must not change."""
+    """The names by node number; none if the nodes have only numbers.  `verbatim` has the texts that must not change.
 
-    def __init__(self, names: Sequence[str] = (), verbatim: Iterable[str] = ()) -> None:
+    Nodes without names may have `roles`.  Sentences keep their numbers, but the head of a column or a row has both.
+    """
+
+    def __init__(
+        self, names: Sequence[str] = (), verbatim: Iterable[str] = (), *, roles: Mapping[int, str] | None = None
+    ) -> None:
         self._names = names
+        self._roles = {} if names or roles is None else roles
         self._excerpts: set[tuple[str, int]] = set()
         for excerpt in _excerpts(verbatim) if names else ():
             if len(self._excerpts) < EXCERPTS_MAX:
@@ -53,7 +60,16 @@ class NodeNames:
         return bool(self._names)
 
     def of(self, node: int) -> str:
-        return self._names[node] if node < len(self._names) else f"node {node}"
+        """Return the head of a node's column or row: "redis", "node 2 (worker)" or "node 2"."""
+        return self._names[node] if node < len(self._names) else self.numbered(node)
+
+    def numbered(self, node: int) -> str:
+        """Return that head for a sentence that `in_text` gets later."""
+        return f"node {node} ({self._roles[node]})" if node in self._roles else f"node {node}"
+
+    def in_table(self, node: int) -> str:
+        """Return that head for a column that has only nodes: "redis", "2 (worker)" or "2"."""
+        return self.of(node).removeprefix("node ")
 
     def in_text(self, text: str) -> str:
         """Return one of our sentences with the names of the nodes that it mentions."""
@@ -100,7 +116,23 @@ NO_NAMES = NodeNames()
 
 
 def names_in(header: Header, verbatim: Iterable[str] = ()) -> NodeNames:
-    return NodeNames([node.name for node in header.nodes if isinstance(node.name, str)], verbatim)
+    names = [node.name for node in header.nodes if isinstance(node.name, str)]
+    try:
+        roles = msgspec.convert(header.plan.get("roles", ()), list[_Role])
+    except msgspec.ValidationError:  # a history is judged even if the plan in it is damaged
+        roles = []
+    return NodeNames(names, verbatim, roles=roles_by_node((role.name, role.nodes) for role in roles))
+
+
+class _Role(msgspec.Struct):
+    name: str
+    nodes: list[int]
+
+
+def roles_by_node(roles: Iterable[tuple[str, Sequence[int]]]) -> dict[int, str]:
+    """`roles` has each role's name and nodes.  The only role of a cluster tells nothing, so it is left out."""
+    by_node = {node: name for name, nodes in roles for node in nodes}
+    return by_node if len(set(by_node.values())) > 1 else {}
 
 
 def names_for(history: History) -> NodeNames:

@@ -31,6 +31,11 @@ def counted(number: int, noun: str) -> str:
     return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
+def times(number: int) -> str:
+    """Return "twice" or "3 times"."""
+    return {1: "once", 2: "twice"}.get(number, f"{number:,} times")
+
+
 def nodes(numbers: Iterable[int]) -> str:
     """Return "node 1" or "nodes 1, 2".  Many nodes are given as ranges."""
     named = sorted(numbers)

@@ -76,7 +76,9 @@ def _extra(
             if not repeats:
                 places = f"first in {named(lines[0])} and last in {named(lines[-1])}"
                 words = f"{show(message)} came out {len(taken)} times, {places}"
-                yield Anomaly("duplicated", words, [sent[0].line, lines[0], lines[-1]])
+                yield Anomaly(
+                    "duplicated", words, list(dict.fromkeys([sent[0].line, sent[-1].line, *lines[:2], lines[-1]]))
+                )
     if allowed:
         yield f"messages that came out more than once, which is allowed: {allowed}"
 

@@ -19,12 +19,14 @@ The work is linear in the size of the history.  Cannot see: the order among appe
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Collection, Iterator
 from itertools import count, filterfalse, repeat
 from typing import Any
 
 from checkers.transactions.graph import NOBODY, RW, WR, WW, Edge
 from checkers.transactions.scan import Reason, Scan, Steps, show
+from checkers.words import times
 
 Elements = tuple[Any, ...]
 Append = tuple[Any, int]
@@ -238,7 +240,8 @@ class ListAppend(Scan):
     def _check_elements(self, txn: int, key: Key, read: Elements) -> None:
         """Check the elements of one read.  The longest read of a key stands for its prefixes."""
         if len(set(read)) < len(read):
-            self.report_read("duplicate-elements", txn, key.name, read, "each element was appended at most once")
+            problem, writers = duplicate_in(read, key)
+            self.report_read("duplicate-elements", txn, key.name, read, problem, *writers)
         failed = NOBODY
         for element in read:
             writer = key.writers.get(element, NOBODY)
@@ -336,3 +339,11 @@ class ListAppend(Scan):
         second_append = f"{self.name(second)} appended {show(later)}"
         proof = f"{self.name(witness)} read {seen}"
         return Reason(key.name, f"{first_append} before {second_append}, as {proof}", [witness])
+
+
+def duplicate_in(read: Elements, key: Key) -> tuple[str, tuple[int, ...]]:
+    """Return the words for the first element that `read` repeats, and the transaction that appended it, if any did."""
+    element, copies = next(pair for pair in Counter(read).items() if pair[1] > 1)
+    writer = abs(key.writers.get(element, NOBODY))
+    problem = f"each element was appended at most once, and {show(element)} stands there {times(copies)}"
+    return problem, () if writer == NOBODY else (writer,)

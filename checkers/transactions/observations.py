@@ -131,7 +131,8 @@ class ObservedLists(list_append.ListAppend):
         value, reader = version.value, version.readers[0]
         places = dict(zip(value, count()))
         if len(places) < len(value):
-            yield BadRead("duplicate-elements", reader, key.name, value, "each element was appended at most once")
+            problem, writers = list_append.duplicate_in(value, key)
+            yield BadRead("duplicate-elements", reader, key.name, value, problem, writers)
         for element, writer in zip(value, version.shown, strict=True):
             if writer == NOBODY:
                 yield BadRead("garbage-read", reader, key.name, value, f"no transaction appended {show(element)}")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import cached_property
 from itertools import pairwise
 from typing import Any, NamedTuple
 
@@ -69,6 +70,17 @@ class Log:
                 if (key := (offset, repr(value))) not in self.entries:
                     self.entries[key] = Entry(offset, value, call)
 
+    def sends_of(self, value: Any) -> list[Call]:
+        return self._sends.get(repr(value), [])
+
+    @cached_property
+    def _sends(self) -> dict[str, list[Call]]:
+        sends: dict[str, list[Call]] = {}
+        for call in self.writes:
+            if call.action == SEND:
+                sends.setdefault(repr(call.value), []).append(call)
+        return sends
+
     def _shown(self, call: Call) -> list[tuple[int, Any]]:
         if call.action in (SEND, DELETE):
             if type(call.result) is int and call.result >= 0:
@@ -126,7 +138,8 @@ def conflicts(log: Log) -> Iterator[Anomaly]:
         for name, first in pairs:
             if first is not entry:
                 message = f"{first} was {first.source}, and {entry} was {entry.source}"
-                yield anomaly(name, message, offset, first.call, entry.call)
+                sends = log.sends_of(entry.value) if name == "repeated-entry" else []
+                yield anomaly(name, message, offset, first.call, entry.call, *sends)
     deletes: dict[int, Call] = {}
     for call in log.writes:  # all deletes have one value, so `entries` cannot tell two of them apart
         if call.action == DELETE and type(call.result) is int and deletes.setdefault(call.result, call) is not call:
@@ -195,7 +208,8 @@ def disorder_in_polls(log: Log) -> Iterator[Anomaly]:
         if offsets and (least := min(offsets)) < cursor_of(call):
             yield anomaly("repeated-entry", f"{_poll(call)} returns offset {least}, before its cursor", least, call)
         elif twice := [one for one, other in pairwise(sorted(offsets)) if one == other]:
-            yield anomaly("repeated-entry", f"{_poll(call)} returns offset {twice[0]} twice", twice[0], call)
+            sends = [send for offset, value in page.entries if offset == twice[0] for send in log.sends_of(value)]
+            yield anomaly("repeated-entry", f"{_poll(call)} returns offset {twice[0]} twice", twice[0], call, *sends)
         elif down := [pair for pair in pairwise(offsets) if pair[0] > pair[1]]:
             high, low = down[0]
             yield anomaly("reordered-entry", f"{_poll(call)} returns offset {low} after {high}", low, call)

@@ -147,10 +147,18 @@ class _Set:
             self.final[node] = (operation.number, frozenset(state.members))
         for element in dict.fromkeys(change.twice):
             said = f"stands more than once in a read of node {node}"
-            self._found("duplicate", element, said, [operation.number], nodes=[node])
+            self._found(
+                "duplicate", element, said, [*self._adds_before(element, operation), operation.number], nodes=[node]
+            )
         self._appear(operation, change.add, before_invoked)
         if not self._stale_reads:
             self._vanish(operation, self._gone(operation, state, before_event))
+
+    def _adds_before(self, element: Element, read: Operation) -> list[int]:
+        """The events of the last adds that can have made the copies in `read`.  Even a refused add can."""
+        adds = [*self.writes.adds.get(element, ()), *self.writes.failed_adds.get(element, ())]
+        events = (add.number if add.number < read.number else add.invoked_at for add in adds)
+        return sorted(event for event in events if event < read.number)[-WORST_SHOWN:]
 
     def _gone(self, operation: Operation, state: SetState, before: int) -> dict[Element, _Gone]:
         """The elements that this read lacks and an earlier read of the node showed.

@@ -24,8 +24,6 @@ from checkers.history import (
     History,
     NodeEvent,
     Phase,
-    SetRead,
-    as_set_read,
 )
 from checkers.names import names_for
 from checkers.service.commands import exit_words, templates_of
@@ -37,6 +35,7 @@ from harness.backends.undone import UNDONE, Undone
 from harness.explain.maelstrom_words import words_of_run
 from harness.explain.scenes import tells_a_scene
 from harness.explain.undone_words import in_brief, on_nodes, undone_by_fault
+from harness.explain.values import set_of, set_words, value_words
 from harness.plan.plan import WOKE_LATE
 
 LINKS_WIDTH = 100
@@ -120,7 +119,7 @@ class EventWords:
         self._crdts = {entry.name for entry in history.header.objects if entry.type in TYPES}
         self._templates = templates_of(self.evidence)
         self._agents = {one.agent: one.index for one in history.header.nodes}
-        self._reads = {one.invoke.op: one for one in self.operations.values() if one.invoke.action == "read"}
+        self._reads = {op.invoke.op: op.complete.value for op in self.operations.values() if op.action == "read"}
         self.begin_ns = next((one.t for _, one in self.evidence.phases if one.phase == "load"), 0)
         self._undone = undone_by_fault(self.evidence)
 
@@ -152,14 +151,15 @@ class EventWords:
         if isinstance(event, FaultEvent):
             return self._fault(event)
         if isinstance(event, NodeEvent):
-            return f"node {event.node} {self._node(event)}"
+            return f"{self.names.numbered(event.node)} {self._node(event)}"
         operation = self.operations[line]
         asked = operation.invoke
         value = asked.value[:ID_SHOWN] if asked.action == "certificate" else short(asked.value)
+        node = self.names.numbered(asked.node)
         if self.maelstrom:
-            said = f"node {asked.node}: {self.maelstrom.request(asked.action, asked.object, asked.value, value)}"
+            said = f"{node}: {self.maelstrom.request(asked.action, asked.object, asked.value, value)}"
         else:
-            said = f"node {asked.node}: {request(asked.action, asked.object, value, asked.level)}"
+            said = f"{node}: {request(asked.action, asked.object, value, asked.level)}"
         if line == operation.invoked_at != operation.completed_at:
             return f"{said}: invoked; the answer is in line {operation.completed_at}"
         return f"{said}: {self.answer(operation, about)}"
@@ -175,7 +175,7 @@ class EventWords:
         if one.object in self._templates:
             return exit_words(one)
         if one.action not in ("digest", "certificate") and one.object not in self._crdts:
-            return "done" if one.writes and one.result in (None, one.value) else short(one.result)
+            return "done" if one.writes and one.result in (None, one.value) else value_words(one.result)
         if one.writes:
             return "done" + (f", as commit {answer.commit[:ID_SHOWN]}" if answer.commit else "")
         if one.invoke.action == "digest":
@@ -183,20 +183,8 @@ class EventWords:
         if one.invoke.action == "certificate":
             return "it has none" if answer.certificate is None else f"{len(answer.certificate['votes'])} votes"
         if one.invoke.object not in self.evidence.objects("elements"):
-            return short(answer.value)
-        return _elements(self.elements(one), about)
-
-    def elements(self, read: Operation) -> set[Element]:
-        """Return the whole set that `read` has shown.  The history may have only the change since an earlier read."""
-        changes: list[SetRead] = []
-        at: Operation | None = read
-        while at is not None:
-            changes.append(as_set_read(at.complete.value))
-            at = self._reads.get(changes[-1].base) if changes[-1].base is not None else None
-        shown: set[Element] = set()
-        for one in reversed(changes):
-            shown = (shown - set(one.drop)) | set(one.add)
-        return shown
+            return value_words(answer.value)
+        return set_words(set_of(answer.value, self._reads.get), about, elements_max=ELEMENTS_SHOWN)
 
     def fault(self, id: str) -> str:
         """Return a fault in words, with its links."""
@@ -301,13 +289,6 @@ def _decided(decisions: list[list[Any]]) -> str:
         return "has decided " + ", ".join(f"{short(value)} at height {height}" for height, value in decisions)
     heights = [height for height, _ in decisions]
     return f"has decided {len(heights):,} more heights, from {min(heights)} to {max(heights)}"
-
-
-def _elements(shown: Collection[Element], about: Element | None) -> str:
-    if len(shown) <= ELEMENTS_SHOWN:
-        return f"{{{', '.join(map(short, sorted(shown, key=lambda one: (isinstance(one, str), one))))}}}"
-    said = f"{len(shown)} elements"
-    return said if about is None else f"{said}, {'with' if about in shown else 'without'} {short(about)}"
 
 
 def with_links(what: str, links: Collection[tuple[int, int]]) -> str:

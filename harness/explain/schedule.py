@@ -9,7 +9,7 @@ from math import inf
 from msgspec.structs import replace
 
 from checkers.compose import traits_of
-from checkers.names import NodeNames
+from checkers.names import NodeNames, roles_by_node
 from checkers.service.crashes import TASK_FAILED
 from checkers.verdict import Verdict
 from checkers.words import clip, counted, duration, short
@@ -82,7 +82,7 @@ def schedule_lines(
     A Maelstrom program's run has its own words, and some of its lost `messages` are steps.  If none was lost and they
     are few, all are.  Without a run, the words come from `maelstrom`.
     """
-    names = NodeNames(names_of(plan.roles)) if run is None else run.names
+    names = _names(plan) if run is None else run.names
     sent = []
     if run is not None:
         maelstrom = run.maelstrom
@@ -94,11 +94,16 @@ def schedule_lines(
     return [names.in_text(line) for line in _lines_with_numbers(without_questions(plan), run, cited, maelstrom, sent)]
 
 
+def _names(plan: Plan) -> NodeNames:
+    return NodeNames(names_of(plan.roles), roles=roles_by_node((role.name, role.nodes) for role in plan.roles))
+
+
 def _lines_with_numbers(
     plan: Plan, run: EventWords | None, cited: Collection[int], maelstrom: MaelstromWords | None, messages: list[Step]
 ) -> list[str]:
+    names = _names(plan)
     operations = {
-        op.id: Step(op.at_ns, _request(op, maelstrom), _word(op, maelstrom), op.node, op.object)
+        op.id: Step(op.at_ns, _request(op, maelstrom, names), _word(op, maelstrom), op.node, op.object)
         for op in plan.operations
     }
     faults = {
@@ -116,7 +121,7 @@ def _lines_with_numbers(
         op = sent.get(planned.id)
         if op is not None and op.object == planned.object and (op.action == planned.action or planned.chained):
             as_sent = replace(planned, action=op.action, value=op.value, seen=None, node=op.node, chained=False)
-            text = _request(as_sent, maelstrom)
+            text = _request(as_sent, maelstrom, names)
             stands_alone = op.invoked_at in stressed
             text += f": {run.answer(op)}" if has_results or stands_alone else ""
             step = operations.pop(planned.id)._replace(kind=_word(as_sent, maelstrom))
@@ -237,16 +242,16 @@ def _time(one: PlannedOperation | PlannedFault) -> float:
     return one.start.at_ns if isinstance(one.start, At) else inf
 
 
-def _request(op: PlannedOperation, maelstrom: MaelstromWords | None) -> str:
+def _request(op: PlannedOperation, maelstrom: MaelstromWords | None, names: NodeNames) -> str:
     value = short(op.value) if op.seen is None else "an element that it has read"
     if op.seen is not None and op.value is not None:
         value = f"[the value that {'any client' if op.chained else 'it'} saw last, {short(op.value)}]"
     if maelstrom:
         if op.seen is not None and op.value is None:
             value = "(the client's position)"
-        said = f"node {op.node}: {maelstrom.request(op.action, op.object, op.value, value)}"
+        said = f"{names.numbered(op.node)}: {maelstrom.request(op.action, op.object, op.value, value)}"
     else:
-        said = f"node {op.node}: {request(op.action, op.object, value, op.level)}"
+        said = f"{names.numbered(op.node)}: {request(op.action, op.object, value, op.level)}"
     if op.chained and op.seen is None:
         said += ", as a cas from the value that any client saw last"
     return said if op.request is None else f"{said}, in request {op.request}"

@@ -86,7 +86,7 @@ def diagram(evidence: Evidence, anomaly: Anomaly | None, record: Messages | None
         tag("div", drawing, class_="scroll", tabindex="0"),
         signs.legend(marks, named=bool(named), messages=bool(drawn)),
         tag("p", note, class_="soft"),
-        *(listing(messages, len(drawn), record) if record is not None else ()),
+        *(listing(messages, len(drawn), record, names_in(evidence.header)) if record is not None else ()),
     )
 
 
@@ -119,7 +119,7 @@ def _drawing(
         "svg",
         tag("title", "Sequence diagram"),
         tag("defs", TIP, FALSE_TIP, PLATE, HATCH),
-        *_lives(evidence, x, end, named, services),
+        *_lives(evidence, x, end, named, services, column),
         *_shades(bands, y, end),
         *_bars(marks, y, x, end),
         *arrows(marks, y, x),
@@ -192,13 +192,15 @@ def _rows(marks: list[Mark]) -> list[list[Mark]]:
 
 
 def _lives(
-    evidence: Evidence, x: dict[int, int], end: int, named: set[int], services: Mapping[int, str]
+    evidence: Evidence, x: dict[int, int], end: int, named: set[int], services: Mapping[int, str], column: int
 ) -> Iterator[Markup]:
     byzantine = {one.index for one in evidence.header.nodes if one.byzantine}
     names = names_in(evidence.header)
     for node, at in x.items():
         name = services.get(node) or f"{names.of(node)}{', Byzantine' if node in byzantine else ''}"
-        yield tag("text", name, x=at - 6, y=18, class_="head named" if node in named else "head")
+        head = clip(name, int(column / LETTER))
+        whole = tag("title", name) if head != name else None
+        yield tag("text", head, whole, x=at - 6, y=18, class_="head named" if node in named else "head")
         yield tag("line", x1=at, x2=at, y1=HEAD - 8, y2=end, class_="life")
 
 

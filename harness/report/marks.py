@@ -11,7 +11,7 @@ from checkers import words
 from checkers.evidence.evidence import Evidence, Told
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
-from checkers.history import FaultEntry, HistoryError, NodeEvent, SetRead, as_set_read
+from checkers.history import FaultEntry, HistoryError, NodeEvent
 from checkers.names import names_in
 from checkers.service.commands import exit_words, templates_of
 from checkers.verdict import Anomaly
@@ -23,6 +23,7 @@ from harness.backends.simulator.backend import CLIENT_LATENCY_NS
 from harness.backends.simulator.messages import Message
 from harness.explain.event_words import lasting_skews
 from harness.explain.lies import told_lies
+from harness.explain.values import remarks, set_of, set_words, value_words
 from harness.fit.fit import SIMULATOR
 
 LETTERS = 36
@@ -182,31 +183,22 @@ class _Values:
     def read(self, operation: Operation) -> str:
         value = operation.complete.value
         if operation.invoke.action != "read" or operation.invoke.object not in self._sets:
-            return short(value)
-        members = self._members(as_set_read(value))
-        if len(members) <= ELEMENTS_MAX:
-            return "{" + ", ".join(map(short, members)) + "}"
-        if self._element is None:
-            return f"{len(members)} elements"
-        return f"{'with' if self._element in members else 'without'} {short(self._element)}"
+            return value_words(value, short)
+        shown = set_of(value, self._answer_of)
+        if self._element is not None and shown.copies.total() > ELEMENTS_MAX:
+            return ", ".join(remarks(shown, self._element))
+        return set_words(shown, None, elements_max=ELEMENTS_MAX)
 
-    def _members(self, read: SetRead) -> list[Any]:
-        changes = [read]
-        while changes[-1].base is not None:
-            if changes[-1].base not in self._answers:
-                raise HistoryError(f"a set read refers to operation {changes[-1].base}, which has no answer")
-            changes.append(as_set_read(self._answers[changes[-1].base]))
-        members: dict[Any, None] = {}
-        for change in reversed(changes):
-            for one in change.drop:
-                members.pop(one, None)
-            members.update(dict.fromkeys(change.add))
-        return list(members)
+    def _answer_of(self, op: int) -> Any:
+        if op not in self._answers:
+            raise HistoryError(f"a set read refers to operation {op}, which has no answer")
+        return self._answers[op]
 
 
 def short(value: Any) -> str:
-    """A value as text of at most LETTERS letters."""
-    return words.clip(value if isinstance(value, str) else words.short(value), LETTERS)
+    """A value as text of at most LETTERS letters.  A text has quotes only if it could be taken for another value."""
+    is_word = isinstance(value, str) and value[:1].isalpha() and value not in ("true", "false", "null")
+    return words.clip(value if is_word else words.short(value), LETTERS)
 
 
 def _has_many_steps(value: Any) -> bool:
@@ -235,7 +227,9 @@ def _operation(op: Operation, values: _Values, numbers: set[int], templates: set
         outcome = exit_words(op)
     elif op.writes:
         outcome = (
-            "acknowledged" if steps or op.result in (None, op.value) else f"acknowledged, returns {short(op.result)}"
+            "acknowledged"
+            if steps or op.result in (None, op.value)
+            else f"acknowledged, returns {value_words(op.result, short)}"
         )
     else:
         outcome = f"returns {values.read(op)}"

@@ -6,6 +6,7 @@ import re
 from collections.abc import Container, Iterable, Iterator, Sequence
 from itertools import islice, zip_longest
 
+from checkers.names import NO_NAMES, NodeNames
 from harness.backends.simulator.messages import LIE, Message, Messages
 from harness.report.html import Markup, table, tag
 from harness.report.marks import Mark
@@ -114,7 +115,7 @@ def message_marks(messages: Iterable[Message]) -> Iterator[Mark]:
             yield Mark(message.arrived, "receive", (), message.target, message=message)
 
 
-def listing(messages: Sequence[Message], drawn: int, record: Messages) -> Iterator[Markup]:
+def listing(messages: Sequence[Message], drawn: int, record: Messages, names: NodeNames = NO_NAMES) -> Iterator[Markup]:
     """Say how many of `messages` are drawn, and list them: of many, the first and the last ones."""
     full_at, services = record.full_at, record.services
     if not messages and full_at is None:
@@ -133,7 +134,7 @@ def listing(messages: Sequence[Message], drawn: int, record: Messages) -> Iterat
         title, messages = f"The first and the last {half} messages", [*messages[:half], *messages[-half:]]
     rows = [
         [
-            f"{services.get(message.source, message.source)} → {services.get(message.target, message.target)}",
+            " → ".join(services.get(end) or names.in_table(end) for end in (message.source, message.target)),
             message.label,
             message.fate,
             f"{message.sent / 1e9:.6f} s",

@@ -212,7 +212,8 @@ def test_a_read_is_the_change_against_the_read_before_it():
     encoder = SetReadEncoder()
     first = encoder.encode(node=0, object="s", op=7, value=[3, 1, 2])
     assert first == SetRead(base=None, add=[3, 1, 2])
-    assert encoder.encode(node=0, object="s", op=8, value=[1, 4, 3, 4]) == SetRead(base=7, add=[4], drop=[2], twice=[4])
+    repeating = SetRead(base=7, add=[4], drop=[2], twice=[4], reply=[1, 4, 3, 4])
+    assert encoder.encode(node=0, object="s", op=8, value=[1, 4, 3, 4]) == repeating
     assert encoder.encode(node=1, object="s", op=9, value=[1]).base is None, "another node"
     assert encoder.encode(node=0, object="t", op=10, value=[1]).base is None, "another object"
 
