@@ -145,11 +145,10 @@ class _Set:
         change = state.follow(operation)
         if operation.invoke.final:
             self.final[node] = (operation.number, frozenset(state.members))
-        for element in dict.fromkeys(change.twice):
+        for element, further in Counter(change.twice).items():
             said = f"stands more than once in a read of node {node}"
-            self._found(
-                "duplicate", element, said, [*self._adds_before(element, operation), operation.number], nodes=[node]
-            )
+            events = [*self._adds_before(element, operation), operation.number]
+            self._found("duplicate", element, said, events, nodes=[node], copies=further + 1)
         self._appear(operation, change.add, before_invoked)
         if not self._stale_reads:
             self._vanish(operation, self._gone(operation, state, before_event))

@@ -14,6 +14,7 @@ from checkers.history import FIRST_LINE, Element, History
 from checkers.verdict import Anomaly, CheckResult, Verdict
 from checkers.words import clip, counted, nodes
 from harness.backends.simulator.messages import Messages
+from harness.explain.copies import repeated_element
 from harness.explain.event_choice import around, fault_lines
 from harness.explain.event_words import ID_SHOWN, EventWords
 from harness.explain.figures import rule
@@ -62,7 +63,7 @@ def explanation(
         same = explained.setdefault(tuple(around(words, anomaly.events)), anomaly.name)
         if len(explained) == 1 and same == anomaly.name:  # only the first anomaly gets log lines and messages
             logged = log_rows(words, log, anomaly.events, LOG_ROWS)
-            inside = [*logged, *message_rows(words, messages, anomaly.events, MESSAGE_ROWS)]
+            inside = [*logged, *message_rows(words, messages, anomaly.events, MESSAGE_ROWS, repeated_element(anomaly))]
             yield from _what_happened(words, anomaly.events, anomaly.data.get("element"), inside)
             if logged:
                 yield f"  {share_of_log(logged, log)}"

@@ -14,6 +14,7 @@ from checkers.words import clip, counted, duration
 from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.messages import Message, Messages
 from harness.backends.simulator.tcpip.stack import shows_content
+from harness.explain.copies import carriers
 from harness.explain.event_choice import around, with_invocations
 from harness.explain.event_words import EventWords
 from harness.explain.log_choice import Entry, Focus, chosen_entries
@@ -100,11 +101,19 @@ def share_of_log(rows: Sequence[Row], log: Sequence[Line]) -> str:
     return f"{len(rows)} of {len(log):,} log lines; the whole log is in log.txt"
 
 
-def message_rows(words: EventWords, record: Messages | None, cited: list[int], count: int) -> list[Row]:
-    """Return at most `count` messages near the cited events.  Up to half of them are shown because they came late."""
+def message_rows(
+    words: EventWords, record: Messages | None, cited: list[int], count: int, repeated: Element | None = None
+) -> list[Row]:
+    """Return at most `count` messages near the cited events.  Up to half of them are shown because they came late.
+
+    If an element is `repeated`, and messages name it, only these are shown.
+    """
     if record is None or not cited:
         return []
     focus = _focus(words, cited, end_ns=0)
+    begin, end = (words.begin_ns + pick(focus.cited_ns) for pick in (min, max))
+    if copying := carriers(record.messages, repeated, begin=begin, end=end)[:count]:
+        return [_message_row(words, message, times=1) for message in copying]
     late = _late_messages(words, record, focus)[: count // 2]
     return [*late, *_readable_messages(words, record, focus)[: count - len(late)]]
 
@@ -146,12 +155,14 @@ def _readable_messages(words: EventWords, record: Messages, focus: Focus) -> lis
             key = message.source, message.target, shape_of(message.label), message.fate
             groups.setdefault(key, []).append(message)
     folded = [(min(group, key=distance), len(group)) for group in groups.values()]
-    rows = []
-    for message, times in sorted(folded, key=lambda pair: distance(pair[0])):
-        way = _way(words, message)
-        fate = "" if message.fate == "delivered" else f" ({message.fate})"
-        rows.append(Row(message.sent - words.begin_ns, "message", f"{way}{fate}: {message.label}{_repeats(times)}"))
-    return rows
+    nearest_first = sorted(folded, key=lambda pair: distance(pair[0]))
+    return [_message_row(words, message, times=times) for message, times in nearest_first]
+
+
+def _message_row(words: EventWords, message: Message, *, times: int) -> Row:
+    fate = "" if message.fate == "delivered" else f" ({message.fate})"
+    text = f"{_way(words, message)}{fate}: {message.label}{_repeats(times)}"
+    return Row(message.sent - words.begin_ns, "message", text)
 
 
 def _way(words: EventWords, message: Message) -> str:

@@ -17,6 +17,7 @@ from checkers.names import names_in
 from checkers.verdict import Anomaly
 from checkers.words import clip
 from harness.backends.simulator.messages import Messages
+from harness.explain.copies import carriers, repeated_element
 from harness.report import signs
 from harness.report.html import Markup, joined, tag
 from harness.report.marks import Mark, marks_of
@@ -73,7 +74,8 @@ def diagram(evidence: Evidence, anomaly: Anomaly | None, record: Messages | None
     messages = during(marks, record or Messages())
     spare_columns = max(0, COLUMNS_MAX - len(nodes))
     peers = [node for node in (*services, *all_nodes) if node not in nodes][:spare_columns]
-    drawn = with_answers(chosen(marks, messages, {*nodes, *peers}), messages, services)
+    copying = carriers(messages, repeated_element(anomaly), begin=0, end=evidence.end)
+    drawn = with_answers([*copying, *chosen(marks, messages, {*nodes, *peers})], messages, services)
     nodes = sorted({*nodes, *(node for message in drawn for node in (message.source, message.target))})
     marks = [mark for mark in marks if mark.node is None or mark.node in nodes]
     # At one instant, a message arrives before what it causes.

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from checkers.history import History
 from checkers.verdict import Anomaly
 from harness.backends.simulator.messages import Messages
+from harness.explain.copies import repeated_element
 from harness.explain.event_words import EventWords
 from harness.explain.timeline import Row, event_rows, log_rows, merged, message_rows
 from harness.report.html import Markup, joined, lines, tag
@@ -26,7 +27,7 @@ def between_the_events(
         return
     words = EventWords(history)
     logged = log_rows(words, log, anomaly.events, LOG_ROWS, stack_lines=STACK_LINES)
-    inside = [*logged, *message_rows(words, messages, anomaly.events, MESSAGE_ROWS)]
+    inside = [*logged, *message_rows(words, messages, anomaly.events, MESSAGE_ROWS, repeated_element(anomaly))]
     if not inside:
         return
     yield tag("h3", "What the nodes logged and sent meanwhile")

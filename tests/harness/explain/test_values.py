@@ -6,7 +6,9 @@ import pytest
 
 from checkers.compose import check
 from checkers.history import SetRead, SetReadEncoder
+from harness.backends.simulator.messages import Message
 from harness.cli.parser import main
+from harness.explain.copies import carriers
 from harness.explain.values import set_of, set_words, value_words
 from tests.checkers.histories import Book, header
 
@@ -64,6 +66,12 @@ def test_a_duplicate_cites_each_add_that_began_before_the_read():
     book.add(0, 7)
     (found,) = check(book.history, names=["set_full"]).results[0].anomalies
     assert (found.name, found.events) == ("duplicate", [3, 7, 9])
+
+
+def test_the_messages_that_name_a_repeated_element_are_found():
+    labels = ['POST /charge ["job", 1]', "HTTP/1.1 200 OK", 'POST /charge ["job", 11]', "set1 -1", "charge?order=1"]
+    messages = [Message(at, 0, 1, label, 1, "delivered") for at, label in enumerate([*labels, "later 1"])]
+    assert [message.sent for message in carriers(messages, 1, begin=0, end=4)] == [0, 4]
 
 
 TWICE = """
