@@ -44,6 +44,7 @@ from checkers.service import (
     telemetry,
 )
 from checkers.service.errors import error_notes
+from checkers.surrogates import storable
 from checkers.traits import Traits
 from checkers.transactions import runs as transactions
 from checkers.types import TYPES, type_named
@@ -170,7 +171,7 @@ def check(history: History, *, names: Sequence[str] | None = None, custom: Mappi
     if validity == "unknown":
         load = joint_load(found.load for found in results if found.validity == "unknown")
     verdict = Verdict(validity, results, [*map(words_of, notes)], load, remarks_among(notes))
-    return names_for(history).in_verdict(verdict)
+    return storable(names_for(history).in_verdict(verdict))  # a user's checker may say anything
 
 
 def traits_of(name: str, verdict: Verdict | None = None) -> Traits:

@@ -10,6 +10,7 @@ import msgspec
 
 from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence
+from checkers.surrogates import escaped
 from checkers.traits import Property, Traits
 from checkers.verdict import (
     Anomaly,
@@ -86,7 +87,7 @@ def _yielded(found: Any, figures: dict[str, Any]) -> Iterator[object]:
     if isinstance(returned, Mapping):
         if not all(isinstance(key, str) and key not in RESERVED for key in returned):
             raise Unknown(f"the names of figures are strings, and not {' or '.join(RESERVED)}")
-        figures.update(msgspec.json.decode(msgspec.json.encode(dict(returned), enc_hook=repr)))
+        figures.update(msgspec.json.decode(msgspec.json.encode(escaped(dict(returned)), enc_hook=repr)))
 
 
 def _default(value: Any) -> Any:
@@ -99,4 +100,4 @@ def _checked(anomaly: object, evidence: Evidence) -> Anomaly:
         raise Unknown(f"yielded {anomaly!r:.60}, which is no knhk.Anomaly")
     if not all(type(line) is int and 1 < line <= len(evidence.events) + 1 for line in anomaly.events):
         raise Unknown(f"{anomaly.name}: its events are lines of the history, such as [op.number]")
-    return msgspec.json.decode(msgspec.json.encode(anomaly, enc_hook=repr), type=Anomaly)
+    return msgspec.json.decode(msgspec.json.encode(escaped(anomaly), enc_hook=repr), type=Anomaly)

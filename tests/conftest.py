@@ -103,6 +103,14 @@ def _forgotten_subjects(tmp_path_factory: pytest.TempPathFactory) -> Iterator[No
             del sys.modules[name]
 
 
+@pytest.fixture(autouse=True, scope="session")
+def _no_lines_of_progress() -> Iterator[None]:
+    """On a busy machine any run may be slow enough for such a line, and many tests compare stderr."""
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        monkeypatch.setattr("harness.support.activity.FIRST_LINE_S", float("inf"))
+        yield
+
+
 @pytest.fixture(autouse=True)
 def _patient_start(request: pytest.FixtureRequest) -> None:
     """On a busy machine, a node in a container may need longer to start than the harness allows."""

@@ -17,6 +17,7 @@ from checkers.compose import check
 from checkers.evidence.evidence import Evidence
 from checkers.history import History, HistoryWriter
 from checkers.names import names_in
+from checkers.surrogates import storable
 from checkers.verdict import Verdict
 from faults.kinds.custom import Custom
 from harness.backends.backend import Drift
@@ -40,6 +41,7 @@ from harness.run.recorder import HistoryFull, Recorder
 from harness.run.repeat import SAMPLE, SparesDiffer, blame_spares, check_spares, difference_of_second_run
 from harness.run.store import RETRY_WORDS, Retried, RetryReason, RunDirectory
 from harness.subjects.subject import REFERENCE, Subject
+from harness.support.activity import doing, working_on
 from harness.support.errors import BadInput, CannotFollow, FailedStart, HostError, RunBroken
 from harness.support.named import search_in
 from harness.support.output import say
@@ -170,10 +172,11 @@ def execute(
     once = partial(
         _execute, plan, backend, subject, directory, progress, record_messages, repeat, sampled, spin_s, begun, healed
     )
-    try:
-        return once()
-    except SparesDiffer:
-        return once()
+    with working_on(f"{plan.campaign} on {backend}"):
+        try:
+            return once()
+        except SparesDiffer:
+            return once()
 
 
 def _execute(
@@ -195,7 +198,8 @@ def _execute(
     skips = skipped_faults(plan, backend, subject)
     runnable = without_skipped(plan, skips)
     obstacles_to = partial(fault_obstacles, plan, backend, subject)
-    cluster = kind.make(runnable, subject, directory.nodes() if directory is not None else None)
+    with doing("preparing the nodes"):
+        cluster = kind.make(runnable, subject, directory.nodes() if directory is not None else None)
     if isinstance(cluster, ForkedBackend):
         cluster.spin_s = spin_s
     messages = None
@@ -227,7 +231,8 @@ def _execute(
                 raise
             record_failed_start(recorder, failure, seed)
         recorder.flush()
-        verdict = check(recorder.history, custom=custom)
+        with doing("judging the history"):
+            verdict = check(recorder.history, custom=custom)
         if isinstance(cluster, ForkedBackend):
             has_failed = verdict.validity != "valid"
             was_repeated = spin_s is None and check_spares(cluster, header, obstacles_to, failed=repeat and has_failed)
@@ -251,7 +256,7 @@ def _execute(
     if directory is not None:
         directory.write_histogram_logs(observation_named(plan.adapter).logs(recorder.history.events))
         if messages is not None and verdict.validity == "invalid":  # only such a run has a sequence diagram
-            directory.write_messages(messages)
+            directory.write_messages(storable(messages))
         directory.write_latency_log(latency_log(recorder.history))
         directory.write_log(log_lines(recorder.history))
         directory.finish(verdict, cluster.drift(), recorder.unwritten)

@@ -21,6 +21,8 @@ from harness.plan.plan import Plan
 from harness.run.nemesis import FaultObstacles
 from harness.run.recorder import Recorder
 from harness.run.runner import Runner
+from harness.run.stage import stage_of
+from harness.support.activity import doing
 
 if TYPE_CHECKING:
     from harness.backends.simulator.forked.remote import Remote
@@ -36,8 +38,20 @@ def run_plan(
     *,
     obstacles_to: FaultObstacles,
     progress: Callable[[float], None] | None = None,
+    title: str = "",
 ) -> None:
-    """Do what `Runner.run` does."""
+    """Do what `Runner.run` does.  `title` stands before the stage of the run in the lines of progress."""
+    with doing(lambda: title + stage_of(recorder, plan.load_ns)):
+        _run_plan(plan, backend, recorder, obstacles_to, progress)
+
+
+def _run_plan(
+    plan: Plan,
+    backend: Backend,
+    recorder: Recorder,
+    obstacles_to: FaultObstacles,
+    progress: Callable[[float], None] | None,
+) -> None:
     if not isinstance(backend, ForkedBackend) or _has_code_of_user(plan):
         Runner(plan, backend, recorder, progress=progress, obstacles_to=obstacles_to).run()
         return

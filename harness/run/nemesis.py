@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from checkers.history import FaultEvent
+from checkers.surrogates import storable
 from faults.fault import Fault, Proof
 from faults.kinds.burst import Burst
 from faults.kinds.custom import Custom
@@ -210,7 +211,7 @@ class Injection:
         else:
             evidence: Proof = {"needs": ",".join(planned.fault.needs())}
             if self._is_strike:
-                evidence[AS_PLANNED] = msgspec.json.encode(planned).decode()
+                evidence[AS_PLANNED] = msgspec.json.encode(storable(planned)).decode()
             self._record("injected", evidence, planned.what, entry=fault_entry(planned))
         try:
             first = await self._step(fault.start)

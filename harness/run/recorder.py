@@ -25,6 +25,7 @@ from checkers.history import (
     Phase,
     SetReadEncoder,
 )
+from checkers.surrogates import storable
 from faults import blocks
 from faults.fault import Proof
 from faults.kinds import kind_of
@@ -70,6 +71,7 @@ class Recorder:
         self._reads: dict[int, Invoke] = {}
         self.objects = {entry.name: entry for entry in header.objects}
         self.excused = Excuses()
+        self.last_phase: Phase | None = None
 
     def record(self, event: Event) -> None:
         """Append `event`.  A set that was read is given as a whole list.
@@ -124,14 +126,17 @@ class Recorder:
         self._write(lambda writer: writer.flush())
 
     def append(self, event: Event) -> None:
-        """Append an event that is as a history has it."""
+        """Append an event that is as a history has it.  Only half a surrogate pair in its texts is still escaped."""
         if len(self._events) >= EVENTS_MAX:
             raise HistoryFull(f"a history holds at most {EVENTS_MAX} events")
+        event = storable(event)
         self._events.append(event)
         if type(event) is NodeEvent:
             self.excused.take(event)
-        elif type(event) is Phase and event.phase == "heal" and self._healed is not None:
-            self._healed()
+        elif type(event) is Phase:
+            self.last_phase = event
+            if event.phase == "heal" and self._healed is not None:
+                self._healed()
         if self._writer is not None:
             self._write(lambda writer: writer.append(event))
 

@@ -16,6 +16,7 @@ from harness.run.nemesis import FaultObstacles
 from harness.run.recorder import Recorder
 from harness.support.errors import HostError, RunBroken
 
+SECOND_RUN = "a second run, to see whether it repeats: "
 SAMPLE = 10
 """Of the valid runs, those with a seed that is a multiple of this are repeated."""
 
@@ -50,7 +51,7 @@ def difference_of_second_run(
 ) -> str:
     """Return where a second run differs from the first, or "" if their traces are equal."""
     try:
-        run_plan(first.plan, second, Recorder(header), obstacles_to=obstacles_to)
+        run_plan(first.plan, second, Recorder(header), obstacles_to=obstacles_to, title=SECOND_RUN)
     except (HostError, RunBroken) as error:
         return f"at its end: {error}"
     return "" if first.trace_hash() == second.trace_hash() else first.difference_to(second)

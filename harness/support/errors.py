@@ -17,6 +17,11 @@ EXIT_INTERRUPTED = 130
 LOG_FOLLOWS = "; its log ends with"
 
 
+def _storable(text: str) -> str:
+    """A subject's text may have half a surrogate pair, which no file can hold."""
+    return text.encode(errors="backslashreplace").decode()
+
+
 class HostError(Exception):
     """A node or a relay could not be started or controlled.  The message is one line."""
 
@@ -31,7 +36,7 @@ class NotReady(HostError):
 
     def __init__(self, message: str, log: Sequence[str] = ()) -> None:
         super().__init__(message + LOG_FOLLOWS if log else message)
-        self.__notes__ = [f"  | {line}" for line in log]
+        self.__notes__ = [f"  | {_storable(line)}" for line in log]
 
 
 class FailedStart(NotReady):
@@ -85,8 +90,9 @@ class BadInput(Exception):
     """Input that cannot be used.  The message is one line with the file, the place in it, and the problem."""
 
     def __init__(self, source: str, place: str, problem: str) -> None:
+        problem = _storable(problem)
         parts = [part for part in (source, place, " ".join(problem.split())) if part]
-        super().__init__(": ".join(parts))
+        super().__init__(_storable(": ".join(parts)))
         self.source = source
         self.place = place
         self.problem = problem

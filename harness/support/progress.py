@@ -6,9 +6,11 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from multiprocessing import parent_process
 from typing import TypeVar
 
+from harness.support.activity import doing
 from harness.support.output import plain, say
 
 T = TypeVar("T")
@@ -31,8 +33,17 @@ def progress(items: Iterable[T], *, total: int, what: str) -> Iterator[T]:
 def share_of(what: str) -> Iterator[Callable[..., None] | None]:
     """Show a progress bar while the block runs.  Yield the function that sets the share that is done (0 to 1).
 
-    The function also takes new words for the bar.  Yield None, and show nothing, if stderr is no terminal, or if the
-    parent process shows its own progress there.
+    Yield None if there is no bar.  The words of the bar, or the lines in its place, follow the block's activities.
+    """
+    with _bar(what) as bar, doing(what, show=bar and partial(bar, None)):
+        yield bar
+
+
+@contextmanager
+def _bar(what: str) -> Iterator[Callable[..., None] | None]:
+    """Yield the function that sets the share and the words of a bar.  None leaves either as it is.
+
+    Yield None, and show nothing, if stderr is no terminal, or if the parent process shows its own progress there.
     """
     if not sys.stderr.isatty() or parent_process() is not None:
         yield None
@@ -43,7 +54,7 @@ def share_of(what: str) -> Iterator[Callable[..., None] | None]:
 
     with Progress(console=Console(stderr=True), transient=True, redirect_stdout=sys.stdout.isatty()) as bar:
         task = bar.add_task(escape(plain(what)), total=1.0)
-        yield lambda share, words=what: bar.update(task, completed=share, description=escape(plain(words)))
+        yield lambda share, words=None: bar.update(task, completed=share, description=words and escape(plain(words)))
 
 
 @contextmanager
@@ -53,7 +64,7 @@ def state_of(what: str, *, every_s: float | None = None) -> Iterator[Callable[[f
     Without a terminal, it prints the state once in `every_s`, by default once a minute.
     """
     said = time.monotonic()
-    with share_of(what) as show:
+    with _bar(what) as show, doing(what, silent=True):
 
         def tell(share: float, state: str) -> None:
             nonlocal said

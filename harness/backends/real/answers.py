@@ -13,6 +13,7 @@ import msgspec
 from aiohttp import ClientResponse
 from msgspec import Meta
 
+from checkers.surrogates import decode_json
 from harness.backends.backend import Answer, Op
 from harness.plan.reading import split_place
 from harness.plan.workloads import WORKLOADS
@@ -66,7 +67,7 @@ async def read_answer(response: ClientResponse) -> Any:
 def decode(raw: bytes | bytearray) -> Any:
     """Return the JSON in `raw`.  Raises ContractBroken."""
     try:
-        told = msgspec.json.decode(raw)
+        told = decode_json(raw)
         # An answer with few brackets cannot be deep.  Most answers are one long list, so this saves time.
         if raw.count(b"[") + raw.count(b"{") > ANSWER_DEPTH_MAX and _is_deep(told):
             raise RecursionError

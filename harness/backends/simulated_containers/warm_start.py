@@ -33,6 +33,7 @@ from harness.subjects.compose.project import ComposeProject, project_of
 from harness.subjects.images.cache import Image, cache_directory
 from harness.subjects.images.directory import cache_errors, exclusive
 from harness.subjects.subject import Subject
+from harness.support.activity import doing
 from harness.support.errors import LOG_FOLLOWS, CannotFollow, NotReady, RunBroken
 from harness.support.output import say
 from harness.support.places import ROOT
@@ -90,9 +91,10 @@ def _make(file: Path, plan: Plan, subject: Subject, images: Sequence[Image]) -> 
     new, folders = file.with_name("new"), [cache_directory()]
     say(f"starting {subject.name} once, to keep its files for later runs", file=sys.stderr)
     try:
-        first = LockstepBackend(plan, subject, partial(FirstStart, new, images), folders=folders)
-        first.carry_out(keep_files, imports=[], take=lambda event: 0, answer=lambda *_: None)
-        LockstepBackend(plan, subject, partial(TrialOfWarmStart, new, images), folders=folders).try_start()
+        with doing(f"the first start of {subject.name}"):
+            first = LockstepBackend(plan, subject, partial(FirstStart, new, images), folders=folders)
+            first.carry_out(keep_files, imports=[], take=lambda event: 0, answer=lambda *_: None)
+            LockstepBackend(plan, subject, partial(TrialOfWarmStart, new, images), folders=folders).try_start()
         new.rename(file)
     except (NotReady, RunBroken) as error:  # if it matters, the run itself reports it
         when = "with those files" if new.exists() else "in that start"

@@ -17,6 +17,7 @@ from typing import Any
 import msgspec
 
 from checkers.exposure.lies import BELIEVED, HOOK_FAILED, LIED
+from checkers.surrogates import storable
 from faults.fault import Proof
 from faults.kinds.liar import Liar
 from faults.kinds.lie import Lie
@@ -97,7 +98,7 @@ class SimulatedLiars:
         proof: Proof = {"bites": self._lies.pop(fault, 0), "lied": self._messages.pop(fault, 0)}
         if rehearsal := self._rehearsal:
             self._rehearsal = None
-            findings = msgspec.json.encode(rehearsal.findings, order="sorted").decode()
+            findings = msgspec.json.encode(storable(rehearsal.findings), order="sorted").decode()
             proof = {"bites": self._frames[True], "undecoded": self._frames[False], "findings": findings}
         if self._frames[False] and not self._frames[True] and not self._has_failed:
             self._fail(self._nodes[0], HookFailed(NOT_UNDERSTOOD))

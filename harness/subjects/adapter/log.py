@@ -114,7 +114,7 @@ class _Between:
 
 
 def storable(text: str) -> str:
-    return text[:CHARACTERS_MAX].encode(errors="replace").decode()
+    return text[:CHARACTERS_MAX].encode(errors="backslashreplace").decode()
 
 
 def capture(write: Callable[[str, str], None]) -> None:
@@ -144,4 +144,4 @@ def capture(write: Callable[[str, str], None]) -> None:
 
     logging.Logger.callHandlers = take  # type: ignore[method-assign]
     logging.root.setLevel(logging.INFO)
-    sys.stdout = sys.stderr = io.TextIOWrapper(Output(), "utf-8", "replace", write_through=True)
+    sys.stdout = sys.stderr = io.TextIOWrapper(Output(), "utf-8", "backslashreplace", write_through=True)

@@ -34,6 +34,7 @@ from harness.subjects.images.archives import VARIABLE as ARCHIVES
 from harness.subjects.images.archives import named_paths
 from harness.subjects.images.cache import is_in_archive, unpacked
 from harness.subjects.roles import RoleTable
+from harness.support.activity import doing
 from harness.support.errors import BadInput, HostError, require
 from harness.support.output import say
 
@@ -151,7 +152,8 @@ def _image(project: ComposeProject, node: Container, files: Sequence[Path]) -> s
     image = project.image_of(node)
     if "build" in node.spec and not is_in_archive(image) and not _docker("images", "--quiet", image):
         say(f"building {image}", file=sys.stderr)
-        _run([*compose_program(), *(f"--file={file}" for file in files), "build", node.service], BUILD_TIMEOUT_S)
+        with doing(f"building {image}"):
+            _run([*compose_program(), *(f"--file={file}" for file in files), "build", node.service], BUILD_TIMEOUT_S)
     return image
 
 

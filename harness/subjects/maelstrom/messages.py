@@ -6,6 +6,8 @@ from typing import Any
 
 import msgspec
 
+from checkers.surrogates import decode_json, with_halves_replaced
+
 Body = dict[str, Any]
 LINE_SHOWN = 120
 
@@ -30,7 +32,7 @@ _NO_JSON = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 def parse(line: bytes) -> Message:
     """Raises ProtocolBroken."""
     try:
-        message = _DECODER.decode(line)
+        message = _decoded(line)
     except msgspec.ValidationError as error:
         raise ProtocolBroken(f"printed JSON that is no message ({error!s:.80}): {shown(line)}") from None
     except _NO_JSON:
@@ -41,10 +43,21 @@ def parse(line: bytes) -> Message:
     return message
 
 
+def _decoded(line: bytes) -> Message:
+    """msgspec refuses half a surrogate pair even in a body that it only skips.  The receiver must get it unchanged."""
+    try:
+        return _DECODER.decode(line)
+    except msgspec.DecodeError:
+        masked = with_halves_replaced(line, lambda _half: b"\\ufffd")  # of the same length
+        message = _DECODER.decode(masked)
+    begin = masked.index(message.body)
+    return msgspec.structs.replace(message, body=msgspec.Raw(line[begin : begin + len(message.body)]))
+
+
 def body_of(message: Message) -> Body:
     """Raises ProtocolBroken."""
     try:
-        body: Body = msgspec.json.decode(message.body)
+        body: Body = decode_json(message.body)
     except _NO_JSON as error:  # for example, a number is too large for a float
         raise ProtocolBroken(f"printed a body that cannot be read ({error}): {shown(bytes(message.body))}") from None
     return body

@@ -15,6 +15,7 @@ from typing import Any
 
 import msgspec
 
+from checkers.surrogates import storable
 from harness.node import Answer, Config, Effect, Instant, Persist, Refuse, Request, Send, SetTimer
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import as_json
@@ -221,6 +222,7 @@ def _answered(request: Request, value: Any) -> Any:
     if request.action == "digest":
         text = json.dumps(value, sort_keys=True, default=_in_order)
         return blake2b(text.encode(), digest_size=16).hexdigest()
+    value = storable(value)
     if request.type not in WORKLOADS:
         if value is None or (type(value) is int and value.bit_length() < 64):
             return value

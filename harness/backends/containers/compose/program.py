@@ -20,6 +20,7 @@ from harness.subjects.compose.refusals import refuse
 from harness.subjects.compose.secret_values import secrets_of
 from harness.subjects.images.archives import VARIABLE as ARCHIVES
 from harness.subjects.images.cache import is_in_archive
+from harness.support.activity import doing
 from harness.support.errors import BadInput, HostError
 from harness.support.output import say
 from harness.support.progress import state_of
@@ -162,7 +163,7 @@ def _missing(images: set[str]) -> set[str]:
 def _build(project: ComposeProject, service: str, image: str) -> None:
     what = f"building the image {image}"
     say(what, file=sys.stderr)
-    with tempfile.TemporaryDirectory() as directory, state_of(what, every_s=10) as show:
+    with tempfile.TemporaryDirectory() as directory, doing(what), state_of(what, every_s=10) as show:
         file = Path(directory, "compose.json")
         secrets = secrets_of(project.config)
         file.write_text(json.dumps(project.config | secrets.sections))

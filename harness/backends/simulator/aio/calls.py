@@ -7,6 +7,7 @@ import json
 from typing import Any, NoReturn
 
 from checkers import client_errors
+from checkers.surrogates import storable
 from harness.backends.backend import Answer, Op
 from harness.backends.simulator.aio import deadlocks, fence
 from harness.backends.simulator.aio.hashes import number_instances
@@ -134,7 +135,7 @@ class Calls:
             if not has_result(op):
                 result = self._flags.kept(op.action, result)
             encoded = as_json(result, op.action)
-            copy = None if encoded == b"null" else json.loads(encoded.decode())
+            copy = None if encoded == b"null" else storable(json.loads(encoded.decode()))
             return Answer("ok", checked(op, copy, self.life.place)), encoded
         except WrongAdapter as error:
             self._wrong(error)

@@ -12,6 +12,7 @@ from typing import Any, NoReturn
 
 import msgspec
 
+from checkers.surrogates import decode_json
 from harness.backends.adapter_calls import GRACE_SECONDS, NO_ANSWER, START_SECONDS, Call
 from harness.backends.backend import Answer
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
@@ -102,7 +103,7 @@ class ClientProcess:
             done(Answer(outcome, error=result))
             return
         try:
-            value = msgspec.json.decode(result)
+            value = decode_json(result)
         except (msgspec.DecodeError, RecursionError) as error:
             raise WrongAdapter(f"a client's result cannot be stored: {error}") from None
         done(Answer("ok", value))
