@@ -27,6 +27,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from checkers.checker import Checker, Options
+from checkers.deadline import WHERE
 from checkers.evidence.differences import LatestValues
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
@@ -137,9 +138,7 @@ def _by_reads(evidence: Evidence) -> CheckResult:
     if evidence.told(BACKLOG):
         notes.append("acknowledged writes were still arriving at the deadline, so the deadline began again")
     if quiet_ns := _quiet_ns(evidence):  # nobody has looked when the nodes became equal
-        notes.append(
-            f"the nodes were first read {quiet_ns / 1e9:g} s after the heal; `deadline_s` can make that longer"
-        )
+        notes.append(f"the nodes were first read {quiet_ns / 1e9:g} s after the heal; for more, raise {WHERE}")
     elif reads.since is not None:
         figures["converged_after_ms"] = max(0, reads.since - healed) / 1e6
         if 0 < header.deadline.total_ns < reads.since - healed:

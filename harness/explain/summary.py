@@ -24,6 +24,7 @@ from harness.explain.schedule import targets
 from harness.explain.ticks_table import reservation
 from harness.plan.plan import PlannedCluster
 
+SEE_VERBOSE = "; --verbose says why"
 EXAMPLES_SHOWN = 3
 NOTES_SHOWN = 3
 MESSAGE_SHOWN = 340
@@ -150,7 +151,7 @@ def _scope(history: History, verdict: Verdict) -> list[str]:
         total = len(verdict.results) + len(left_out)
         verb = "does" if len(left_out) == 1 else "do"
         parts.append(f"{len(left_out)} of {total} checkers {verb} not apply ({', '.join(left_out)})")
-    return [f"  scope: {'; '.join(parts)}; --verbose says why"] if parts else []
+    return [f"  scope: {'; '.join(parts)}{SEE_VERBOSE}"] if parts else []
 
 
 def tested_lines(history: History, verdict: Verdict | None = None) -> list[str]:

@@ -35,6 +35,7 @@ from harness.fit.ambush import with_fitted_ambush
 from harness.fit.budgets import asks_for_budgets, why_no_budgets, with_budgets, with_claimed_load
 from harness.fit.byzantine_quorums import onto_rounded, rounded_layout, why_no_quorum_stays, why_too_few_nodes
 from harness.fit.chain import with_drawn_chain
+from harness.fit.changed_keys import with_noted_keys
 from harness.fit.claimed_faults import draws_a_claim, with_claimed_faults
 from harness.fit.claims import (
     why_no_majority_stays,
@@ -185,7 +186,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
     can_do = partial(_can_do, plan=plan, where=where)
     slowdown = slowdown_of_commands(_drawn(campaign, plan.seed, campaign.name), where.operation_s)
-    plan = with_subjects_deadline(plan, subject)
+    plan = with_subjects_deadline(with_noted_keys(plan, subject), subject)
     plan = without_absent_actions(plan, subject)
     plan = with_fitted_ambush(plan, subject, can_do, is_bundled=campaign.fit.enabled)
     plan = with_fitted_scenes(plan, subject, can_do, is_bundled=campaign.fit.enabled)

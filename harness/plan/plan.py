@@ -198,6 +198,14 @@ class Damage(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     """Whether a majority has each acknowledged write.  If not, a write may be lost with the files of its node."""
 
 
+class SubjectKeys(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """Keys of the subject's file when the plan was made.  A replay sees from them what the user has changed since."""
+
+    timeout_s: Annotated[float, Meta(ge=0)]
+    round_s: Annotated[float, limits.ROUND_S] | None
+    durable: bool
+
+
 class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
     """Everything that a backend and the runner need for one run.
 
@@ -271,6 +279,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """The optional actions that were left out of the load, because the subject's adapter lacks them."""
     subject_deadline_ns: Annotated[int, in_ns(limits.DEADLINE_S, limits.SECOND)] | None = None
     """The `deadline_s` of the subject's file when the plan was made.  Older plans and the reference mesh lack it."""
+    subject_keys: SubjectKeys | None = None
+    """The same for the other keys that a run may advise."""
 
     @property
     def takers(self) -> tuple[int, ...]:

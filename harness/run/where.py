@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from checkers.history import Header, HistoryError, SubjectEntry, read_header
 from faults.planned import PlannedFault
 from harness.backends.registry import BACKENDS, has_virtual_time
+from harness.fit.changed_keys import with_changed_keys
 from harness.fit.deadline import asked_deadline_ns, planned_deadline_ns, with_deadline
 from harness.fit.fit import Where
 from harness.plan.bundled import bundled, large
@@ -53,15 +54,15 @@ def where_to(backend: str, subject: Path | None, transport: str | None = None) -
 def read_replay(path: Path, *, backend: str | None, subject: Path | None) -> Replay:
     """Return the plan at `path`, to run as the stored run did, unless `backend` or `subject` says otherwise.
 
-    A plan without a history beside it runs with the reference mesh in the simulator.  The plan has the subject's
-    deadline, if that was raised.  Raises BadInput.
+    A plan without a history beside it runs with the reference mesh in the simulator.  The plan follows a changed
+    subject's file as far as it can.  Raises BadInput.
     """
     found = find(path, PLAN)
     stored, where, instead = _as_stored(found, backend, subject)
-    plan, about_deadline = with_raised_deadline(stored, where)
+    plan, about_changes = with_changed_subject(stored, where)
     if plan is stored and read_packed(found.parent) is not None:  # the subject's file was packed with this plan
-        about_deadline = None
-    return Replay(plan, where, "; ".join(filter(None, [instead, about_deadline])) or None)
+        about_changes = None
+    return Replay(plan, where, "; ".join(filter(None, [instead, about_changes])) or None)
 
 
 def with_raised_deadline(plan: Plan, where: Where) -> tuple[Plan, str | None]:
@@ -79,6 +80,13 @@ def with_raised_deadline(plan: Plan, where: Where) -> tuple[Plan, str | None]:
     if plan.subject_deadline_ns is None and not is_bundled:
         return plan, f"{asked}, but this older plan keeps its deadline of {planned}; run its campaign again to use that"
     return with_deadline(plan, asked_ns), f"{asked} now, so this run has that deadline in place of the stored {planned}"
+
+
+def with_changed_subject(plan: Plan, where: Where) -> tuple[Plan, str | None]:
+    """Do what `with_raised_deadline` does, and the same for the other keys that a run may advise."""
+    plan, about_deadline = with_raised_deadline(plan, where)
+    plan, about_others = with_changed_keys(plan, where.subject, where.backend)
+    return plan, "; ".join(filter(None, [about_deadline, *about_others])) or None
 
 
 def _as_stored(found: Path, backend: str | None, subject: Path | None) -> Replay:
@@ -148,14 +156,14 @@ def _subject_file(header: Header, history: Path) -> Path | None:
     entry = header.subject
     if entry is None:  # 678abb5 named no subject; only the reference mesh had Byzantine nodes
         ours = header.backend == "sim" or any(name.startswith("byzantine") for name in header.capabilities)
-        require(ours, str(history), "subject", "is not named; --subject FILE says which mesh to run")
+        require(ours, str(history), "subject", "is not named; --subject FILE says which mesh `knhk replay` runs")
         return None
     if not entry.file:
         return None
     for path in _places(entry, history):
         if os.access(path, os.R_OK) and (str(path) == entry.file or _is_named(path, entry.name)):
             return path
-    said = f"{entry.name} was described by {entry.file}, which is gone; --subject FILE names another"
+    said = f"{entry.name} was described by {entry.file}, which is gone; --subject FILE names another for `knhk replay`"
     raise BadInput(str(history), "subject", said)
 
 

@@ -32,7 +32,7 @@ from harness.diagnose.check_subject import absence, data, hooks, pace, words
 from harness.diagnose.check_subject.steps import Note, record_step, say_step, tell
 from harness.diagnose.check_subject.trial import Trial, is_lock, read_action
 from harness.explain.probes import CHECK_SUBJECT, PROBES, store_of_probes
-from harness.explain.summary import summary_lines
+from harness.explain.summary import SEE_VERBOSE, summary_lines
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.campaign import campaign_from
@@ -49,6 +49,7 @@ from harness.subjects.adapter.dials import Dialled, dials_in
 from harness.subjects.compose.project import ComposeProject
 from harness.subjects.compose.services import role_lines, service_lines
 from harness.subjects.hooks import advice_on_hooks, why_no_lies
+from harness.subjects.subject import Subject
 from harness.support.errors import (
     EXIT_BAD_INPUT,
     EXIT_INVALID,
@@ -254,8 +255,7 @@ class _Check:
         if (
             self._subject.kind.has_adapter and self._subject.networked and self._nodes > 1
         ):  # a class may need no messages, as one that makes ids
-            single = "for a single server, use --nodes 1, and put nodes = 1 into the subject's file"
-            remedy = f"give each node its peers, and let it listen on node.ip; {single}"
+            remedy = f"give each node its peers, and let it listen on node.ip; {_without_peers(self._subject)}"
             if not self._subject.kind.needs_command:
                 remedy = "does the client use the right service? If none needs another, say networked = false"
             alone = [f"no node sent a packet to another: {remedy}"]
@@ -435,6 +435,15 @@ def _dials_of(run: Result) -> list[Dialled]:
     return dials
 
 
+def _without_peers(subject: Subject) -> str:
+    """A file with `nodes` or roles fixes the cluster, so --nodes is refused there.  So is `nodes` beside roles."""
+    if not subject.roles:
+        return "for a single server, use --nodes 1, and put nodes = 1 into the subject's file"
+    if subject.nodes:
+        return "for a single server, put nodes = 1 into the subject's file"
+    return "if no node needs another, say networked = false in the subject's file"
+
+
 def _tell_probe(what: str, findings: Iterable[str]) -> bool:
     return tell(what, findings, words.QUESTIONS[what])
 
@@ -472,6 +481,7 @@ def _writer(run: Result) -> int:
 def _passes(what: str, run: Result, notes: Sequence[str] = ()) -> bool:
     """Raises RunBroken for an unknown verdict."""
     failures = [] if run.as_expected else summary_lines(run.history, run.verdict)
+    failures = [line.removesuffix(SEE_VERBOSE) for line in failures]  # this command has no such option
     tell(what, [*failures, *notes], label=words.RUNS.get(what, what))
     if run.verdict.validity == "unknown":
         raise RunBroken(f'the run "{what}" could not be judged')

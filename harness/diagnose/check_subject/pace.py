@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from harness.diagnose.check_subject.steps import Note
 from harness.diagnose.check_subject.trial import Trial
+from harness.plan.limits import ROUND_S
 
 CLOSE = 2.0
 """A round within this factor of the assumed one fits, because a swarm draws its times widely."""
@@ -15,7 +16,8 @@ def advice(trial: Trial, what: str, seconds: float, *, may_shorten: bool) -> Not
     assumed = trial.subject.round_s or trial.subject.kind.round_s
     if seconds <= assumed * CLOSE and (seconds >= assumed / CLOSE or not may_shorten):
         return Note(f"{what} took {seconds:.1f} s; the campaigns assume round_s = {assumed:g}, which fits")
-    return Note(f"{what} took {seconds:.1f} s; put round_s = {max(0.1, seconds):.2g} into the subject's file")
+    round_s = min(max(0.1, seconds), ROUND_S.le or seconds)
+    return Note(f"{what} took {seconds:.1f} s; put round_s = {round_s:.2g} into the subject's file")
 
 
 def spread(trial: Trial) -> Iterator[str]:

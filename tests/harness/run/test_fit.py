@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from harness.dev.mutants import planted
 from harness.fit.abilities import skipped_faults
+from harness.fit.changed_keys import with_noted_keys
 from harness.fit.fit import SIMULATOR, Where, fault_kinds, plan_for
 from harness.fit.obstacles import campaign_obstacles, fault_support, plan_obstacles, runnable_campaigns, situations_for
 from harness.plan.bundled import bundled
@@ -114,6 +115,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
     assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {
         "absent_actions",
         "subject_deadline_ns",
+        "subject_keys",
         "quiet",
         "punctual",
         "log_groups",
@@ -142,7 +144,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
 def test_a_copy_stays_as_written_unless_it_asks_to_fit(tmp_path):
     copy, where = tmp_path / "baseline.toml", only("gset")
     copy.write_text(bundled()["baseline"].read_text())
-    as_written = replace(fitted("baseline", SIMULATOR), subject_deadline_ns=0)
+    as_written = with_noted_keys(replace(fitted("baseline", SIMULATOR), subject_deadline_ns=0), where.subject)
     assert plan_for(read_campaign(copy), 0, where, source="copy") == as_written
     assert campaign_obstacles(read_campaign(copy), where, source="copy") == ["mine has no orset or pncounter"]
     copy.write_text(copy.read_text() + "[fit]\nenabled = true\n")

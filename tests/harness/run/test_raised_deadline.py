@@ -1,4 +1,4 @@
-"""A note advises a longer `deadline_s`.  `run` and `replay` then use it, and an unchanged file changes no replay."""
+"""A note advises a key, such as `deadline_s`.  `run` and `replay` follow it.  An unchanged file changes nothing."""
 
 import json
 from pathlib import Path
@@ -11,7 +11,7 @@ from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.plan.limits import SECOND
 from harness.plan.stored_plan import check_plan
-from harness.run.where import read_replay, where_to, with_raised_deadline
+from harness.run.where import read_replay, where_to, with_changed_subject, with_raised_deadline
 
 LATE = '''"""A set that shows each element after 15 s."""
 import time
@@ -82,7 +82,7 @@ def test_a_campaigns_own_deadline_stays_while_the_subjects_file_is_unchanged(cap
 def test_an_older_plan_gets_the_deadline_only_if_that_is_surely_new(campaign: str, seconds: int) -> None:
     _, failed = run()
     older = json.loads((failed / "plan.json").read_text()) | {"campaign": campaign}
-    del older["subject_deadline_ns"]
+    del older["subject_deadline_ns"], older["subject_keys"]
     (failed / "plan.json").write_text(json.dumps(older))
     set_deadline(30)
     plan, _, line = read_replay(failed, backend=None, subject=None)
@@ -109,3 +109,28 @@ def test_the_raised_plan_has_the_times_of_a_new_plan(kind: str) -> None:
     assert (raised.cluster, raised.deadline, raised.quiet) == (new.cluster, new.deadline, new.quiet) and "90 s" in line
     assert with_raised_deadline(stored, before) == (stored, None)
     assert with_raised_deadline(new, before) == (new, None), "a lower deadline changes no replay"
+
+
+IN_MEMORY = LATE.replace("> at + 15", ">= at")
+POWER_LOSS = 'faults = [{ fault = "kill", disk = "lose-unsynced", nodes = [0], start_s = 0.4, duration_s = 0.05 }]\n'
+
+
+def test_a_replay_follows_the_advice_to_claim_no_durability(capsys) -> None:
+    Path("late.py").write_text(IN_MEMORY)
+    Path("own.toml").write_text(CAMPAIGN.replace("rate = 5", "rate = 40") + POWER_LOSS)
+    Path("subject.toml").write_text(SUBJECT.replace("durable = false\n", ""))
+    code, failed = run()
+    assert code != 0 and "durable = false" in capsys.readouterr().out
+    Path("subject.toml").write_text(SUBJECT)
+    assert run()[0] == main(["replay", str(failed)]) == 0
+    assert "late has durable = false now" in capsys.readouterr().out
+
+
+def test_a_replay_takes_a_longer_time_out_and_names_a_changed_round() -> None:
+    stored = plan_for(read_campaign(Path("own.toml")), 0, where_to("sim", Path("subject.toml")), source="own")
+    Path("subject.toml").write_text(f"{SUBJECT}timeout_s = 9\nround_s = 4\n")
+    where = where_to("sim", Path("subject.toml"))
+    plan, line = with_changed_subject(stored, where)
+    assert plan.operation_timeout_ns == 9 * SECOND and plan.operations == stored.operations
+    assert "`timeout_s` of late is 9 s now" in line and "`round_s` of late has changed" in line
+    assert with_changed_subject(plan, where)[0] is plan

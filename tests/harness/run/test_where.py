@@ -69,4 +69,4 @@ def test_a_history_that_names_no_subject_is_refused(stored: Path, capsys) -> Non
     claims["capabilities"] = ["cut"]  # not those of the reference mesh
     (stored / "history.jsonl").write_text(json.dumps(claims) + "\n" + events)
     assert replay(stored) == 64
-    assert "subject: is not named; --subject FILE says which mesh to run" in capsys.readouterr().err
+    assert "subject: is not named; --subject FILE says which mesh `knhk replay` runs" in capsys.readouterr().err

@@ -89,7 +89,8 @@ class LockstepRemote(Remote):
             for host in stuck:
                 host.log_account()
             place = f"on node {stuck[0].number}, " if stuck else ""
-            error = CannotFollow(f"{place}{error}; use --backend {'docker' if self._subject.compose else 'local'}")
+            real_backend = "docker" if self._subject.compose or self._subject.image else "local"
+            error = CannotFollow(f"{place}{error}; use --backend {real_backend}")
         elif isinstance(error, HostError) and not isinstance(error, NotReady):  # such as a wrong adapter
             error = NotReady(str(error))
         self._end_programs()
