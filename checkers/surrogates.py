@@ -45,7 +45,7 @@ def storable(value: T) -> T:
         _encode(value)
     except UnicodeEncodeError:
         return escaped(value)
-    except (TypeError, RecursionError):  # whoever stores the value says what is wrong with it
+    except (TypeError, ValueError, RecursionError):  # whoever stores the value says what is wrong with it
         pass
     return value
 

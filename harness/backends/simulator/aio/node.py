@@ -135,7 +135,7 @@ class AsyncioNode:
 
     def note(self, what: str) -> None:
         """Add an entry to the trace."""
-        self._simulator.note(f"node {self._number} {what}: at {self.now} ns".encode())
+        self._simulator.note(f"node {self._number} {what}: at {self.now} ns".encode(errors="backslashreplace"))
 
     def report(self) -> None:
         """Tell what has gone wrong and is not told yet.  Call this when the life or the run ends."""

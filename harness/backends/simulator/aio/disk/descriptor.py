@@ -213,7 +213,7 @@ class Descriptor:
 def persisted(node: AsyncioNode, what: str) -> None:
     """The trace has no names or contents.  These may hold the path of the run's directory, which differs each time."""
     host = node.host
-    host.simulator.note(f"node {host.number} {what}: at {node.now} ns".encode())
+    host.simulator.note(f"node {host.number} {what}: at {node.now} ns".encode(errors="backslashreplace"))
     if host.watch is not None and running.node is node and not file_fence.collecting:
         host.disk.keep_power_until(node.now)
         host.watch("persist")  # a trigger may kill the node here
