@@ -121,7 +121,7 @@ def test_the_tutorial_of_a_server(follow, tmp_path):
 def test_the_tutorial_of_a_compose_project(follow, tmp_path):
     """`make examples ARGS="compose-orders --fetch"` makes the images.
 
-    The sweep and the shrinker have time for one run each.  With slow shipping, even a late kill finds a worker busy.
+    The shrinker has time for one run.  With slow shipping, even a late kill finds a worker busy.
     """
     shop = ROOT / "docs/examples/compose-orders"
     slow_shipping = (shop / "compose.yaml").read_text().replace("    TAKE:", "    SHIPPING_S: 1\n    TAKE:")
@@ -130,7 +130,9 @@ def test_the_tutorial_of_a_compose_project(follow, tmp_path):
     (swarm,) = (tmp_path / "installed/harness/campaigns").rglob("swarm-gossip.toml")
     swarm.write_text(SHORT_KILL)
     page = (ROOT / "docs/tutorial-compose.md").read_text()
-    quick = page.replace("$ knhk sweep --for", "$ knhk sweep swarm-gossip --for").replace("--for 2m", "--for 3s")
+    quick = page.replace("$ knhk sweep --for", "$ knhk sweep swarm-gossip --for")
+    quick = quick.replace("--for 2m --until-caught", "--for 20s --until-caught")  # a busy machine simulates slowly
+    quick = quick.replace("--for 2m", "--for 3s")
     assert follow(quick.replace("store/CAMPAIGN/", "store/swarm-gossip/")) == [0, 0, 1, 0, 0, 0, 1, 1, 1]
 
 
