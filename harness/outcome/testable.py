@@ -59,4 +59,5 @@ def _obstacle(claim: Claim, where: Where, obstacles: Mapping[str, str]) -> str:
     support = fault_support(where)
     if of_faults := [against for kind in _kinds(claim) if (against := support.get(kind))]:
         return of_faults[0]
-    return f"{claim.runs[0]} runs without what would test it; `knhk run {claim.runs[0]} --verbose` says why"
+    command = f"`knhk run {claim.runs[0]} --verbose`, with the same --subject and --backend,"
+    return f"{claim.runs[0]} runs without what would test it; {command} says why"
