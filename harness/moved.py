@@ -266,7 +266,6 @@ NAMES = {
     "harness.nightly.night": {
         "ORDER_SHARE_MAX": "harness.nightly.night:ACCEPTANCE_SHARE_MAX",
         "TRENDS": "harness.nightly.trends",
-        "REPEATED_MAX": "harness.nightly.known_bugs",
         "ENDING_S": "harness.nightly.night_laws",
         "LAWS_SAID": "harness.nightly.night_laws",
     },
@@ -380,6 +379,7 @@ CONSTANTS: dict[str, dict[str, object]] = {
     "harness.nightly.night": {
         "INTERRUPTED": (2, -2),
         "INTERRUPTS_MAX": 6,
+        "REPEATED_MAX": 50,
         "RUN_PYTEST": "import pytest, signal as s, sys; s.signal(2, s.default_int_handler); sys.exit(pytest.main())",
     },
     "harness.plan.workloads": {"AMOUNT_MAX": 5},

@@ -19,6 +19,7 @@ import msgspec
 
 from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence, Told
+from checkers.traits import Traits
 from checkers.verdict import Anomaly, CheckResult, Verdict, result
 
 NAME = "assertions"
@@ -86,4 +87,11 @@ def _anomaly(told: Told, asserted: Asserted) -> Anomaly:
     return Anomaly(FAILED, f'node {told.node} {what} "{asserted.message}"{place}{details}', [told.number], data)
 
 
-CHECKER = Checker(name=NAME, check=check, anomalies=(FAILED,), usual=lambda run: False, on_events=(ASSERTED, UNREAD))
+CHECKER = Checker(
+    name=NAME,
+    check=check,
+    anomalies=(FAILED,),
+    usual=lambda run: False,
+    on_events=(ASSERTED, UNREAD),
+    traits=Traits(has_causes=True),
+)

@@ -46,5 +46,5 @@ CHECKER = Checker(
     anomalies=(FAILED,),
     usual=lambda run: False,
     only_simulated="only the simulator can see the objects of all nodes",
-    traits=Traits(at_any_time=True),
+    traits=Traits(at_any_time=True, has_causes=True),
 )

@@ -31,7 +31,7 @@ from harness.fit.fit import plan_for
 from harness.fit.obstacles import fault_obstacles
 from harness.plan.campaign import Transport
 from harness.plan.check import check_nodes, check_plan
-from harness.plan.plan import Plan
+from harness.plan.plan import SCRIPT_SHOWS, Plan
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import Workload
 from harness.project import find_project
@@ -129,7 +129,7 @@ class Cluster:
         transports = [transport or min(where.subject.transports)]
         described = campaign(
             name,
-            "The steps of a test.",
+            SCRIPT_SHOWS,
             cluster={"nodes": nodes, "transports": transports, "deadline_s": where.subject.deadline_s, **settings},
             network=network or {},
             load={"duration_s": 0.001, "operation_timeout_ms": operation_timeout_ms},

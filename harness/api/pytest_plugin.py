@@ -29,16 +29,28 @@ from harness.explain.render import outcome_line
 from harness.fit.fit import Where, plan_for, transports_for
 from harness.fit.obstacles import plan_obstacles
 from harness.outcome.conclusion import conclude
-from harness.outcome.ledger import Ledger
-from harness.outcome.words import reason_lines, result_line
+from harness.outcome.ledger import AcceptedBug, Ledger
+from harness.outcome.words import accepted_lines, reason_lines, result_line
 from harness.plan.bundled import LARGE, RENAMED
 from harness.plan.campaign import Campaign, read_campaign
 from harness.project import Project, find_project
 from harness.run.execution import execute
 from harness.run.where import read_replay, where_to
-from harness.search.corpus import CORPUS, caveat, entry_files, read_entry, relapse, where_of
+from harness.search.corpus import (
+    CORPUS,
+    Entry,
+    accepted_bugs,
+    caveat,
+    entry_files,
+    name_of,
+    read_entry,
+    retest_entry,
+    retest_lines,
+    where_of,
+)
 from harness.search.coverage import Coverage
 from harness.search.ending import omissions_of
+from harness.search.retest import Retest
 from harness.search.sweep import sweep_campaign
 from harness.shrink.smallest import AT_ONCE_S, unshrunk_lines
 from harness.support.errors import BadInput
@@ -90,10 +102,14 @@ def summary_lines(reports: Sequence[Any], *, verbose: bool = True) -> list[str]:
             for name, value in report.user_properties
             if name in ("knhk-retried", "knhk-caveat")
         ]
-    tested = coverage.lines(omissions_of(ledger), verbose=verbose) if coverage.subjects or not tries else []
+    tested = (
+        coverage.lines(omissions_of(ledger), verbose=verbose)
+        if coverage.subjects or not (tries or ledger.accepted)
+        else []
+    )
     conclusion = conclude(ledger)
     result = [result_line(ledger, conclusion), *reason_lines(conclusion)] if ledger.campaigns else []
-    return [plain(line) for line in (*result, *tested, *tries)]
+    return [plain(line) for line in (*result, *accepted_lines(ledger), *tested, *tries)]
 
 
 def ledger_of(reports: Iterable[Any]) -> Ledger:
@@ -290,6 +306,7 @@ class CampaignItem(_Item):
             coverage=coverage,
             ledger=ledger,
             named=self.session.isinitpath(self.path),
+            project=project_of(self.config),
         )
         self.knhk_ledger = msgspec.json.encode(ledger).decode()
         self.knhk_coverage = msgspec.json.encode(coverage).decode()
@@ -346,7 +363,7 @@ class CorpusFile(pytest.File):
 
 
 class CorpusItem(_Item):
-    """Runs the smallest schedule of a known bug, and fails unless the bug is shown to be gone."""
+    """Runs the smallest schedule of a known bug, and fails unless the bug is shown to be gone, or is accepted."""
 
     known_bug = True
 
@@ -362,11 +379,23 @@ class CorpusItem(_Item):
             pytest.skip(plain(f"a known bug of the reference mesh, and the subject is {subject.name}"))
         where = self.where()
         require_backend(self.config, where)
-        if explained := relapse(entry, where, store_of(self.config)):
+        result = retest_entry(entry, where, accepted_bugs(project_of(self.config), where.subject))
+        if entry.accepted and result.state != "fails otherwise":
+            self._report_accepted(entry, result)
+        elif explained := retest_lines(entry, result, store_of(self.config)):
             raise CampaignFailed(*explained)
-        if doubt := caveat(entry, where):
-            self.user_properties.append(("knhk-caveat", plain(doubt)))
+        for remark in filter(None, [result.about_nearby(), caveat(entry, where)]):
+            self.user_properties.append(("knhk-caveat", plain(remark)))
             self.knhk_coverage = "{}"  # the summary takes only reports that have a coverage
+
+    def _report_accepted(self, entry: Entry, result: Retest) -> None:
+        """An accepted bug is an expected failure, unless it is gone."""
+        is_gone = result.state == "gone"
+        accepted = AcceptedBug(bug=entry.bug, reason=entry.accepted, runs=int(result.state == "shows"), is_gone=is_gone)
+        self.knhk_ledger = msgspec.json.encode(Ledger(accepted={name_of(self.path): accepted})).decode()
+        self.knhk_coverage = "{}"
+        if not is_gone:
+            pytest.xfail(plain(f"accepted: {entry.accepted}"))
 
 
 class CampaignFailed(Exception):

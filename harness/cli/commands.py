@@ -63,7 +63,7 @@ from harness.shrink.smallest import (
     unshrunk_lines,
     where_messages_are,
 )
-from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput
+from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, require
 from harness.support.output import json_output, record, say
 
 
@@ -274,17 +274,27 @@ def _failure_to_show(store: Path) -> Path:
     return newest
 
 
-def keep(path: Path, bug: str) -> int:
-    """Add the smallest schedule of a run to the corpus, with one sentence about its bug."""
+def keep(path: Path, bug: str, *, accept: str | None = None) -> int:
+    """Add the smallest schedule of a run to the corpus, with one sentence about its bug.
+
+    `accept` is the reason to accept the bug.  With it, `path` may also be a file of the corpus.
+    """
     from harness.report.stored import run_to_keep
     from harness.search import corpus
 
+    require(accept is None or bool(accept.strip()), "--accept", "", "is empty: say why the bug is accepted")
+    if accept and corpus.is_entry_file(path):
+        corpus.accept(path, accept, bug)
+        say(f"accepted: {path}")
+        return EXIT_VALID
     run = run_to_keep(path)
     if is_of_probe(run) and probes.fails_on_purpose(read_plan(run / PLAN), read_verdict(run)):
         problem = "is a probe of check-subject that wipes all disks on purpose, so its lost data is no bug to keep"
         raise BadInput(str(run), "", problem)
-    file = corpus.keep(run, bug)
+    file = corpus.keep(run, bug, accept or "")
     say(f"kept: {file}")
+    if accept:
+        say(f"accepted: {file}")
     for line in corpus.measure(file):
         say(line)
     return EXIT_VALID

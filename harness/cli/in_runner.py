@@ -65,7 +65,10 @@ def where_of(options: argparse.Namespace) -> Where:
     """Return the subject of a command, and its backend.  Of several backends, return the one with containers."""
     from harness.report.stored import run_to_keep
     from harness.run.where import read_replay, where_to
+    from harness.search import corpus
 
+    if options.command == "replay" and corpus.is_entry_file(options.plan):
+        return corpus.where_of(corpus.read_entry(options.plan), options.plan, options.project)
     if options.command == "replay":
         return read_replay(options.plan, backend=options.backend, subject=options.subject).where
     if options.command in OF_A_STORED_RUN:

@@ -241,7 +241,7 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
     )
 
     replay = parser.add("replay", "repeat a stored run")
-    replay.add_argument("plan", type=Path, help="directory of a run, or a plan.json")
+    replay.add_argument("plan", type=Path, help="directory of a run, a plan.json, or a file of the corpus")
     replay.add_argument("--backend", default=None, help="sim, local or docker (default: that of the stored run)")
     add_subject(replay, "that of the stored run")
     replay.add_argument(
@@ -314,7 +314,12 @@ def build_parser(project: Project | None = None) -> argparse.ArgumentParser:
         "run", type=Path, nargs="?", default=project.store, help="a failed run; default: the newest of the store"
     )
     keep.add_argument("bug", nargs="?", default="", help="one sentence about the bug")
-    keep.set_defaults(call=lambda a: commands.keep(a.run, a.bug))
+    keep.add_argument(
+        "--accept",
+        metavar="REASON",
+        help="let this bug fail nothing until it is repaired; `run` may also be its file in the corpus",
+    )
+    keep.set_defaults(call=lambda a: commands.keep(a.run, a.bug, accept=a.accept))
 
     pack = parser.add("pack", "write a failure into a folder that a maintainer can run elsewhere")
     pack.add_argument(

@@ -1,15 +1,18 @@
 """The command `replay`: runs a stored plan again, and says whether its failure is still there.
 
-A replay never shrinks.  It is the command that a user repeats after each change, so it costs one run.  Only if
-another build of the programs passes that run do further tries follow.
+A replay never shrinks.  It is the command that a user repeats after each change, so it costs one run.  Further tries
+follow only if that run passes with another build of the programs, or with another trace.
 """
 
 from __future__ import annotations
 
+import dataclasses
 import json
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+
+import msgspec
 
 from checkers.history import Header, HistoryError, read_header
 from checkers.words import counted
@@ -22,20 +25,26 @@ from harness.fit.fit import Where
 from harness.pack.other_builds import OtherBuild, other_builds, other_images
 from harness.pack.tries import Tries, conclusion, make_tries
 from harness.plan.plan import Plan, encode_plan
-from harness.run.execution import Result
+from harness.project import find_project
+from harness.run.execution import Result, store_outcome
 from harness.run.packed import read_packed
 from harness.run.programs.images import image_names, images_on
 from harness.run.programs.record import programs_on
-from harness.run.store import HISTORY, PLAN, find, read_verdict, remove_run
+from harness.run.store import HISTORY, PLAN, RunDirectory, find, read_trace_hash, read_verdict, remove_run
 from harness.run.versions import versions
-from harness.run.where import MAY_DIFFER, NOT_FIXED, is_replayable, predates_corrections, read_replay
+from harness.run.where import MAY_DIFFER, NOT_FIXED, is_replayable, predates_corrections, read_replay, where_to
+from harness.search import corpus
+from harness.search.known_bug import best_evidence, entry_of_run
+from harness.search.retest import Retest, retest, try_nearby
 from harness.shrink.smallest import SMALLEST, Smallest, found_lines, knhk, stored_smallest, unshrunk_lines
-from harness.support.errors import EXIT_UNKNOWN, BadInput
-from harness.support.output import say
+from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID, BadInput
+from harness.support.output import record, say
 
 
 def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path, verbose: bool = False) -> int:
     """Run a stored plan again.  Backend and subject are those of the stored run, unless the options name others."""
+    if corpus.is_entry_file(path):
+        return _replay_known_bug(path, backend=backend, subject=subject, store=store, verbose=verbose)
     plan, where, instead = read_replay(path, backend=backend, subject=subject)
     if instead is not None:
         say(instead)
@@ -76,6 +85,16 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
         tries, outcome = _try_other_seeds(outcome, earlier, where, store, before)
         proof = conclusion(tries, before)
         more["tries"] = tries._asdict()
+    near = None
+    if earlier and not failing_anomalies(outcome.verdict):
+        near = _try_nearby(run, outcome, where)
+    if near is not None:
+        more["nearby"] = {"tried": near.tried, "judged": near.judged}
+        if near.state in ("shows", "fails otherwise") and near.run is not None:
+            outcome = _stored_instead(near.run, outcome, store)
+            proof = [near.about_nearby() or "its own schedule passes now, but its smallest schedule fails"]
+        elif near.tried:
+            proof.append(near.about_nearby())
     remarks = [*_comparison(earlier, outcome, where), *proof]
     shown = failing_anomalies(outcome.verdict)
     if not_fixed := [name for name in earlier if may_differ and name not in shown]:
@@ -88,6 +107,59 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
         is_smallest = run.name == SMALLEST or (packed is not None and packed.is_shrunk)
         say("", *_failure_lines(outcome, where, smallest, is_smallest=is_smallest))
     record_result(outcome, smallest, **more)
+    if near is not None and near.tried and not near.judged and outcome.as_expected:
+        return EXIT_UNKNOWN
+    return exit_code(outcome)
+
+
+def _try_nearby(run: Path, passed: Result, where: Where) -> Retest | None:
+    """Test a stored failure as a sweep does.  Return None if the one run that has `passed` says all."""
+    header = _header_of(run)
+    was_simulated = header is None or has_virtual_time(header.backend)
+    if not (was_simulated and has_virtual_time(where.backend)):
+        return None
+    is_same_trace = passed.trace_hash is not None and passed.trace_hash == read_trace_hash(run)
+    if is_same_trace or _is_edited(run, passed.plan):
+        return None
+    evidence = best_evidence(run)
+    bug = entry_of_run(evidence, where.subject.file)
+    if not bug.anomalies:  # its campaign expects them all
+        return None
+    return try_nearby(bug, passed, where) if evidence == run else retest(bug, where)
+
+
+def _stored_instead(failed: Result, passed: Result, store: Path) -> Result:
+    """Only the run that says the most stays in the store."""
+    if passed.path is not None:
+        remove_run(passed.path)
+    return _stored(failed, store)
+
+
+def _stored(run: Result, store: Path) -> Result:
+    directory = RunDirectory.in_store(store, run.plan.campaign, run.plan.seed)
+    store_outcome(run, directory)
+    return dataclasses.replace(run, path=directory.path, unstored=directory.unstored)
+
+
+def _replay_known_bug(path: Path, *, backend: str | None, subject: Path | None, store: Path, verbose: bool) -> int:
+    """Test a file of the corpus as pytest does.  But an accepted bug fails here, too."""
+    bug = corpus.read_entry(path)
+    subject = subject or corpus.where_of(bug, path, find_project()).subject.file
+    where = where_to(backend or bug.backend, subject)
+    result = retest(msgspec.structs.replace(bug, backend=where.backend), where)
+    figures = {"known_bug": result.state, "nearby": {"tried": result.tried, "judged": result.judged}}
+    headline = corpus.HEADLINES.get(result.state, "a known bug no longer shows")
+    remarks = [f"{headline}: {bug.bug}", *result.obstacles, *filter(None, [result.about_nearby()])]
+    if result.run is None:
+        if result.state == "gone":
+            remarks += filter(None, [corpus.caveat(bug, where)])
+        say(*remarks)
+        record({"campaign": bug.plan.campaign, "seed": bug.plan.seed, **figures})
+        return EXIT_VALID if result.state == "gone" else EXIT_UNKNOWN
+    outcome = _stored(result.run, store)
+    print_result(outcome, verbose=verbose, remarks=remarks)
+    say("", *_failure_lines(outcome, where, None, is_smallest=result.nearby is None))
+    record_result(outcome, None, **figures)
     return exit_code(outcome)
 
 

@@ -32,9 +32,9 @@ from harness.search.ending import advice_lines, ending_lines, omissions
 from harness.search.results import SweepResult, SweepTotals, distinct
 from harness.search.search import search
 from harness.search.sweep import explain
-from harness.search.timed_sweep import SweepOptions, campaigns_to_sweep, real_time_runs, sweep_for
+from harness.search.timed_sweep import KnownOf, SweepOptions, campaigns_to_sweep, real_time_runs, sweep_for
 from harness.search.work import CampaignProgress, Until, Work
-from harness.shrink.smallest import AT_ONCE_S, smallest_size, stored_lines
+from harness.shrink.smallest import AT_ONCE_S, rank_for_explaining, stored_lines
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID, BadInput
 from harness.support.output import json_output, record, say
@@ -94,6 +94,8 @@ def sweep(
         raise unreadable
     if as_json:  # its lines are those of the campaigns, which do not show why a sweep without a failure is unknown
         say(*reason_lines(conclude(work.totals.ledger)), file=sys.stderr)
+    if junit is not None:
+        _note_schedules(campaigns, work.totals.ledger)
     _write_junit(junit, work.totals, where)
     return work.totals.exit_code
 
@@ -102,6 +104,13 @@ def _claims_of(campaigns: Sequence[CampaignProgress], where: Where) -> dict[str,
     obstacles = {progress.campaign.name: "; ".join(progress.result.lacking) for progress in campaigns}
     runnable = {progress.campaign.name: progress.campaign for progress in campaigns if not progress.result.lacking}
     return claims_to_test(where, runnable, {name: reason for name, reason in obstacles.items() if reason})
+
+
+def _note_schedules(campaigns: Sequence[CampaignProgress], ledger: Ledger) -> None:
+    for progress in campaigns:
+        if run := progress.result.shown:
+            schedule = progress.result.smallest or explain(progress.path, run, progress.where, shrink_s=0)
+            ledger.explanations[progress.name] = schedule
 
 
 def _write_junit(path: Path | None, totals: SweepTotals, where: Where) -> None:
@@ -122,7 +131,9 @@ def _say_results(
     say(*ending_lines(work.totals, better, store=work.store, verbose=verbose))
     if work.store is not None:
         work.totals.coverage.store(work.store, omissions(work.totals))
-    results.sort(key=lambda result: (bool(result.seeds), bool(result.unexpected), bool(result.smallest)))
+    results.sort(
+        key=lambda result: (bool(result.seeds), result.has_failure, bool(result.unexpected), bool(result.smallest))
+    )
     last_is_shrunk = bool(results[-1].smallest)
     for result in results:
         if with_skipped or not result.lacking:
@@ -184,6 +195,7 @@ def timed_sweep(
         first_seed=first_seed,
         keep_all=keep_all,
         until_caught=until_caught,
+        known_of=KnownOf(where.subject.file, where.backend if only_this_backend else None) if is_plain else None,
     )
     for name, reason in obstacles.items():
         totals.coverage.skip(name, where, reason)
@@ -191,7 +203,8 @@ def timed_sweep(
     totals.coverage.store(store, omissions(totals))
     better = _improvements(paths, where, totals) if is_plain else []
     say(*ending_lines(totals, better, store=store, verbose=verbose))
-    smallest_first = sorted([*totals.kept.values(), *totals.kept_whole.values()], key=smallest_size)
+    failed_runs = [*totals.returned, *totals.kept.values(), *totals.kept_whole.values()]
+    smallest_first = sorted(failed_runs, key=rank_for_explaining)
     if smallest_first:
         note_presented(store, Path(smallest_first[0]))
     elif totals.exit_code == EXIT_VALID:
@@ -205,6 +218,7 @@ def timed_sweep(
     figures = {name: getattr(totals, name) for name in (*names, "opening_left", "not_started")}
     conclusion = conclude(totals.ledger)
     figures |= {"result": conclusion.result, "reasons": conclusion.reasons, "claims": conclusion.claims}
+    figures |= {"not_compared": totals.not_compared, "returned": totals.returned, "accepted": totals.ledger.accepted}
     record({**figures, "failures": totals.kept, "coverage": totals.coverage})
     if totals.unstored is not None:
         say(f"not stored: {totals.unstored}", file=sys.stderr)

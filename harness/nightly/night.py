@@ -13,12 +13,12 @@ from __future__ import annotations
 
 import time
 from concurrent.futures import BrokenExecutor
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from subprocess import SubprocessError
 from typing import NamedTuple
 
-from checkers.words import counted
 from harness.backends.registry import BACKENDS, has_virtual_time, obstacle_unless_named
 from harness.dev.bench.ticks import CommitCost, commit_cost
 from harness.dev.launcher import LAUNCHER
@@ -28,7 +28,7 @@ from harness.fit.fit import Where
 from harness.fit.obstacles import fault_support
 from harness.nightly.acceptance import ACCEPTANCE, AcceptanceResult, run_acceptance
 from harness.nightly.commit import commit_under_test
-from harness.nightly.known_bugs import KnownBugRuns, run_corpus, still_there, untested_failures
+from harness.nightly.known_bugs import part_of, returned_bugs, untested_failures
 from harness.nightly.latest import unlink_latest
 from harness.nightly.night_ledger import add_checks, add_laws
 from harness.nightly.night_sweeps import NightSweeps
@@ -41,13 +41,19 @@ from harness.nightly.stored_nights import STORES_KEPT as STORES_KEPT
 from harness.nightly.stored_nights import add_night, new_store, read_nights
 from harness.nightly.trends import night_figures
 from harness.outcome.ledger import Ledger
+from harness.outcome.words import accepted_lines
 from harness.plan.bundled import bundled, campaign_file
 from harness.plan.campaign import Campaign
 from harness.project import Project, find_project
 from harness.run.header import subject_entry
-from harness.run.where import NOT_FIXED, where_to
+from harness.run.where import where_to
 from harness.search.coverage import Coverage
 from harness.search.ending import omissions_of
+from harness.search.known_failures import KnownFailures
+from harness.search.repeat_corpus import repeat_corpus
+from harness.search.repeat_stored import repeat_stored
+from harness.search.results import SweepTotals
+from harness.search.stored_failures import read_failure, stores_of_nights
 from harness.search.timed_sweep import (
     SweepOptions,
     campaigns_to_sweep,
@@ -119,12 +125,15 @@ def run_night(
             store, backends=_backends(backend), seed=first_seed, seconds=acceptance_s, until=until
         )
     coverage.merge(acceptance.totals.coverage)
-    known_bugs = KnownBugRuns(store, ledger, coverage)
-    checks = [_canary(bugs), run_corpus(project, subject, until - seconds * SHARE_MIN, known_bugs)]
-    known, not_fixed = still_there(nights / earlier[-1].name, store, subject, known_bugs) if earlier else ({}, set())
-    if known:
-        again = f"{counted(len(known), 'run')} with a schedule of the last nightly run failed again"
-        checks.append(Part("earlier failures", False, again))
+    canary_part = _canary(bugs)
+    known = KnownFailures(project, subject, store, ledger, coverage, until - seconds * SHARE_MIN, takes_over=True)
+    checks = [canary_part, part_of(repeat_corpus(known))]
+    of_earlier_nights = repeat_stored(known, [other for other in stores_of_nights(nights) if other != store])
+    if of_earlier_nights.lines:
+        checks.append(part_of(of_earlier_nights))
+    for options in (real, simulated):
+        backends = {where.backend for _, where in options.campaigns}
+        options.earlier = [failure for failure in known.failing_again if failure.where.backend in backends]
 
     sweeps = NightSweeps(store, first_seed, acceptance, coverage, until, seconds * SHARE_MIN, on_dask=bool(dask))
     sweeps.on_real_nodes(real, share=REAL_SHARE if simulated.campaigns else 1.0)
@@ -133,16 +142,16 @@ def run_night(
     elif subject is None:
         sweeps.leave_out_laws("they run beside the simulator, which this run did not use")
     parts = [*acceptance.parts, *checks, *sweeps.parts]
-    add_checks(ledger, [*checks, *(part for part in sweeps.parts if part.name == LAWS)])
+    add_checks(ledger, [canary_part, *(part for part in sweeps.parts if part.name == LAWS)])
     sweeps.add_to(ledger, seconds)
     if subject is None:
         add_laws(ledger, sweeps.properties)
 
     searches = sweeps.searches()
-    seen_in = known | {failure: place for totals in searches for failure, place in totals.failures.items()}
+    seen_in = _seen_in(known, searches)
     untested = untested_failures(earlier[-1], store, acceptance.passed) if earlier else {}
-    unproven = sorted(not_fixed - set(seen_in))
-    parts += [Part("earlier failure", None, f"{failure} {NOT_FIXED}") for failure in unproven]
+    untested |= {failure.fingerprint: (failure.plan.campaign, failure.backend) for failure in known.without_turn}
+    unproven = sorted(known.not_fixed - set(seen_in))
     figures = night_figures(store, sweeps.by_name, acceptance.totals, beside_simulator=sweeps.beside_simulator)
     load = sweeps.load()
     night = Night(
@@ -152,7 +161,9 @@ def run_night(
         next_seed=max([first_seed, *(totals.last_seed + 1 for totals in searches)]),
         failures=sorted(seen_in),
         seen_in=seen_in,
-        untested={failure: place for failure, place in untested.items() if failure not in seen_in},
+        untested={
+            failure: place for failure, place in untested.items() if failure not in {*seen_in, *known.now_accepted}
+        },
         not_fixed=unproven,
         parts=[*_coverage_parts(coverage, ledger), *parts, *left_out],
         figures=figures.values,
@@ -162,9 +173,24 @@ def run_night(
         runs=ledger.runs,
         commit_cost=_commit_cost() if subject is None and load.real_runs else None,
         properties=sweeps.properties,
-        returned=known_bugs.returned,
+        returned=returned_bugs(known),
+        accepted=accepted_lines(ledger),
+        now_accepted=sorted(known.now_accepted - set(seen_in)),
     )
     return store, add_night(night, ledger, nights, earlier)
+
+
+def _seen_in(known: KnownFailures, searches: list[SweepTotals]) -> dict[str, tuple[str, str]]:
+    """Return the campaign and the backend of each failure.  One that was not shrunk is named by its anomaly."""
+    earlier = [*(again.stored for again in known.failing_again), *known.returned_too]
+    seen_in = {stored.fingerprint: (stored.plan.campaign, stored.backend) for stored in earlier}
+    for totals in searches:
+        seen_in |= totals.failures
+        for run in totals.kept_whole.values():
+            with suppress(BadInput):
+                whole = read_failure(Path(run))
+                seen_in.setdefault(whole.fingerprint, (whole.plan.campaign, whole.backend))
+    return seen_in
 
 
 def _coverage_parts(coverage: Coverage, ledger: Ledger) -> list[Part]:

@@ -18,7 +18,7 @@ from harness.nightly.outside_load import LoadMeter, outside_share
 from harness.nightly.record import LAWS, MachineLoad, Part, Properties
 from harness.outcome.ledger import Ledger
 from harness.search.coverage import Coverage
-from harness.search.ending import problem_lines
+from harness.search.ending import not_compared_words, problem_lines
 from harness.search.results import NOT_STARTED, SweepTotals, reached_line
 from harness.search.timed_sweep import SweepOptions, for_option, ledger_before_runs, opening_needs_s, sweep_for
 from harness.support.output import say
@@ -137,6 +137,8 @@ def sweep_part(name: str, totals: SweepTotals) -> Part:
         return Part(name, None, "left out: no dask worker can run any campaign")
     ran = sum(tally.judged > 0 for tally in totals.ledger.campaigns.values())
     words = [f"{ran} of {totals.campaigns} campaigns ran", totals.state(), *problem_lines(totals)]
+    if not_compared := not_compared_words(totals):
+        words.append(not_compared)
     if totals.opening_ended_s is not None:
         words.append(f"the opening ended after {totals.opening_ended_s:.0f} s")
     elif totals.opening_left:

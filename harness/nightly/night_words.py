@@ -9,9 +9,10 @@ from harness.explain.schedule import folded
 from harness.nightly.night_facts import full_machine, why_ticks_are_missed
 from harness.nightly.record import Night
 from harness.outcome.words import claim_lines
-from harness.run.store import safe_name
+from harness.run.store import VERDICT, safe_name
 from harness.search.coverage import Statement
-from harness.shrink.smallest import REPEAT, SMALLEST, shown_plans, smallest_size, stored_lines
+from harness.search.stored_failures import is_open_failure
+from harness.shrink.smallest import REPEAT, rank_for_explaining, shown_plans, stored_lines
 
 NIGHT_WORDS = {"passed": "green", "unknown": "unknown", "failed": "red"}
 
@@ -30,15 +31,17 @@ def night_lines(night: Night, store: Path, *, verbose: bool = False) -> Iterator
     if warning := full_machine(night.load):
         yield warning
     yield from night.reasons
+    yield from night.accepted
     yield from claim_lines(night.claims)
     if not night.failures:
         return
     yield ""
     campaigns = {safe_name(campaign) for campaign, _ in night.seen_in.values()}
-    runs = [path.parent for path in store.glob(f"*/*-*/{SMALLEST}") if path.parents[1].name in campaigns]
+    runs = [path.parent for path in store.glob(f"*/*-*/{VERDICT}") if path.parents[1].name in campaigns]
+    runs = [run for run in runs if is_open_failure(run)]
     for failure, (campaign, backend) in night.seen_in.items():
         plans = shown_plans(run for run in runs if run.parent.name == safe_name(campaign))
         yield f"failure in {campaign} on {backend}: {folded(failure, plans)}"
     if runs:
-        yield from stored_lines(min(runs, key=lambda run: (smallest_size(run), run.name)))
+        yield from stored_lines(min(runs, key=lambda run: (rank_for_explaining(run), run.name)))
     yield ""

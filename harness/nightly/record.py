@@ -108,6 +108,10 @@ class Night(msgspec.Struct, frozen=True, kw_only=True):
     reasons: list[str] = []
     """Why the night has not passed, as far as no failure, part or claim says it."""
     returned: list[ReturnedBug] = []
+    accepted: list[str] = []
+    """A line for each accepted bug."""
+    now_accepted: list[str] = []
+    """The failures of earlier nights that have turned out to be accepted bugs."""
 
     def is_about(self, subject: str, file: str | None) -> bool:
         return self.subject == subject and self.subject_file in (None, file)

@@ -17,6 +17,9 @@ Otherwise it is **unknown** if
 Otherwise it has **passed**.  A claim is tested if some valid run has its evidence, which `harness.subjects.claims`
 names.
 
+A run that shows only accepted bugs fails nothing, and is evidence for no claim.  A claim that such a run breaks is
+shown as broken, and does not count.
+
 A seed that is left out or lost is evidence for nothing.  So it can add a reason, and never takes one away.
 """
 
@@ -105,7 +108,8 @@ def _of_search(ledger: Ledger) -> Iterator[Reason]:
     for campaign in ledger.errors:
         yield Reason("unknown", "runs", f"{campaign} could not run", campaign)
     if not ledger.runs:
-        yield Reason("unknown", "search", "no run has a verdict")
+        if not ledger.ended_by_failure:  # a known bug has ended it before its first seed
+            yield Reason("unknown", "search", "no run has a verdict")
         return
     campaigns = ledger.campaigns.values()
     expects_fault = ledger.must_test_claims or any(campaign.with_faults for campaign in campaigns)
@@ -171,6 +175,9 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
         if claim.optional:
             detail = f"missing in {detail}; that fails nothing, unless the subject's file says majority = true"
         return ClaimRow(name, "broken", evidence.broken, detail, claim.says, counts)
+    if evidence.accepted:
+        detail = f"accepted in {', '.join(evidence.accepted)}"
+        return ClaimRow(name, "broken", sum(evidence.accepted.values()), detail, claim.says, counts=False)
     if evidence.held:
         return ClaimRow(name, "held", evidence.held, "", claim.says, counts)
     own_runs = {run: ledger.campaigns.get(run, CampaignTally()) for run in claim.runs}
@@ -212,6 +219,8 @@ def _why_waiting(waiting: list[str], ledger: Ledger) -> str:
 
 def _why_no_evidence(claim: ExpectedClaim, campaigns: dict[str, CampaignTally]) -> str:
     for run, campaign in campaigns.items():
+        if campaign.accepted and not campaign.passed:
+            return f"{run} showed an accepted bug, and no other run has tested it"
         if campaign.failed or campaign.unknown:
             return f"{run} was {'invalid' if campaign.failed else 'unknown'}, and no other run has tested it"
         for rule, detail in campaign.details.items():
@@ -219,4 +228,7 @@ def _why_no_evidence(claim: ExpectedClaim, campaigns: dict[str, CampaignTally]) 
                 return f"{run} was left out, because {detail}; {RULES[rule].cure}"
     needed = f"a fault of the kind {' or '.join(claim.faults)}" if claim.faults else "a fault"
     words = f"no valid run had {needed} that took effect, and all else that it needs"
-    return f"{words}; `knhk run {next(iter(campaigns))}` shows what its short run lacks" if campaigns else words
+    if not campaigns:
+        return words
+    command = f"`knhk run {next(iter(campaigns))}`, with the same --subject and --backend,"
+    return f"{words}; {command} shows what its short run lacks"

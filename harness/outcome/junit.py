@@ -1,16 +1,20 @@
 """Writes the conclusion of a search as a JUnit file, which CI servers show as tests.
 
 Each claim, each campaign and each check is a test case.  What has failed is a `failure`, and what is unknown is an
-`error`.  So the file has one of these exactly if the search has not passed.
+`error`.  So the file has one of these exactly if the search has not passed.  A failure has the sentence of its anomaly,
+and its schedule.  An accepted bug is a skipped test.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
+from typing import NamedTuple
 from xml.etree import ElementTree
 
 from harness.outcome.conclusion import ClaimRow, Reason, conclude
 from harness.outcome.ledger import CampaignTally, Ledger
+from harness.outcome.words import accepted_words
 from harness.support.errors import BadInput
 from harness.support.output import plain
 
@@ -29,22 +33,38 @@ def write_junit(path: Path | None, ledger: Ledger, *, subject: str, seconds: flo
         raise BadInput("--junit", str(path), f"cannot be written: {error.strerror}") from None
 
 
+class _Failure(NamedTuple):
+    sentence: str = ""
+    schedule: Sequence[str] = ()
+
+
+def _failure_in(name: str, ledger: Ledger) -> _Failure:
+    """`name` is that of a campaign or of a check."""
+    first = ledger.campaigns.get(name, CampaignTally()).first
+    return _Failure(first.sentence if first is not None else "", ledger.explanations.get(name, ()))
+
+
 def _suite(ledger: Ledger, subject: str, seconds: float) -> ElementTree.Element:
     conclusion = conclude(ledger)
     reasons = conclusion.reasons
     suite = ElementTree.Element("testsuite", name=plain(subject), time=f"{seconds:.3f}")
     for row in conclusion.claims:
         about_it = [reason for reason in reasons if reason.topic == "claim" and reason.name == row.name]
+        failure = _Failure()
         if row.state == "broken" and row.counts:
             about_it.append(Reason("failed", "claim", row.detail))
-        _add_case(suite, f"{subject}.claims", row.name, about_it, skipped=_why_claim_is_skipped(row))
+            failure = _failure_in(ledger.evidence[row.name].broken_in, ledger)
+        _add_case(suite, f"{subject}.claims", row.name, about_it, failure, skipped=_why_claim_is_skipped(row))
     for name, campaign in ledger.campaigns.items():
         about_it = [reason for reason in reasons if reason.name == name and reason.topic not in ("claim", "check")]
-        _add_case(suite, f"{subject}.campaigns", name, about_it, skipped=_why_campaign_is_skipped(campaign))
+        failure = _failure_in(name, ledger)
+        _add_case(suite, f"{subject}.campaigns", name, about_it, failure, skipped=_why_campaign_is_skipped(campaign))
     for name in dict.fromkeys(check.name for check in ledger.checks):
         about_it = [reason for reason in reasons if reason.topic == "check" and reason.name == name]
-        _add_case(suite, f"{subject}.checks", name, about_it)
-    _add_case(suite, subject, "the search", [reason for reason in reasons if not reason.name])
+        _add_case(suite, f"{subject}.checks", name, about_it, _failure_in(name, ledger))
+    for file, accepted in ledger.accepted.items():
+        _add_case(suite, f"{subject}.accepted", file, [], _Failure(), skipped=accepted_words(file, accepted))
+    _add_case(suite, subject, "the search", [reason for reason in reasons if not reason.name], _Failure())
     suite.set("tests", str(len(suite)))
     for attribute, tag in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
         suite.set(attribute, str(len(suite.findall(f"*/{tag}"))))
@@ -61,11 +81,15 @@ def _why_campaign_is_skipped(campaign: CampaignTally) -> str:
     return campaign.obstacle or next(iter(campaign.details.values()), "it had no run")
 
 
-def _add_case(suite: ElementTree.Element, group: str, name: str, reasons: list[Reason], *, skipped: str = "") -> None:
+def _add_case(
+    suite: ElementTree.Element, group: str, name: str, reasons: list[Reason], failure: _Failure, *, skipped: str = ""
+) -> None:
     case = ElementTree.SubElement(suite, "testcase", classname=plain(group), name=plain(name))
     if reasons:
         tag = "failure" if any(reason.result == "failed" for reason in reasons) else "error"
-        lines = [plain(reason.words) for reason in reasons]
-        ElementTree.SubElement(case, tag, message=lines[0]).text = "\n".join(lines)
+        lines = [reason.words for reason in reasons]
+        message = f"{lines[0]}. {failure.sentence}" if failure.sentence else lines[0]
+        lines += filter(None, [failure.sentence, *failure.schedule])
+        ElementTree.SubElement(case, tag, message=plain(message)).text = "\n".join(map(plain, lines))
     elif skipped:
         ElementTree.SubElement(case, "skipped", message=plain(skipped))

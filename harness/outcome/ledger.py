@@ -20,6 +20,23 @@ K = TypeVar("K")
 Result = Literal["passed", "unknown", "failed"]
 
 
+class UnexpectedRun(msgspec.Struct, frozen=True):
+    """`words` has its seed and its verdict, `sentence` its anomaly, and `kept` its directory."""
+
+    words: str
+    sentence: str = ""
+    kept: str | None = None
+
+
+class AcceptedBug(msgspec.Struct, kw_only=True):
+    bug: str
+    reason: str
+    runs: int = 0
+    """The runs that have shown it."""
+    is_gone: bool = False
+    """Whether its own test has passed."""
+
+
 class CampaignTally(msgspec.Struct, kw_only=True):
     named: bool = False
     """Whether the user has asked for this campaign by its name."""
@@ -28,8 +45,10 @@ class CampaignTally(msgspec.Struct, kw_only=True):
     passed: int = 0
     unknown: int = 0
     failed: int = 0
-    first_unexpected: str = ""
-    """The seed, the verdict and the place of the first run that failed, or else of the first unknown one."""
+    accepted: int = 0
+    """The runs that have shown only accepted bugs."""
+    first: UnexpectedRun | None = None
+    """The first run that failed, or else the first unknown one."""
     left_out: dict[RuleName, int] = {}
     details: dict[RuleName, str] = {}
     """Why the first seed was left out, for each rule."""
@@ -42,7 +61,18 @@ class CampaignTally(msgspec.Struct, kw_only=True):
 
     @property
     def judged(self) -> int:
-        return self.passed + self.unknown + self.failed
+        return self.passed + self.unknown + self.failed + self.accepted
+
+    @property
+    def first_unexpected(self) -> str:
+        if self.first is None:
+            return ""
+        return f"{self.first.words}; run: {self.first.kept}" if self.first.kept else self.first.words
+
+    def forget_run(self, directory: str) -> None:
+        """Call this when a run is removed from the store."""
+        if self.first is not None and self.first.kept == directory:
+            self.first = msgspec.structs.replace(self.first, kept=None)
 
     @property
     def has_had_its_turn(self) -> bool:
@@ -54,25 +84,30 @@ class CampaignTally(msgspec.Struct, kw_only=True):
         self.with_faults += all_faults > 0
         self.situations = {name: runs + (name in run.situations) for name, runs in self.situations.items()}
         if run.as_expected:
-            self.passed += 1
+            if run.accepted:
+                self.accepted += 1
+            else:
+                self.passed += 1
             self.with_effect += effective_faults > 0
             return
         is_failure = run.validity != "unknown"
-        if not self.first_unexpected or (is_failure and not self.failed):
-            self.first_unexpected = _in_words(run)
+        if self.first is None or (is_failure and not self.failed):
+            words = f"seed {run.seed}: {', '.join([run.validity, *run.anomalies[:1]])}"
+            self.first = UnexpectedRun(words, run.sentence, run.kept)
         if is_failure:
             self.failed += 1
         else:
             self.unknown += 1
 
     def merge(self, other: CampaignTally) -> None:
-        if not self.first_unexpected or (other.failed and not self.failed):
-            self.first_unexpected = other.first_unexpected
+        if self.first is None or (other.failed and not self.failed):
+            self.first = other.first
         self.named |= other.named
         self.obstacle = self.obstacle if other.obstacle else ""  # one place where it can run is enough
         self.passed += other.passed
         self.unknown += other.unknown
         self.failed += other.failed
+        self.accepted += other.accepted
         self.lost += other.lost
         self.with_faults += other.with_faults
         self.with_effect += other.with_effect
@@ -110,6 +145,10 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
     """The valid runs with the claim's evidence."""
     broken: int = 0
     first_broken: str = ""
+    broken_in: str = ""
+    """The campaign of that run."""
+    accepted: dict[str, int] = {}
+    """For each accepted bug, the runs in which it has broken the claim.  They are not among the `broken` ones."""
     impossible: str = ""
     """Why the backend cannot test the claim, as its short run has shown."""
     words: str = ""
@@ -119,6 +158,8 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
         self.held += other.held
         self.broken += other.broken
         self.first_broken = self.first_broken or other.first_broken
+        self.broken_in = self.broken_in or other.broken_in
+        self.accepted = _added(self.accepted, other.accepted)
         self.impossible = self.impossible or other.impossible
         self.words = self.words or other.words
 
@@ -141,6 +182,10 @@ class Ledger(msgspec.Struct, kw_only=True):
     more_time: str = ""
     """The option with which the opening would end, such as "--for 2m"."""
     checks: list[Check] = []
+    accepted: dict[str, AcceptedBug] = {}
+    """The subject's accepted bugs, by their files."""
+    explanations: dict[str, list[str]] = {}
+    """The schedule of a failure, for each campaign or check that has failed.  It changes no result."""
     lost: list[str] = []
     """A line for each seed that was lost, and for each dask worker that could not be used."""
     errors: dict[str, list[str]] = {}
@@ -167,13 +212,26 @@ class Ledger(msgspec.Struct, kw_only=True):
                     self.evidence_for(name).held += 1
                 for name, reason in run.claims_impossible.items():
                     self.evidence_for(name).impossible = reason
-                self.break_claims(run.claims_broken, campaign, run)
+                if run.accepted:
+                    self.add_accepted(run.accepted, run.claims_broken)
+                else:
+                    self.break_claims(run.claims_broken, campaign, run)
             case LeftOut(_, _, rule, detail):
                 tally.left_out[rule] = tally.left_out.get(rule, 0) + 1
                 tally.details.setdefault(rule, detail)
             case Lost(_, _, _, detail):
                 tally.lost += 1
                 self.lost.append(detail)
+
+    def expect_accepted(self, file: str, *, bug: str, reason: str) -> None:
+        self.accepted.setdefault(file, AcceptedBug(bug=bug, reason=reason))
+
+    def add_accepted(self, file: str, broken_claims: Iterable[str]) -> None:
+        """Count a run that has shown an accepted bug."""
+        self.accepted[file].runs += 1
+        for name in broken_claims:
+            runs = self.evidence_for(name).accepted
+            runs[file] = runs.get(file, 0) + 1
 
     def evidence_for(self, claim: str) -> ClaimEvidence:
         return self.evidence.setdefault(claim, ClaimEvidence())
@@ -186,6 +244,7 @@ class Ledger(msgspec.Struct, kw_only=True):
         for name in names:
             claim = self.evidence_for(name)
             claim.broken += 1
+            claim.broken_in = claim.broken_in or campaign
             place = f"{campaign} seed {run.seed}"
             claim.first_broken = claim.first_broken or (f"{run.main_anomaly} in {place}" if run.main_anomaly else place)
 
@@ -198,6 +257,11 @@ class Ledger(msgspec.Struct, kw_only=True):
         self.must_test_claims |= other.must_test_claims
         self.more_time = self.more_time or other.more_time
         self.checks += other.checks
+        for file, accepted in other.accepted.items():
+            self.expect_accepted(file, bug=accepted.bug, reason=accepted.reason)
+            self.accepted[file].runs += accepted.runs
+            self.accepted[file].is_gone |= accepted.is_gone
+        self.explanations = other.explanations | self.explanations
         self.lost += other.lost
         self.errors = other.errors | self.errors
         self.stopped = self.stopped or other.stopped
@@ -217,6 +281,10 @@ class Ledger(msgspec.Struct, kw_only=True):
         return sum(tally.failed for tally in self.campaigns.values())
 
     @property
+    def accepted_runs(self) -> int:
+        return sum(tally.accepted for tally in self.campaigns.values())
+
+    @property
     def unknown_runs(self) -> int:
         return sum(tally.unknown for tally in self.campaigns.values())
 
@@ -233,8 +301,3 @@ class Ledger(msgspec.Struct, kw_only=True):
 
 def _added(first: dict[K, int], second: dict[K, int]) -> dict[K, int]:
     return {key: first.get(key, 0) + second.get(key, 0) for key in first | second}
-
-
-def _in_words(run: SeedResult) -> str:
-    words = f"seed {run.seed}: {', '.join([run.validity, *run.anomalies[:1]])}"
-    return f"{words}; run: {run.kept}" if run.kept else words

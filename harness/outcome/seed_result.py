@@ -89,6 +89,14 @@ class SeedResult(msgspec.Struct, frozen=True):
     claims_broken: list[str] = []
     claims_impossible: dict[str, str] = {}
     """Why the backend cannot test these claims, as this run has shown."""
+    sentence: str = ""
+    """What the checker says about `main_anomaly`."""
+    has_crash_place: bool = False
+    """Whether the first of `causes` is the place of a crash."""
+    accepted: str = ""
+    """The file of the accepted bug that the run has shown.  Such a run is invalid, and `as_expected`."""
+    compared_s: float = 0.0
+    """The time that it took to compare the run with the accepted bugs."""
 
 
 def left_out(seed: int, rule: RuleName, reasons: list[str]) -> SeedResult:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from checkers.words import counted
 from harness.outcome.conclusion import ClaimRow, Conclusion
-from harness.outcome.ledger import Ledger
+from harness.outcome.ledger import AcceptedBug, Ledger
 
 REASONS_SHOWN = 10
 NAMED_ELSEWHERE = ("runs", "claim", "check", "interrupt", "store")
@@ -32,6 +32,8 @@ def result_line(ledger: Ledger, conclusion: Conclusion, *, distinct_failures: in
         return f"result: unknown, because {runs} left {counted(untested, 'claim')} untested"
     if conclusion.result == "unknown":
         return f"result: unknown after {runs}; the next lines say why"
+    if ledger.accepted_runs:
+        return f"result: no failure in {runs}, apart from accepted bugs in {ledger.accepted_runs} of them"
     return f"result: no failure in {runs}"
 
 
@@ -52,6 +54,19 @@ def reason_lines(conclusion: Conclusion) -> list[str]:
     if len(lines) > REASONS_SHOWN:
         return [*lines[:REASONS_SHOWN], f"and {len(lines) - REASONS_SHOWN} more such reasons"]
     return lines
+
+
+def accepted_lines(ledger: Ledger) -> list[str]:
+    return [f"accepted: {accepted_words(file, bug)}" for file, bug in ledger.accepted.items()]
+
+
+def accepted_words(file: str, accepted: AcceptedBug) -> str:
+    words = f"{accepted.bug.removesuffix('.')} ({file}). Reason: {accepted.reason.removesuffix('.')}."
+    if accepted.runs:
+        return f"{words} It showed in {counted(accepted.runs, 'run')}"
+    if accepted.is_gone:
+        return f'{words} It no longer shows. Remove "accepted" from that file, so that its return fails a test'
+    return words
 
 
 def claim_lines(claims: Sequence[ClaimRow]) -> list[str]:

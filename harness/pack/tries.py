@@ -1,26 +1,22 @@
 """The tries by which a replay looks for a failure in another build.
 
 Any change of a program moves its threads and its elections, so the stored seed may pass although the bug is still
-there.  The tries keep the steps and their times, and change the seed.  A seed also decides who leads, while most steps
-name their nodes.  So each seed is tried with the nodes renumbered in a circle, and one of these tries meets the leader.
+there.  The tries keep the steps and their times, and change the seed.  `pack` counts how many of them fail with the
+faulty build, so that a replay can say what passed tries prove.
 """
 
 from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
 from checkers.words import counted
-from faults.kinds.kind import LinksFault, NodesFault
-from faults.planned import At
 from harness.explain.render import failing_anomalies
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.shrink.other_leader import turned
+from harness.search.nearby import variants as variants
 from harness.support.output import say
 
 TRIES, TRIES_MAX = 12, 40
@@ -79,36 +75,6 @@ def make_tries(
         tries = tries._replace(made=number)
         say(f"  try {number} of {needed}, {words}: {', '.join(shown) or verdict.validity}", file=sys.stderr)
     return tries
-
-
-def variants(plan: Plan, count: int) -> Iterator[tuple[str, Plan]]:
-    """Yield the plan of each try, with what differs in words."""
-    turns = plan.cluster.nodes if _can_be_renumbered(plan) else 1
-    for number in range(1, count + 1):
-        seeds, by = divmod(number, turns)
-        variant = replace(plan, seed=(plan.seed + seeds) % (1 << 63))
-        if by:
-            yield f"seed {variant.seed}, node {by} in place of node 0", _renumbered(variant, by)
-        else:
-            yield f"seed {variant.seed}", variant
-
-
-def _can_be_renumbered(plan: Plan) -> bool:
-    """Scenes and a user's faults choose their nodes during the run.  A large cluster would get only one seed."""
-    count = plan.cluster.nodes
-    are_alike = len(plan.core) == plan.electable == count and not plan.cluster.seeds
-    name_nodes = all(isinstance(f.fault, LinksFault | NodesFault) and isinstance(f.start, At) for f in plan.faults)
-    return are_alike and name_nodes and count <= TRIES // 2
-
-
-def _renumbered(plan: Plan, by: int) -> Plan:
-    count = plan.cluster.nodes
-    operations = [
-        replace(op, node=(op.node + by) % count, again=None if op.again is None else (op.again + by) % count)
-        for op in plan.operations
-    ]
-    faults = [fault if fault.leader else turned(fault, by, count) for fault in plan.faults]
-    return replace(plan, operations=tuple(operations), faults=tuple(faults))
 
 
 def conclusion(tries: Tries, before: Tries | None) -> list[str]:

@@ -35,6 +35,8 @@ from harness.plan.scheduling import Scheduling
 from harness.plan.work import WorkBudget
 
 PLAN_FORMAT = 1
+SCRIPT_SHOWS = "The steps of a test."
+"""The field `shows` of each plan that a script has made."""
 LATE_NS = 10 * limits.MILLISECOND
 WOKE_LATE = "woke-late"
 """A node tells this event when its loop first wakes late."""

@@ -45,6 +45,7 @@ def index_page(overview: Overview) -> str:
         *(_returned(bug, overview) for bug in (night.returned if night is not None else ())),
         *(tag("p", reason, class_="finding") for reason in (night.reasons if night is not None else ())),
         *(_failure(one, subjects[one.subject.identity], night) for one in overview.failures),
+        *(tag("p", line, class_="caution") for line in overview.accepted),
         *(tag("p", validity("unknown"), f": {one}", class_="finding") for one in overview.unreadable),
         *(
             promises_section(overview.promises, overview.ticks, night.commit_cost, night.claims)
@@ -147,6 +148,8 @@ def _repeated_tries(overview: Overview) -> Iterator[Markup]:
 
 
 def _failure(one: Failure, subject: str, night: Compared | None) -> Markup:
+    if one.not_compared:
+        return _not_compared(one, subject)
     newest = max(one.runs, key=lambda run: run.when)
     campaigns = ", ".join(dict.fromkeys(run.campaign for run in one.runs))
     runs = len(one.runs) + one.alike
@@ -169,9 +172,31 @@ def _failure(one: Failure, subject: str, night: Compared | None) -> Markup:
     )
 
 
+def _not_compared(one: Failure, subject: str) -> Markup:
+    links = (
+        tag("li", tag("a", f"{run.campaign}, seed {run.seed}", href=run.page), f": {run.folder}") for run in one.runs
+    )
+    return tag(
+        "article",
+        tag("h2", validity(one.validity), f" {one.name} in {count(len(one.runs), 'more run')}{seen(one, None)}"),
+        tag(
+            "p",
+            "These runs were not shrunk to the end, so each may show a further bug. A later sweep goes on with them.",
+        ),
+        tag("ul", *links),
+        tag("p", f"Subject: {subject}", class_="soft"),
+    )
+
+
 def _tally(one: Tally) -> list[str]:
-    failed = one.runs - one.passed - one.unknown - one.retried
-    counts = {"failed": failed, "unknown": one.unknown, "repeated": one.retried, "passed": one.passed}
+    failed = one.runs - one.passed - one.unknown - one.retried - one.accepted
+    counts = {
+        "failed": failed,
+        "unknown": one.unknown,
+        "accepted": one.accepted,
+        "repeated": one.retried,
+        "passed": one.passed,
+    }
     words = ", ".join(f"{runs} {outcome}" for outcome, runs in counts.items() if runs)
     color = "invalid" if failed else "valid" if one.passed == one.runs else "unknown"
     passed = tag("span", f"{SIGNS[color]} {words}", class_=color)
@@ -188,6 +213,7 @@ def _runs(runs: Iterable[RunEntry], subjects: dict[tuple[str, str], str]) -> Mar
                 ", as expected" if one.as_expected and one.validity != "valid" else "",
                 f"; {repeated(one.retried)}" if one.retried is not None else None,
                 f"; skipped, because {one.skipped}" if one.skipped else None,
+                f"; accepted in {one.accepted}" if one.accepted else None,
             ),
             one.backend,
             one.when,

@@ -32,6 +32,8 @@ def markdown(overview: Overview) -> str:
     if night is not None:
         lines += [*_returned_bugs(night), *_warnings(night)]
     lines += _failures(overview)
+    if overview.accepted:
+        lines += [*(f"- {literal(line, width=ANSWER_MAX)}" for line in overview.accepted), ""]
     if night is not None:
         lines += [*_claims(overview, night), "", *_what_ran(night)]
     else:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterable
 from datetime import UTC, datetime
 from pathlib import Path
 from statistics import median
@@ -17,7 +19,9 @@ from harness.outcome.conclusion import ClaimRow
 from harness.outcome.ledger import Result
 from harness.report.stored import NOT_RECORDED
 from harness.run.where import NOT_FIXED
+from harness.search.results import ALSO_IN
 
+_BEFORE_STEPS = re.compile(r"(\S+/\S+): ")
 NIGHTS_MAX = 30
 """Earlier nights are not compared."""
 TRENDS_SHOWN = 9
@@ -64,6 +68,10 @@ class Compared(msgspec.Struct, frozen=True, kw_only=True):
     claims: list[ClaimRow] = []
     reasons: list[str] = []
     returned: list[ReturnedBug] = []
+    accepted: list[str] = []
+
+    def when_seen(self, fingerprint: str) -> str | None:
+        return next((when for other, when in self.seen.items() if group_of(other) == group_of(fingerprint)), None)
 
 
 def sign(part: Part) -> str:
@@ -109,7 +117,7 @@ def compare_last(nights: list[Night]) -> Compared | None:
         subject=SubjectEntry(tonight.subject, tonight.subject_file or ""),
         parts=tonight.parts,
         seen={one: _when(one, nights) for one in tonight.failures},
-        gone={one: _when(one, nights) for one in left_open if one not in tonight.failures},
+        gone={one: _when(one, nights) for one in left_open if not _has_group(tonight.failures, one)},
         times=[one.timestamp() for one in times],
         trends=[_trend(name, nights) for name in tonight.figures],
         commit=tonight.commit,
@@ -120,6 +128,7 @@ def compare_last(nights: list[Night]) -> Compared | None:
         claims=tonight.claims,
         reasons=tonight.reasons,
         returned=tonight.returned,
+        accepted=tonight.accepted,
     )
 
 
@@ -134,13 +143,29 @@ def _title(figure: str) -> str:
     return figure.replace("seeds a second", "seeds per second")
 
 
+def group_of(fingerprint: str) -> str:
+    """Return a fingerprint without its steps.  Another campaign reaches the same bug by other steps."""
+    anomaly = _BEFORE_STEPS.match(fingerprint)
+    return anomaly[1] if anomaly else fingerprint.partition(ALSO_IN)[0]
+
+
+def _has_group(fingerprints: Iterable[str], failure: str) -> bool:
+    return group_of(failure) in map(group_of, fingerprints)
+
+
 def _when(failure: str, nights: list[Night]) -> str:
-    """Say whether a failure is new, is gone, was there in each of the last nights, or comes and goes."""
+    """Say whether a failure is new, is gone, was there in each of the last nights, or comes and goes.
+
+    The failures with one anomaly form a group, which is as old as its oldest.
+    """
     if failure in nights[-1].untested:
         return "not tested"
     if failure in nights[-1].not_fixed:
         return NOT_FIXED
-    there = [failure in one.failures for one in nights if failure not in one.untested]
+    if failure in nights[-1].now_accepted:
+        return "accepted"
+    tested = [one for one in nights if _has_group(one.failures, failure) or not _has_group(one.untested, failure)]
+    there = [_has_group(one.failures, failure) for one in tested]
     if not any(there):  # it was seen before the nights that are compared
         return "gone"
     since = there[there.index(True) :]

@@ -10,66 +10,26 @@ import msgspec
 
 from checkers.history import SubjectEntry
 from checkers.service.assertions import add_sometimes, never_satisfied, sometimes_of
-from checkers.verdict import Validity
 from harness.explain.untested import untested
 from harness.nightly.record import ReturnedBug
 from harness.plan.reading import read_lines
 from harness.report.crdt_promise import crdt_promise
+from harness.report.failures import Failure as Failure
+from harness.report.failures import Failures
+from harness.report.failures import RunEntry as RunEntry
 from harness.report.latency import CampaignLatency, MergedLatencies
 from harness.report.nights import Compared, Trend, compare_last, nights_until
 from harness.report.promises import Promise, Sample, counted_sample, promises, stored_sample
-from harness.report.stored import NOT_RECORDED, StoredRun, first_anomaly, unknown_notes
+from harness.report.stored import NOT_RECORDED, StoredRun
 from harness.report.ticks import Ticks, ticks_of
 from harness.run.latencies import encoded_latencies
 from harness.run.store import COUNTED, RETRY_WORDS, Counted, Retried
 from harness.search.coverage import LEFT_OUT, LeftOut, some_of
 from harness.search.skipped_runs import why_skipped
+from harness.search.stored_failures import read_settled
 
 CAMPAIGNS_NAMED = 6
 UNTESTED_NOT_RECORDED = "not recorded: an earlier version counted these runs"
-
-
-class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
-    """One stored run.  `page` is its file in the report.  `retried` is set if another try followed.
-
-    `skipped` says why the search has skipped the run's seed.  Such a run is listed, but not counted.
-    """
-
-    campaign: str
-    backend: str
-    seed: int
-    when: str
-    validity: Validity
-    as_expected: bool
-    virtual_s: float
-    page: str
-    subject: SubjectEntry = NOT_RECORDED
-    retried: Retried | None = None
-    untested: list[str] = []
-    sometimes: dict[str, bool] = {}
-    skipped: str = ""
-    folder: str = ""
-    """Its directory in the store."""
-
-
-class Failure(msgspec.Struct, kw_only=True):
-    """Failed runs of one subject with the same cause, as far as their smallest schedules tell.
-
-    The newest run explains the failure.  `alike` counts further runs that are not stored.  `is_shrunk` says that
-    shrinking has finished, with few steps.  `shrinking_stopped` says that it has not finished.
-    """
-
-    fingerprint: str
-    validity: Validity
-    name: str
-    message: str
-    schedule: list[str]
-    repeat: str
-    runs: list[RunEntry]
-    alike: int = 0
-    is_shrunk: bool = False
-    subject: SubjectEntry = NOT_RECORDED
-    shrinking_stopped: bool = False
 
 
 class Tally(msgspec.Struct, kw_only=True):
@@ -91,6 +51,7 @@ class Tally(msgspec.Struct, kw_only=True):
     untested: dict[str, int] = {}
     sometimes: dict[str, bool] = {}
     """Whether any run satisfied each assertion that some run should satisfy."""
+    accepted: int = 0
 
     @property
     def judged(self) -> int:
@@ -116,6 +77,8 @@ class Overview(msgspec.Struct):
     ticks: dict[str, Ticks] = {}
     """The first stored run with ticks, of each campaign on each backend and over each transport."""
     latencies: list[CampaignLatency] = []
+    accepted: list[str] = []
+    """A line for each accepted bug that a run has shown.  A nightly run has one for each accepted bug."""
 
     @property
     def subjects(self) -> dict[tuple[str, str], str]:
@@ -133,7 +96,7 @@ class Collector:
     """Takes the runs of a store one at a time, and keeps only what the first page of the report shows."""
 
     def __init__(self, store: Path) -> None:
-        self._failures: dict[tuple[tuple[str, str], str], Failure] = {}
+        self._failures = Failures()
         self._runs: list[RunEntry] = []
         self._unreadable: list[str] = []
         self._samples: list[Sample] = []
@@ -148,6 +111,7 @@ class Collector:
                 self._latencies.add(run.subject, run.campaign, run.backend, run.latencies)
 
     def take(self, run: StoredRun, page: str) -> None:
+        settled = read_settled(run.path)
         entry = RunEntry(
             campaign=run.plan.campaign,
             backend=run.backend,
@@ -163,6 +127,7 @@ class Collector:
             sometimes=sometimes_of(run.verdict),
             skipped=why_skipped(run.path),
             folder=f"{run.path.parent.name}/{run.path.name}",
+            accepted=settled.accepted if settled is not None else "",
         )
         self._runs.append(entry)
         if entry.skipped or self._is_returned_bug(entry):
@@ -171,15 +136,9 @@ class Collector:
             self._latencies.add(run.subject, entry.campaign, entry.backend, encoded_latencies(run.evidence))
         if self._night is not None and run.retried is None:
             self._take_for_promises(run, page)
-        if run.retried is not None or (run.as_expected and entry.validity != "unknown"):
+        if run.retried is not None or entry.accepted or (run.as_expected and entry.validity != "unknown"):
             return
-        key = run.subject.identity, run.fingerprint
-        earlier = self._failures.get(key)
-        runs = [*(earlier.runs if earlier is not None else []), entry]
-        if earlier is None or entry.when >= max(one.when for one in earlier.runs):
-            self._failures[key] = _failure(run, runs)
-        else:
-            earlier.runs = runs
+        self._failures.take(run, entry)
 
     def _is_returned_bug(self, entry: RunEntry) -> bool:
         """Such a run is the headline, and is not shown again as a failure."""
@@ -196,14 +155,9 @@ class Collector:
         self._unreadable.append(str(error) if str(path) in str(error) else f"{path}: {error}")
 
     def overview(self) -> Overview:
-        """What the runs taken so far show.  Shrunk failures come first, and among equals the newest."""
+        """What the runs taken so far show."""
         counted = [(self._subject_of(run), run) for run in self._counted]
-        alike = Counter((subject.identity, run.fingerprint) for subject, run in counted)
-        for key, failure in self._failures.items():
-            failure.alike = alike[key]
-        failures = sorted(
-            self._failures.values(), key=lambda one: (one.is_shrunk, min(run.when for run in one.runs)), reverse=True
-        )
+        failures = self._failures.by_urgency(counted)
         runs = sorted(self._runs, key=lambda one: one.when, reverse=True)
         answers = self._promises() if self._nights else []
         tallies = _tallies((run for run in runs if not run.skipped and not self._is_returned_bug(run)), counted)
@@ -217,7 +171,13 @@ class Collector:
             answers,
             self._ticks,
             self._latencies.rows(),
+            self._night.accepted if self._night is not None else self._accepted_lines(),
         )
+
+    def _accepted_lines(self) -> list[str]:
+        every: list[RunEntry | Counted] = [*self._runs, *self._counted]
+        runs_of = Counter(run.accepted for run in every if run.accepted)
+        return [f"accepted: {file} showed in {count(runs, 'run')}" for file, runs in runs_of.items()]
 
     def _promises(self) -> list[Promise]:
         samples = [*self._samples, *map(counted_sample, self._counted)]
@@ -230,25 +190,8 @@ class Collector:
         if self._night is not None:
             stored = (entry.subject for entry in self._runs if entry.subject.name == self._night.subject.name)
             return next(stored, self._night.subject)
-        alike = [failure.subject for failure in self._failures.values() if failure.fingerprint == run.fingerprint]
+        alike = self._failures.subjects_with(run.fingerprint)
         return alike[0] if len(alike) == 1 else NOT_RECORDED
-
-
-def _failure(run: StoredRun, runs: list[RunEntry]) -> Failure:
-    found = first_anomaly(run.smallest or run)
-    why = next(iter(unknown_notes(run.verdict)), "The checkers found nothing.")
-    return Failure(
-        fingerprint=run.fingerprint,
-        validity=run.verdict.validity,
-        name=found.name if found is not None else "unexpected verdict",
-        message=found.message if found is not None else why,
-        schedule=run.schedule,
-        repeat=run.repeat,
-        runs=runs,
-        is_shrunk=run.is_shrunk,
-        shrinking_stopped=run.shrinking_stopped,
-        subject=run.subject,
-    )
 
 
 def _tallies(runs: Iterable[RunEntry], counted: Iterable[tuple[SubjectEntry, Counted]]) -> list[Tally]:
@@ -268,6 +211,9 @@ def _tallies(runs: Iterable[RunEntry], counted: Iterable[tuple[SubjectEntry, Cou
             continue
         for what in [UNTESTED_NOT_RECORDED] if one.untested is None else one.untested:
             tally.untested[what] = tally.untested.get(what, 0) + 1
+        if one.accepted:
+            tally.accepted += 1
+            continue
         unknown = isinstance(one, RunEntry) and one.validity == "unknown"
         tally.unknown += unknown
         tally.passed += not unknown and (one.as_expected if isinstance(one, RunEntry) else not one.fingerprint)
@@ -301,10 +247,14 @@ def untested_rows(overview: Overview) -> list[list[str]]:
 def headline(overview: Overview) -> str:
     """How many runs there are, and how many distinct failures.  An unknown run shows no bug, so it is counted apart."""
     runs = _all_runs(overview)
-    failures = sum(one.validity != "unknown" for one in overview.failures)
+    failures = sum(one.validity != "unknown" and not one.not_compared for one in overview.failures)
     unknown_runs = sum(len(one.runs) + one.alike for one in overview.failures if one.validity == "unknown")
     said = f"{count(failures, 'distinct failure') if failures else 'No failure'} in {count(runs, 'run')}"
+    if accepted_runs := sum(tally.accepted for tally in overview.campaigns):
+        said += f", apart from accepted bugs in {accepted_runs} of them"
     unjudged = []
+    if not_compared := sum(len(one.runs) for one in overview.failures if one.not_compared):
+        unjudged.append(f"{count(not_compared, 'failed run')} not compared yet")
     if unknown_runs:
         unjudged.append(count(unknown_runs, "unknown run"))
     if overview.unreadable:
@@ -364,7 +314,9 @@ def repeated(retried: Retried) -> str:
 
 def seen(failure: Failure, night: Compared | None) -> str:
     """In which nights a failure was seen, for the end of its title."""
-    when = night.seen.get(failure.fingerprint) if night is not None else None
+    if failure.not_compared:
+        return ": not compared yet"
+    when = night.when_seen(failure.fingerprint) if night is not None else None
     return f": {when}" if when is not None else ""
 
 

@@ -140,6 +140,7 @@ def store_outcome(outcome: Result, directory: RunDirectory) -> None:
     directory.write_histogram_logs(observation_named(outcome.plan.adapter).logs(outcome.history.events))
     directory.write_latency_log(latency_log(outcome.history))
     directory.write_log(log_lines(outcome.history))
+    directory.write_trace_hash(outcome.verdict, outcome.trace_hash)
     directory.finish(outcome.verdict, outcome.drift, unwritten)
 
 
@@ -259,6 +260,7 @@ def _execute(
             directory.write_messages(storable(messages))
         directory.write_latency_log(latency_log(recorder.history))
         directory.write_log(log_lines(recorder.history))
+        directory.write_trace_hash(verdict, cluster.trace_hash())
         directory.finish(verdict, cluster.drift(), recorder.unwritten)
         unstored, path = directory.unstored, directory.path
     return Result(

@@ -2,7 +2,8 @@
 
 A run on real nodes also has drift.json, histogram logs in ticks/, and the nodes' files in nodes/.  The history is
 written during the run, and can be read after a crash.  The plan and the verdict are written whole or not at all.  The
-link `latest` beside the runs points at the newest.  An invalid simulated run may also have messages.json.
+link `latest` beside the runs points at the newest.  An invalid simulated run also has trace-hash.txt, and may have
+messages.json.
 """
 
 from __future__ import annotations
@@ -38,6 +39,7 @@ LOG = "log.txt"
 TICKS = "ticks"
 LATEST = "latest"
 COUNTED = "counted.jsonl"
+TRACE_HASH = "trace-hash.txt"
 PRESENTED = "presented.json"
 _RUN = re.compile(r"\d{8}T\d{6}\.\d{6}Z-(\d+)")
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
@@ -107,6 +109,11 @@ class RunDirectory:
 
     def write_messages(self, messages: Messages) -> None:
         self._write_whole(MESSAGES, msgspec.json.encode(messages) + b"\n")
+
+    def write_trace_hash(self, verdict: Verdict, trace_hash: str | None) -> None:
+        """Only a failure needs it: a replay that passes with another trace has not shown a repair."""
+        if trace_hash and verdict.validity == "invalid":
+            self._write_whole(TRACE_HASH, f"{trace_hash}\n".encode())
 
     def mark_retried(self, retried: Retried) -> None:
         self._write_whole(RETRIED, msgspec.json.encode(retried) + b"\n")
@@ -206,6 +213,8 @@ class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     transport: str | None = None
     unmet: dict[str, str] = {}
     latencies: dict[str, str] = {}
+    accepted: str = ""
+    """The file of the accepted bug that the run has shown."""
 
 
 def count_run(store: Path, run: Counted) -> str | None:
@@ -287,6 +296,13 @@ def messages_if_readable(run: Path | None) -> Messages | None:
     """For a schedule, which is of use without its messages.  `show` and the run's page report a damaged record."""
     with suppress(BadInput):
         return read_messages(run) if run is not None else None
+    return None
+
+
+def read_trace_hash(run: Path) -> str | None:
+    """Return None for a run that is not invalid, one on real nodes, and one from before 0.7.0."""
+    with suppress(OSError):
+        return (run / TRACE_HASH).read_text(encoding="ascii", errors="replace").strip() or None
     return None
 
 

@@ -6,9 +6,17 @@ To follow a sweep, read these modules in this order:
     search       the entry, which chooses a loop
     loop         gives batches of seeds to idle workers; `clusters` does so for real nodes that share a machine
     turns        which campaign is next in a timed sweep
-    timed_sweep  which seeds are next, and what becomes of a failure
+    timed_sweep  which seeds are next
+    triage       what becomes of a failure; `likeness` says when two are one, and `shrink_time` when one is shrunk
     seed         one run, in a worker
     results      the totals, with the ledger from which `harness.outcome` concludes
 
-`harness.shrink` makes a failure small, and `corpus` keeps the result as a regression test.
+`harness.shrink` makes a failure small, and `corpus` keeps the result as a regression test.  These modules keep a
+failure red until it is repaired:
+
+    known_bug        a failure as data
+    retest           whether it is still there; `nearby` has the schedules that it tries
+    stored_failures  the open failures of a store
+    known_failures   what a search does before its new seeds, with `repeat_corpus` and `repeat_stored`
+    accepted         whether a failed run shows only accepted bugs
 """

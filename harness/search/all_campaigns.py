@@ -63,6 +63,8 @@ class Row(CampaignProgress):
             return "abandoned" if self.abandoned else "skipped"
         if not run.as_expected:
             return f"{run.validity}, NOT as expected"
+        if run.accepted:
+            return "invalid, accepted"
         return "valid" if run.validity == "valid" else f"{run.validity}, as expected"
 
 
@@ -179,9 +181,9 @@ def _print_failures(rows: Sequence[Row], jobs: int, store: Path, seconds: float,
         say(*schedule)
 
 
-def _smallest_first(failure: tuple[Row, SeedResult]) -> tuple[float, str]:
+def _smallest_first(failure: tuple[Row, SeedResult]) -> tuple[bool, float, str]:
     row, run = failure
-    return smallest_size(run.kept), row.name
+    return run.validity == "unknown", smallest_size(run.kept), row.name
 
 
 def _names(rows: Iterable[Row]) -> str:

@@ -59,7 +59,7 @@ class ClusterLoop(Loop):
             self._machines = self._connect(batch_workers)
         # The emptiest machine comes first, so it is the one that drains for a run that must be alone.
         emptiest_first = sorted(self._machines.look(), key=lambda machine: len(machine.room.slots))
-        if isinstance(self._machines, ThisMachine) and self._may_shrink(left_s):
+        if isinstance(self._machines, ThisMachine):
             self._begin_shrinks(shrink_workers, self._machines.room)
         elif isinstance(self._machines, RemoteMachines):
             self._fill(shrink_workers, self._work.shrinks, left_s=0)  # they take no time from the workers

@@ -9,13 +9,14 @@ from checkers.words import counted
 from harness.fit.improvements import Improvement
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Ledger
-from harness.outcome.words import claim_lines, reason_lines, result_line
+from harness.outcome.words import accepted_lines, claim_lines, reason_lines, result_line
 from harness.search.coverage import Omission, some_of
 from harness.search.results import NO_RUN_ENDED, SEEDS_SHOWN, SweepTotals, reached_line
 from harness.search.timed_sweep import for_option
-from harness.shrink.smallest import knhk
+from harness.shrink.smallest import knhk, knhk_program
 
 ADVICE_SHOWN = 2
+NOT_COMPARED_SHOWN = 3
 TIME_FACTOR_MAX = 10
 """The proposed time is at most so many times that of this sweep, because a few runs say little about the pace."""
 
@@ -30,8 +31,13 @@ def ending_lines(
     headline = result_line(totals.ledger, conclusion, distinct_failures=totals.distinct_failures)
     if conclusion.result == "passed" and totals.opening_left:
         headline += ", but the opening did not end"
-    lines = [headline, *reason_lines(conclusion), *claim_lines(conclusion.claims)]
+    lines = [headline, *reason_lines(conclusion), *totals.known, *accepted_lines(totals.ledger)]
+    if totals.ledger.accepted and totals.has_failure:
+        accept = f"`{knhk_program()} keep RUN --accept REASON`"
+        lines.append(f"the failed runs were not shown to be an accepted bug. If one of them is, add it with {accept}")
+    lines += claim_lines(conclusion.claims)
     lines += [*(finding.line for finding in coverage.findings()), *problem_lines(totals)]
+    lines += _not_compared_lines(totals, verbose=verbose)
     lines += advice_lines(improvements, _more_time(totals))
     if verbose:
         lines += [*coverage.details(omissions(totals)), *_figures(totals)]
@@ -90,6 +96,25 @@ def problem_lines(totals: SweepTotals) -> Iterator[str]:
         yield NO_RUN_ENDED
 
 
+def not_compared_words(totals: SweepTotals) -> str:
+    """Return "" if each failed run was compared with the others."""
+    if not totals.not_compared:
+        return ""
+    words = f"not compared yet: {counted(len(totals.not_compared), 'failed run')}, in which further bugs may be"
+    if totals.beyond_limit:
+        words += f"; {totals.beyond_limit} more did not fit into the store's limit"
+    return words
+
+
+def _not_compared_lines(totals: SweepTotals, *, verbose: bool) -> list[str]:
+    if not totals.not_compared:
+        return []
+    runs = [f"  {name}: {directory or 'not stored'}" for name, directory in totals.not_compared.items()]
+    if len(runs) > NOT_COMPARED_SHOWN and not verbose:
+        runs[NOT_COMPARED_SHOWN:] = [f"  and {len(runs) - NOT_COMPARED_SHOWN} more, which the report lists"]
+    return [not_compared_words(totals), *runs]
+
+
 def _shows_unfinished(totals: SweepTotals) -> bool:
     """Whether a user looks for the logs of these runs.  Otherwise the end of the time has only cut them short."""
     return totals.interrupted or bool(totals.lost) or not totals.seeds
@@ -115,7 +140,7 @@ def _without_time(ledger: Ledger) -> list[str]:
 
 def _more_time(totals: SweepTotals) -> str:
     """Return the advice to sweep for longer, or "".  Without a run, nothing shows the pace."""
-    if totals.stopped or totals.interrupted or totals.has_failure or not totals.seeds:
+    if totals.stopped or totals.interrupted or totals.has_failure or totals.returned or not totals.seeds:
         return ""
     if totals.opening_left:
         missing = some_of(list(totals.opening_left))

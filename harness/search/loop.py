@@ -2,7 +2,7 @@
 
 The loop wakes when a job returns, or after a second.  It then gives each idle worker the first of these that exists:
 
-1. A failure that waits to be shrunk.  In a timed sweep, it waits until the opening has ended.
+1. A failure that waits to be shrunk.  In a timed sweep, `triage` says when it may begin.
 2. A batch that waits again: its worker has died, or a failure has ended it before its last seed.
 3. A new batch.  `Work.choose` picks one of the campaigns that have seeds and time left; in a timed sweep, `turns` has
    that rule.  The batch takes that campaign's next seeds: as many as fit into BATCH_S, and on real nodes only one.
@@ -108,6 +108,7 @@ class Loop:
                     yield self._closed(progress)
                 spent_s = time.monotonic() - self._totals.begun
                 left_s = self._until.seconds - spent_s
+                self._work.queue_shrinks(has_new_runs=bool(self._may_begin_batch(left_s)))
                 share_done = max(spent_s / self._until.seconds, self._totals.seeds / (all_seeds or 1))
                 show_progress(min(1.0, share_done), self._totals.progress())
         past_heal = self._past_heal(batch_workers)
@@ -182,12 +183,8 @@ class Loop:
     def _begin_jobs(self, shrink_workers: Workers, batch_workers: Workers, left_s: float) -> bool:
         """Begin the jobs that can begin now.  Return false if the search must wait for workers."""
         no_time_for_batches = 0.0  # so a worker for shrinks stays idle if no shrink waits
-        if self._may_shrink(left_s):
-            self._fill(shrink_workers, self._work.shrinks, no_time_for_batches)
+        self._fill(shrink_workers, self._work.shrinks, no_time_for_batches)
         return self._fill(batch_workers, self._batches, left_s) > 0
-
-    def _may_shrink(self, left_s: float) -> bool:
-        return self._work.may_shrink() or not self._may_begin_batch(left_s)
 
     def _fill(self, workers: Workers, queue: deque[Job], left_s: float) -> int:
         """Give each idle worker a job of `queue`, or a new batch if time is left.  Return the number of workers."""
@@ -243,6 +240,7 @@ class Loop:
             work.keep_all,
             count=not work.endless,
             stop_early=True,
+            accepted=progress.accepted,
         )
         return Job(progress, seeds, call, then=partial(self._take_batch, progress, seeds, estimate_s))
 
@@ -306,7 +304,7 @@ class Loop:
         for run in runs:
             # A seed that could not begin keeps its estimate.  Else its campaign would cost nothing, and always be next.
             if run.wall_s or not run.lacking:
-                progress.spent_s += run.wall_s - estimate_s
+                progress.spent_s += run.wall_s + run.compared_s - estimate_s
         for run in runs:
             self._ledger.add(outcome_of(progress.name, run))
             if run.lacking:

@@ -23,6 +23,8 @@ from harness.search.coverage import Coverage
 
 T = TypeVar("T")
 SEEDS_SHOWN = 10
+ALSO_IN = "; another one in "
+"""Follows a fingerprint that two distinct failures have.  The run of the second comes after it."""
 NO_RUN_ENDED = (
     "no run has ended in the time; a longer --for gives a first verdict. "
     "So does `knhk run CAMPAIGN`, which has no such limit, and also shows whether a node hangs"
@@ -57,9 +59,13 @@ class SweepResult(msgspec.Struct):
         return unreached(self.campaign, self.seeds, self.situations)
 
     @property
+    def has_failure(self) -> bool:
+        return any(run.validity != "unknown" for run in self.unexpected)
+
+    @property
     def shown(self) -> SeedResult | None:
-        """The unexpected run that is explained: the first with an anomaly, or else the first."""
-        return min(self.unexpected, key=lambda run: not run.anomalies, default=None)
+        """The unexpected run that is explained: the first with an anomaly, and an unknown one only if all are."""
+        return min(self.unexpected, key=lambda run: (not run.anomalies, run.validity == "unknown"), default=None)
 
     def lines(self, *, verbose: bool = False, explained: bool = True) -> list[str]:
         """Return one line, the unexpected seeds, and if `explained` one of them in detail.  `verbose` has all."""
@@ -101,7 +107,8 @@ class SweepTotals:
     batches that outlasted the grace.
 
     A timed sweep also has fingerprints: `failures` has the campaign and backend that first showed each, and `kept` its
-    stored run.  `unshrunk` names the failed runs without a fingerprint, and `kept_whole` has their directories.
+    stored run.  `unshrunk` names the first run of each anomaly that has no fingerprint yet, and `kept_whole` has their
+    directories.
     """
 
     ledger: Ledger = field(default_factory=Ledger)
@@ -117,6 +124,14 @@ class SweepTotals:
     """The greatest number of real clusters that shared a machine."""
     kept: dict[str, str] = field(default_factory=dict)
     kept_whole: dict[str, str] = field(default_factory=dict)
+    not_compared: dict[str, str] = field(default_factory=dict)
+    """The other failed runs that may be further bugs, each with its directory."""
+    beyond_limit: int = 0
+    """The failed runs that were neither compared nor stored."""
+    known: list[str] = field(default_factory=list)
+    """Lines about the failures that were known before the sweep."""
+    returned: list[str] = field(default_factory=list)
+    """The directories of the runs in which a bug of the corpus has shown."""
     abandoned: list[str] = field(default_factory=list)
     unfinished: list[str] = field(default_factory=list)
     """Lines that say how far the interrupted runs came, and where their logs are."""
@@ -144,7 +159,7 @@ class SweepTotals:
 
     @property
     def passed(self) -> int:
-        return self.seeds - self.failed.total()
+        return self.seeds - self.failed.total() - self.ledger.accepted_runs
 
     @property
     def failed(self) -> Counter[str]:

@@ -11,8 +11,10 @@ from collections.abc import Iterator
 
 from harness.backends.registry import has_virtual_time
 from harness.fit.obstacles import situations_for
+from harness.project import find_project
 from harness.run.store import stamp
 from harness.search.clusters import ClusterLoop
+from harness.search.corpus import accepted_bugs
 from harness.search.loop import Loop
 from harness.search.remote_simulator import RemoteSimulatorLoop
 from harness.search.unfinished import close_unfinished, keep_abandoned
@@ -27,6 +29,7 @@ def search(work: Work, until: Until) -> Iterator[CampaignProgress]:
         work.totals.ledger.expect(progress.name, named=progress.named, obstacle=obstacle, situations=situations)
         if obstacle:
             work.totals.coverage.skip(progress.campaign.name, progress.where, obstacle)
+    _note_accepted_bugs(work)
     loop = _loop_for(work, until)
     begun = stamp()
     try:
@@ -38,6 +41,16 @@ def search(work: Work, until: Until) -> Iterator[CampaignProgress]:
                 keep_abandoned(work.store, job.progress.campaign.name, job.seeds)
             work.totals.unfinished += close_unfinished(work.store, since=begun)
         work.totals.ended = time.monotonic()
+
+
+def _note_accepted_bugs(work: Work) -> None:
+    project = work.project or find_project()
+    subjects = {progress.where.subject.file: progress.where.subject for progress in work.campaigns}
+    accepted = {file: accepted_bugs(project, subject) for file, subject in subjects.items()}
+    for progress in work.campaigns:
+        progress.accepted = accepted[progress.where.subject.file]
+        for file, bug in progress.accepted.items():
+            work.totals.ledger.expect_accepted(file, bug=bug.bug, reason=bug.accepted)
 
 
 def _loop_for(work: Work, until: Until) -> Loop:

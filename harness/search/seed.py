@@ -19,9 +19,11 @@ from checkers.exposure.snapshots import snapshot_was_sent
 from checkers.history import FaultEvent, History
 from checkers.service.assertions import sometimes_of
 from checkers.verdict import Verdict
+from checkers.words import clip
 from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.forked.proxy import processor_time
 from harness.backends.support import kind_named
+from harness.explain.maelstrom_words import anomaly_text
 from harness.explain.program_log import exceptions_of, traceback_lines
 from harness.explain.render import causes, failing_anomalies, fitted_lines, outcome_line, verdict_lines
 from harness.explain.schedule import targets
@@ -49,10 +51,14 @@ from harness.run.store import (
     count_run,
     remove_run,
 )
+from harness.search.accepted import AcceptedBugs, compared
+from harness.search.likeness import crash_places
 from harness.search.neighbours import needs_try_alone
 from harness.search.restarts import restart_time
 from harness.search.skipped_runs import mark_skipped
 from harness.search.unfinished import keep_interrupted
+from harness.shrink.smallest import MESSAGE_SHOWN
+from harness.shrink.target import leading_anomaly
 from harness.subjects.claims import claims_of
 from harness.support.errors import LOG_FOLLOWS, BadInput, NotStarted
 from harness.workers.pool import tell_past_heal
@@ -70,6 +76,7 @@ def run_seed(
     count: bool = True,
     shared: bool = False,
     earlier: Sequence[Try] = (),
+    accepted: AcceptedBugs | None = None,
 ) -> SeedResult:
     """Run one seed of a campaign.  If there is a `store`, store or count the run there.
 
@@ -78,6 +85,8 @@ def run_seed(
 
     A `shared` run may have neighbours on its machine.  It gets one try, and the caller decides about another one,
     which it tells of the `earlier` try.
+
+    A failed run that shows only `accepted` bugs is counted like one that has passed.
     """
     tell_past_heal(False)
     plan = plan_for(campaign, seed, where, source=campaign.name)
@@ -118,8 +127,10 @@ def run_seed(
         result = replace(result, restart_s=restart_time(outcome.evidence))
     elif where.subject.kind.own_clients and not where.subject.kind.in_python and outcome.as_expected:
         result = replace(result, operation_s=_cost_of_operation(outcome, cost_s))
+    if accepted and result.anomalies and not outcome.as_expected:
+        result = compared(result, outcome, where, accepted, keeps_run=stores_each_try)
     unstored = tries.unstored
-    if count and store is not None and outcome.as_expected and tries.kept is None:
+    if count and store is not None and result.as_expected and result.kept is None:
         unstored = unstored or count_result(store, campaign.name, where, result)
     return replace(result, unstored=unstored, in_doubt=shared and needs_try_alone(outcome), retry=retry)
 
@@ -232,6 +243,7 @@ def run_batch(
     stop_early: bool = False,
     shared: bool = False,
     earlier: Sequence[Try] = (),
+    accepted: AcceptedBugs | None = None,
 ) -> list[SeedResult]:
     """Run several seeds, one after the other.  The search loop calls this function in its workers.
 
@@ -242,7 +254,15 @@ def run_batch(
     for seed in seeds:
         try:
             result = run_seed(
-                campaign, seed, where, store, keep_all=keep_all, count=count, shared=shared, earlier=earlier
+                campaign,
+                seed,
+                where,
+                store,
+                keep_all=keep_all,
+                count=count,
+                shared=shared,
+                earlier=earlier,
+                accepted=accepted,
             )
         except (BadInput, KeyboardInterrupt):
             if stop_early and results:
@@ -250,7 +270,7 @@ def run_batch(
             raise
         results.append(result)
         has_failed = not result.as_expected and not result.lacking
-        if stop_early and has_failed:
+        if stop_early and (has_failed or result.accepted):
             break
     return results
 
@@ -271,6 +291,7 @@ def count_result(store: Path, campaign: str, where: Where, result: SeedResult, f
         untested=result.untested,
         sometimes=result.sometimes,
         latencies=result.latencies,
+        accepted=result.accepted,
     )
     return count_run(store, run)
 
@@ -286,12 +307,15 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
     if not outcome.as_expected:
         lines = _explain(outcome, [*fitted_lines(outcome.plan.fitted), *verdict_lines(verdict)], kept)
         summary = _explain(outcome, summary_lines(outcome.history, verdict), kept)
+    main_anomaly = next(iter(targets(anomalies, verdict)), "")
     return SeedResult(
         seed=outcome.plan.seed,
         validity=verdict.validity,
         as_expected=outcome.as_expected,
         anomalies=anomalies,
-        main_anomaly=next(iter(targets(anomalies, verdict)), ""),
+        main_anomaly=main_anomaly,
+        sentence=_sentence(outcome, main_anomaly),
+        has_crash_place=bool(crash_places(verdict)),
         virtual_s=outcome.virtual_s,
         wall_s=outcome.wall_s,
         lines=lines,
@@ -316,6 +340,11 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         refusal=_refusal(outcome),
         exceptions={found.cause: traceback_lines(found, run=in_this_run) for found in exceptions_of(outcome.history)},
     )
+
+
+def _sentence(outcome: Result, name: str) -> str:
+    anomaly = leading_anomaly(outcome.verdict, name) if name else None
+    return clip(anomaly_text(outcome.history.header, anomaly.message), MESSAGE_SHOWN) if anomaly else ""
 
 
 def _refusal(outcome: Result) -> str | None:

@@ -11,6 +11,7 @@ from harness.backends.registry import has_virtual_time
 from harness.fit.fit import SIMULATOR, Where, plan_for
 from harness.outcome.ledger import Ledger
 from harness.plan.campaign import read_campaign
+from harness.project import Project
 from harness.search.coverage import Coverage
 from harness.search.results import SweepResult, SweepTotals
 from harness.search.search import search
@@ -31,6 +32,7 @@ def sweep_campaign(
     coverage: Coverage | None = None,
     ledger: Ledger | None = None,
     named: bool = False,
+    project: Project | None = None,
 ) -> SweepResult:
     """Run `seeds` of the campaign at `path`, and add them to `coverage` and `ledger`.  Raises BadInput.
 
@@ -43,6 +45,7 @@ def sweep_campaign(
         store,
         SweepTotals(ledger or Ledger(), coverage=coverage or Coverage()),
         inline=jobs == 1,
+        project=project,
     )
     (progress,) = search(work, Until(failure_ends="campaign" if until_caught else "nothing"))
     if progress.error is not None:

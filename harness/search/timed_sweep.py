@@ -4,25 +4,19 @@
 the first seed, and leaves out those that have a verdict in the store.  So the next sweep into that store goes on with
 other seeds.
 
-A run with the expected verdict leaves one line in the store.  A failure is stored with its smallest schedule, which is
-searched after the opening, while the sweep goes on.  Of failures with the same fingerprint, one is kept, and the others
-are counted.  On real nodes, every failure and every repeated try is kept, because such a run cannot be made again.
+A sweep that names no campaign first repeats the subject's known failures (`known_failures`).
 
-Only shrinking gives a fingerprint, and it is costly.  So failures that look alike are shrunk once.  The failures with
-one anomaly form a group, whatever their campaigns.  A later failure is *explained* if it has all kinds of faults that
-one of the group's smallest schedules needs, and is then only counted.  Any other failure waits until the group's search
-has ended, and is shrunk if it is still not explained.  So a bug that every power loss shows does not hide other bugs.
+A run with the expected verdict leaves one line in the store.  `triage` decides which failures are shrunk and kept,
+while the sweep goes on.  On real nodes, every repeated try is kept, too.
 """
 
 from __future__ import annotations
 
 import time
-from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import partial
 from itertools import count
-from math import ceil
+from math import ceil, inf
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
@@ -30,38 +24,34 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.explain.maelstrom_words import words_of_workload
-from harness.explain.schedule import fingerprint, folded, shrunk_failure
-from harness.fit.fit import Where, plan_for
+from harness.fit.fit import Where
 from harness.fit.obstacles import campaign_obstacles, runnable_campaigns
-from harness.outcome.evidence import claims_about_faults, facts_of_plan
 from harness.outcome.ledger import Ledger
 from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import large
 from harness.plan.campaign import Campaign, read_campaign
-from harness.plan.stored_plan import read_plan
-from harness.run.execution import execute
-from harness.run.store import PLAN, RunDirectory, read_verdict, remove_run, seeds_run
-from harness.search.results import SweepTotals, failure_of
+from harness.project import find_project
+from harness.run.store import seeds_run
+from harness.search.known_failures import FailingAgain, KnownFailures
+from harness.search.repeat_corpus import repeat_corpus
+from harness.search.repeat_stored import repeat_stored
+from harness.search.results import SweepTotals
 from harness.search.search import search
-from harness.search.seed import SeedResult, count_result
+from harness.search.seed import SeedResult
+from harness.search.shrink_time import ShrinkTime, budget_until
+from harness.search.stored_failures import stores_of_nights
+from harness.search.triage import Triage, store_and_shrink
 from harness.search.turns import in_opening, next_campaign, opening_has_ended, unfinished_opening
-from harness.search.work import CampaignProgress, Job, Until, Work
-from harness.shrink.shrink import BUDGET_S
-from harness.shrink.smallest import AT_ONCE_S, SMALLEST, UNFINISHED, find_smallest, knhk, needed_faults, shown_plans
+from harness.search.work import CampaignProgress, Until, Work
 from harness.subjects.claims import claims_of
-from harness.support.errors import BadInput
 from harness.support.output import say
 from harness.workers.room import processors
 
 LARGE_S = 60.0
 """A large campaign that was not named begins no run in the last LARGE_S, so that the sweep ends in time."""
 OPENING_MARGIN = 1.5
-SHRINK_SHARE = 0.25
-"""One search may take this share of the sweep's remaining time."""
-SHRINK_LONGEST_S = 300.0
-CLOSING_RUNS = 3
-"""A search leaves the time for so many runs: its last candidate, and the stored run of its result."""
+KNOWN_SHARE = 0.25
+"""The known failures get this share of the time.  If they need more, the sweep takes longer."""
 
 
 @dataclass
@@ -86,6 +76,15 @@ class SweepOptions:
     """The campaigns that the opening leaves to another part of a nightly run."""
     in_real_time: Sequence[tuple[Campaign, Where]] = ()
     """Beside simulated campaigns: those that get one seed on real nodes, before the simulator fills the machine."""
+    earlier: Sequence[FailingAgain] = ()
+    """The failures of earlier searches that the store has, and that still show."""
+
+
+class KnownOf(NamedTuple):
+    """`subject` is a subject's file.  With `only_backend`, its failures on other real backends are left out."""
+
+    subject: Path | None
+    only_backend: str | None = None
 
 
 def sweep_for(
@@ -96,8 +95,12 @@ def sweep_for(
     first_seed: int = 0,
     keep_all: bool = False,
     until_caught: bool = False,
+    known_of: KnownOf | None = None,
 ) -> SweepTotals:
-    """Run new seeds of the campaigns until the time is over, or until Ctrl-C.  `keep_all` stores every run."""
+    """Run new seeds of the campaigns until the time is over, or until Ctrl-C.  `keep_all` stores every run.
+
+    With `known_of`, the known failures of that subject come first.
+    """
 
     def with_new_seeds(campaign: Campaign, where: Where, margin_s: float = 0.0) -> CampaignProgress:
         stored_seeds = seeds_run(store, campaign.name)
@@ -106,20 +109,32 @@ def sweep_for(
         return CampaignProgress(campaign, where, seeds, named=options.named, margin_s=margin_s, stored_runs=stored_runs)
 
     totals = SweepTotals()
+    workers = inf if options.dask is not None else options.jobs or processors()  # shrinks take no time from dask
+    triage = Triage(totals, store, ShrinkTime(inf, workers), keep_all=keep_all)
     campaigns: list[CampaignProgress] = []
     try:
+        totals.ledger.merge(ledger_before_runs(options))
+        earlier = list(options.earlier)
+        if known_of is not None:
+            begun = time.monotonic()
+            earlier += _repeat_known(known_of, store, totals, until=begun + seconds * KNOWN_SHARE)
+            seconds -= min(time.monotonic() - begun, seconds * KNOWN_SHARE)
         campaigns = [with_new_seeds(campaign, where) for campaign, where in options.campaigns]
         if campaigns and options.with_large and seconds > LARGE_S:
             large_campaigns = _large_campaigns(campaigns[0].where, totals)
             campaigns += [with_new_seeds(campaign, where, margin_s=LARGE_S) for campaign, where in large_campaigns]
-        totals.ledger.merge(ledger_before_runs(options))
         _choose_opening(campaigns, totals.ledger, options)
-        if real := [with_new_seeds(campaign, where) for campaign, where in options.in_real_time]:
-            seconds = max(seconds - _run_once(real, store, totals, seconds), seconds / 2)
-            if until_caught and totals.has_failure:
-                totals.ledger.ended_by_failure = True
-                return totals
-        gives_way = options.gives_way or options.dask is not None
+        for failure in earlier:
+            triage.take_earlier(failure, next(iter(campaigns), None))
+        real = [with_new_seeds(campaign, where) for campaign, where in options.in_real_time]
+        if real and not (until_caught and _has_failed(totals)):
+            seconds = max(seconds - _run_once(real, triage), seconds / 2)
+        if until_caught and _has_failed(totals):
+            totals.ledger.ended_by_failure = True
+            return totals
+        triage.time.ends_at = time.monotonic() + seconds
+        if until_caught:
+            triage.jobs_at_end = options.jobs or processors()
         work = _NewSeeds(
             campaigns,
             options.jobs,
@@ -127,15 +142,15 @@ def sweep_for(
             totals,
             keep_all=keep_all,
             dask=options.dask,
-            gives_way=gives_way,
-            seconds=seconds,
+            gives_way=options.gives_way or options.dask is not None,
             watch=options.watch,
-            ends_at_failure=until_caught,
+            triage=triage,
         )
-        until = Until(seconds, failure_ends="search" if until_caught else "nothing")
-        list(search(work, until))
+        list(search(work, Until(seconds, failure_ends="search" if until_caught else "nothing")))
     except KeyboardInterrupt:
         totals.ledger.interrupted = True
+    finally:
+        triage.close()
     if not totals.ledger.ended_by_failure:
         totals.opening_left = unfinished_opening(campaigns)
         totals.opening_spent_s = sum(progress.first_run_s for progress in campaigns if in_opening(progress))
@@ -144,13 +159,31 @@ def sweep_for(
     return totals
 
 
-def _run_once(campaigns: Sequence[CampaignProgress], store: Path, totals: SweepTotals, seconds: float) -> float:
-    """Run one seed of each campaign to its end, however long the sweep's `seconds` are.  Return the time taken."""
-    begun = time.monotonic()
+def _has_failed(totals: SweepTotals) -> bool:
+    return totals.has_failure or any(check.result == "failed" for check in totals.ledger.checks)
+
+
+def _repeat_known(known_of: KnownOf, store: Path, totals: SweepTotals, *, until: float) -> list[FailingAgain]:
+    """Repeat the corpus and the failures of `store`, also those of the nightly runs in it."""
+    known = KnownFailures(
+        find_project(), known_of.subject, store, totals.ledger, totals.coverage, until, known_of.only_backend
+    )
+    totals.known += repeat_corpus(known).in_lines()
+    totals.known += repeat_stored(known, [store, *stores_of_nights(store / "nights")]).in_lines()
+    for returned in known.returned:
+        totals.returned.append(str(returned.run))
+        totals.coverage.add(returned.campaign, returned.where, returned.result)
+    return known.failing_again
+
+
+def _run_once(campaigns: Sequence[CampaignProgress], triage: Triage) -> float:
+    """Run one seed of each campaign to its end, however short the sweep is.  Return the time taken."""
+    begun = triage.time.ends_at = time.monotonic()
     for progress in campaigns:
         progress.seeds_left = 1
         say(f"{progress.name} runs first, on {progress.where.backend}: the simulator measures only waits")
-    list(search(_NewSeeds(campaigns, 1, store, totals, seconds=seconds), Until()))
+    work = _NewSeeds(campaigns, 1, triage.store, triage.totals, keep_all=triage.keep_all, triage=triage)
+    list(search(work, Until()))
     return time.monotonic() - begun
 
 
@@ -232,58 +265,28 @@ def campaigns_to_sweep(
     return [(read_campaign(path), where) for path in paths], []
 
 
-class _Shrunk(NamedTuple):
-    """A smallest schedule, with the `kinds` of its faults."""
-
-    fingerprint: str
-    kinds: frozenset[str]
-    is_finished: bool
-
-    def explains(self, run: SeedResult) -> bool:
-        """A search that has stopped early does not know which of its faults matter, so each may be the cause."""
-        if self.kinds.issubset(run.kinds):
-            return True
-        return not self.is_finished and not self.kinds.isdisjoint(run.kinds)
-
-
-@dataclass
-class _FailureGroup:
-    """The failed runs that have the same anomaly."""
-
-    is_searching: bool = False
-    shrunk: list[_Shrunk] = field(default_factory=list)
-    waiting: deque[tuple[CampaignProgress, SeedResult]] = field(default_factory=deque)
-
-    def explanation_of(self, run: SeedResult) -> str | None:
-        return next((shrunk.fingerprint for shrunk in self.shrunk if shrunk.explains(run)), None)
-
-
-def _group_key(progress: CampaignProgress, run: SeedResult) -> tuple[str, ...]:
-    """A run without an anomaly has a reason that belongs to its campaign."""
-    if not run.anomalies:
-        return *progress.key, failure_of(run)
-    return progress.where.backend, failure_of(run)
-
-
-@dataclass
+@dataclass(kw_only=True)
 class _NewSeeds(Work):
-    """The work of a timed sweep that lasts `seconds`."""
+    """The work of a timed sweep."""
 
-    store: Path = Path()
-    seconds: float = 0.0
-    ends_at_failure: bool = False
-    groups: dict[tuple[str, ...], _FailureGroup] = field(default_factory=dict)
+    triage: Triage
     restarts: dict[str, list[float]] = field(default_factory=dict)
     """For each backend, how long its nodes took to serve again after kills."""
     endless = True
 
     def choose(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
+        """A run that looks like an accepted bug is shrunk at once.  Its campaign waits while shrinks have no time."""
         self._note_missing_evidence()
+        if self.triage.time.is_ahead and opening_has_ended(self.campaigns):
+            campaigns = [progress for progress in campaigns if not _needed_comparison(progress)] or campaigns
         return next_campaign(campaigns)
 
-    def may_shrink(self) -> bool:
+    def queue_shrinks(self, *, has_new_runs: bool) -> None:
         """A failure waits for the end of the opening.  Otherwise a few slow failures could take a claim's time."""
-        return opening_has_ended(self.campaigns)
+        if self.shrinks or (has_new_runs and not opening_has_ended(self.campaigns)):
+            return
+        if job := self.triage.next_shrink(has_new_runs=has_new_runs):
+            self.shrinks.append(job)
 
     def _note_missing_evidence(self) -> None:
         """A claim whose short run has failed needs no further seed of it."""
@@ -310,12 +313,7 @@ class _NewSeeds(Work):
             self._pace_swarms(progress.where.backend, run.restart_s)
         if run.operation_s is not None:
             self._size_loads(progress.where.backend, run.operation_s)
-        if run.as_expected:
-            self._count(progress, run)
-        elif not run.lacking:
-            group = self.groups.setdefault(_group_key(progress, run), _FailureGroup())
-            group.waiting.append((progress, run))
-            self._triage(group)
+        self.triage.take(progress, run)
 
     def _pace_swarms(self, backend: str, restart_s: float) -> None:
         """Let the swarms' later plans leave the nodes the time that a restart takes."""
@@ -332,80 +330,10 @@ class _NewSeeds(Work):
             if progress.where.backend == backend and (not known_s or operation_s < known_s):
                 progress.where = replace(progress.where, operation_s=operation_s)
 
-    def _triage(self, group: _FailureGroup) -> None:
-        """Shrink or count each waiting run, or let it wait for a running search, which may explain it."""
-        for _ in range(len(group.waiting)):
-            progress, run = group.waiting.popleft()
-            if known_fingerprint := group.explanation_of(run):
-                self._count(progress, run, known_fingerprint)
-            elif group.is_searching:
-                group.waiting.append((progress, run))
-            else:
-                self._shrink(progress, run, group)
 
-    def _shrink(self, progress: CampaignProgress, run: SeedResult, group: _FailureGroup) -> None:
-        group.is_searching = True
-        # The sweep may end before the search does, and must name this failure even then.
-        name = f"{progress.campaign.name} seed {run.seed}"
-        self.totals.unshrunk.append(name)
-        if run.kept is not None:
-            self.totals.kept_whole[name] = run.kept
-        sweep_ends_at = self.totals.begun + self.seconds
-        ends_sweep = self.ends_at_failure and run.validity != "unknown"
-        idle_jobs = (self.jobs or processors()) if ends_sweep else 0
-        call = partial(keep, progress.campaign, run, progress.where, self.store, sweep_ends_at, idle_jobs)
-        self.shrinks.append(Job(progress, [run.seed], call, then=partial(self._take_shrunk, progress, run, group)))
-
-    def _take_shrunk(
-        self, progress: CampaignProgress, run: SeedResult, group: _FailureGroup, shrunk: tuple[str, str]
-    ) -> None:
-        """Take what `keep` has returned for this run."""
-        new_fingerprint, directory = shrunk
-        needed_kinds = needed_faults(Path(directory)).intersection(run.kinds)
-        is_finished = not Path(directory, SMALLEST, UNFINISHED).exists()
-        group.shrunk.append(_Shrunk(new_fingerprint, needed_kinds, is_finished))
-        group.is_searching = False
-        self._blame_faults(progress, run, Path(directory))
-        totals = self.totals
-        name = f"{progress.campaign.name} seed {run.seed}"
-        totals.unshrunk.remove(name)
-        totals.kept_whole.pop(name, None)
-        if new_fingerprint in totals.failures:
-            self._count(progress, replace(run, kept=directory), new_fingerprint)
-        else:
-            totals.failures[new_fingerprint] = progress.key
-            totals.kept[new_fingerprint] = directory
-            if run.validity == "unknown":
-                totals.only_unknown.add(new_fingerprint)
-            maelstrom = words_of_workload(progress.where.subject.maelstrom_workload)
-            plans = list(shown_plans([Path(directory)]))
-            if plans and Path(directory, SMALLEST).is_dir():
-                in_words = shrunk_failure(new_fingerprint, plans[0], maelstrom)
-            else:
-                in_words = folded(new_fingerprint, plans, maelstrom)
-            say(f"{name}: {in_words}", f"  {knhk('show', Path(directory))}")
-        self._triage(group)
-
-    def _blame_faults(self, progress: CampaignProgress, run: SeedResult, directory: Path) -> None:
-        """Break the claims about the faults that the run's smallest schedule needs."""
-        try:
-            smallest = read_plan(directory / SMALLEST / PLAN)
-        except BadInput:  # there is none
-            return
-        facts = facts_of_plan(smallest, simulated=has_virtual_time(progress.where.backend))
-        names = claims_about_faults(claims_of(progress.where.subject), facts)
-        self.totals.ledger.break_claims(set(names).difference(run.claims_broken), progress.campaign.name, run)
-
-    def _count(self, progress: CampaignProgress, run: SeedResult, fingerprint: str = "") -> None:
-        """Count a run in the store, and remove its directory if it has one.  Do nothing if the run must stay."""
-        is_real_failure = bool(fingerprint) and not has_virtual_time(progress.where.backend)
-        if self.keep_all or run.retried or is_real_failure:
-            return
-        problem = count_result(self.store, progress.campaign.name, progress.where, run, fingerprint)
-        if problem is not None:
-            self.totals.ledger.unstored = problem
-        elif run.kept is not None:
-            remove_run(Path(run.kept))
+def _needed_comparison(progress: CampaignProgress) -> bool:
+    """Whether the comparison of its last run with the accepted bugs took longer than that run."""
+    return progress.last_run is not None and progress.last_run.compared_s > progress.last_run.wall_s
 
 
 def keep(
@@ -413,28 +341,8 @@ def keep(
 ) -> tuple[str, str]:
     """Store a failed run with its smallest schedule.  Return its fingerprint and its directory.
 
-    The search takes a share of the time before `until`, so that a short sweep can still find other failures.  If the
-    sweep ends with this failure, slow runs get its `idle_jobs`, and all its time.
+    `budget_until` explains `until` and `idle_jobs`.
     """
-    if result.kept is not None:
-        path = Path(result.kept)
-        plan = read_plan(path / PLAN)  # a dask worker has fitted the plan to its own machine
-    else:
-        plan = plan_for(campaign, result.seed, where, source=campaign.name)
-        directory = RunDirectory.in_store(store, campaign.name, result.seed)
-        path = directory.path
-        try:
-            execute(plan, backend=where.backend, subject=where.subject, directory=directory)
-        except BaseException:
-            remove_run(path)
-            raise
-    left_s = until - time.monotonic()
-    budget_s = max(AT_ONCE_S, min(BUDGET_S, left_s * SHRINK_SHARE))
-    longest_s = left_s - CLOSING_RUNS * result.wall_s if idle_jobs else left_s * SHRINK_SHARE
-    longest_s = max(0.0, min(SHRINK_LONGEST_S, longest_s))
-    smallest = find_smallest(
-        plan, result.anomalies, where=where, beside=path, budget_s=budget_s, longest_s=longest_s, jobs=idle_jobs or 1
-    )
-    if smallest is None:
-        return fingerprint(plan, read_verdict(path)), str(path)
-    return fingerprint(smallest.outcome.plan, smallest.outcome.verdict), str(path)
+    budget = budget_until(until, idle_jobs=idle_jobs, run_s=result.wall_s)
+    shrunk = store_and_shrink(campaign, result, where, store, budget)
+    return shrunk.fingerprint, shrunk.directory

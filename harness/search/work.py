@@ -12,6 +12,8 @@ from typing import Any, ClassVar, Literal, NamedTuple, Self
 from harness.fit.fit import Where, transports_for
 from harness.fit.obstacles import campaign_obstacles
 from harness.plan.campaign import Campaign, OpenCampaign, read_campaign
+from harness.project import Project
+from harness.search.accepted import AcceptedBugs
 from harness.search.results import SweepResult, SweepTotals
 from harness.search.seed import SeedResult, Try
 from harness.support.errors import BadInput
@@ -66,6 +68,8 @@ class CampaignProgress:
     """Whether the search ended while one of its batches still ran."""
     no_worker_can_run: bool = False
     """Whether every dask worker has an obstacle to the campaign."""
+    accepted: AcceptedBugs = field(default_factory=dict)
+    """The accepted bugs of its subject."""
 
     def __post_init__(self) -> None:
         self.result = SweepResult(
@@ -128,7 +132,7 @@ class Work:
     """Campaigns that run one after the other in `jobs` processes, or on the workers of the scheduler at `dask`.
 
     With `jobs` None, real nodes get as many processes as their machine has room for, and the simulator one for each
-    processor.  A timed sweep overrides `choose`, `may_shrink` and `take`.
+    processor.  A timed sweep overrides `choose`, `queue_shrinks` and `take`.
     """
 
     campaigns: Sequence[CampaignProgress]
@@ -145,6 +149,8 @@ class Work:
     """Called whenever the loop wakes, while the workers live."""
     shrinks: deque[Job] = field(default_factory=deque)
     """The failures that wait to be shrunk.  They go before new seeds, so that failures do not pile up."""
+    project: Project | None = None
+    """The project whose corpus has the accepted bugs.  The default is that of the current directory."""
     endless: ClassVar[bool] = False
     """Endless work outlives every error of a job, and `take` counts its runs in the store."""
 
@@ -152,9 +158,8 @@ class Work:
         """Return the campaign whose seeds come next.  `campaigns` are those that may begin a batch now."""
         return campaigns[0]
 
-    def may_shrink(self) -> bool:
-        """Whether the failures in `shrinks` may have a worker, while the search still begins new runs."""
-        return True
+    def queue_shrinks(self, *, has_new_runs: bool) -> None:
+        """Add the shrinks that may begin now to `shrinks`.  `has_new_runs` is false when no further batch can begin."""
 
     def take(self, progress: CampaignProgress, run: SeedResult) -> None:
         """Keep of a run what the command will print."""

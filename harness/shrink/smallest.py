@@ -33,13 +33,14 @@ from harness.explain.program_log import relevant_lines
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import EVENTS_SHOWN, final_lines, schedule_lines, size, targets
 from harness.explain.summary import summary_lines
-from harness.fit.fit import SIMULATOR, Where, fault_kinds
+from harness.fit.fit import SIMULATOR, Where
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
 from harness.project import find_project
 from harness.run.execution import Result, execute, store_outcome
+from harness.run.packed import read_packed
 from harness.run.store import HISTORY, MESSAGES, PLAN, RunDirectory, messages_if_readable, read_verdict
 from harness.run.where import is_replayable
 from harness.shrink.bookmark import UNFINISHED as UNFINISHED
@@ -348,7 +349,10 @@ def where_messages_are(run: Path, messages: Messages | None, *, is_maelstrom: bo
     """Return a line that leads to the messages between the nodes; nothing if the schedule has shown them all."""
     if messages is None or not messages.messages or (is_maelstrom and are_all_shown(messages)):
         return []
-    return [f"the messages are in {run / MESSAGES}; `{knhk_program()} report` draws them"]
+    store = (run.parent if run.name == SMALLEST else run).parent.parent
+    is_other_store = store.resolve() != find_project().store.resolve() and read_packed(run) is None
+    command = knhk("report", store) if is_other_store else f"{knhk_program()} report"
+    return [f"the messages are in {run / MESSAGES}; `{command}` draws them"]
 
 
 def replay_lines(run: Path | None) -> list[str]:
@@ -379,6 +383,12 @@ def smallest_size(run: Path | str | None) -> float:
         return inf
 
 
+def rank_for_explaining(run: Path | str | None) -> tuple[bool, float]:
+    """The stored run of the least rank is explained: a failure before an unknown run, and then the smallest."""
+    verdict = _stored_verdict(Path(run)) if run is not None else None
+    return verdict is None or verdict.validity == "unknown", smallest_size(run)
+
+
 def shown_plans(runs: Iterable[Path]) -> Iterator[Plan]:
     """Yield the plan that the fingerprint of each stored run was made of: its smallest schedule, or else its own."""
     for run in runs:
@@ -387,13 +397,6 @@ def shown_plans(runs: Iterable[Path]) -> Iterator[Plan]:
             path = run / PLAN
         with suppress(BadInput):
             yield read_plan(path)
-
-
-def needed_faults(run: Path) -> frozenset[str]:
-    """Return the kinds of faults in the smallest schedule of a stored run.  There are none without such a schedule."""
-    with suppress(BadInput):
-        return frozenset().union(*fault_kinds(read_plan(run / SMALLEST / PLAN)).values())
-    return frozenset()
 
 
 def stored_lines(run: Path, where: Where | None = None) -> list[str]:

@@ -17,6 +17,7 @@ from typing import NamedTuple
 import msgspec
 
 from harness.run.store import LATEST, VERDICT, read_verdict
+from harness.search.stored_failures import settle
 from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from harness.support.places import ROOT
 
@@ -66,6 +67,8 @@ def try_once(sweep: Sweep) -> Try:
         left_s = begun + sweep.seconds - time.time()
         if result.run or exit_code != EXIT_INVALID or left_s < SHORTEST_SWEEP_S:
             return msgspec.structs.replace(result, exit_code=exit_code)
+        for run in result.others:  # the next sweep would otherwise end at these failures again
+            settle(Path(run), "is not the bug that this try looks for")
 
 
 def judge(bug: Bug, store: Path, begun: float) -> Try:

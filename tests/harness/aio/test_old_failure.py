@@ -14,7 +14,8 @@ from harness.explain.schedule import fingerprint
 from harness.nightly import night
 from harness.plan.plan import MACHINES
 from harness.plan.stored_plan import read_plan
-from harness.run.store import read_verdict
+from harness.run.execution import execute
+from harness.run.store import VERDICT, RunDirectory, read_verdict
 from harness.run.where import NOT_FIXED, where_to
 from harness.search import corpus
 
@@ -43,7 +44,9 @@ def nights(tmp_path, monkeypatch):
     Path("bugs").mkdir()
     Path("bugs/kept.json").write_bytes(msgspec.json.encode(ENTRY))
     failure, name = fingerprint(PLAN, read_verdict(SAMPLE)), "20260101T010000Z"
-    shutil.copytree(SAMPLE, Path("nights", name, "outage/run-0/smallest"))
+    run = RunDirectory(Path("nights", name, "outage/run-0"))
+    execute(PLAN, subject=where_to("sim", SUBJECT).subject, directory=run)  # the sample has no history
+    shutil.copy(SAMPLE / VERDICT, run.path)
     last = night.Night(name=name, subject="program", next_seed=1, failures=[failure], parts=[], figures={})
     Path("nights", night.NIGHTS).write_bytes(msgspec.json.encode(last) + b"\n")
     monkeypatch.setattr(night, "bundled", dict)
@@ -56,6 +59,6 @@ def test_a_nightly_run_says_so_in_the_terminal_and_on_its_page(nights, capsys):
     main(["nightly", "--for", "1s", "--jobs", "1", "--subject", str(SUBJECT), "--nights", str(nights)])
     report = nights / "latest/report"
     for text in (capsys.readouterr().out, (report / "index.html").read_text()):
-        assert f"kept: the bug {NOT_FIXED}" in text and f"kill {NOT_FIXED}" in text
+        assert f"kept: the bug {NOT_FIXED}" in text and f"run-0) {NOT_FIXED}" in text
     summary = (report / "summary.md").read_text()
     assert "◐ known bugs" in summary and "gone" not in summary and Path("bugs/kept.json").exists()

@@ -53,7 +53,7 @@ def sweeps(monkeypatch):
     monkeypatch.setattr(night_sweeps, "sweep_for", sweep_for)
     monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: None)
     monkeypatch.setattr(night, "_canary", lambda bugs: Part("canary", True, ""))
-    monkeypatch.setattr(night, "run_corpus", lambda *_: Part("known bugs", True, ""))
+    monkeypatch.setattr("harness.search.repeat_corpus.entry_files", lambda folder: [])
     return begun
 
 

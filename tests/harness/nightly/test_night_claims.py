@@ -108,7 +108,7 @@ def test_a_register_has_only_its_own_claims_and_the_same_counts_everywhere(night
 
 def test_the_reference_mesh_keeps_its_four_promises(nightly, monkeypatch):
     pretend_sweeps(monkeypatch)
-    monkeypatch.setattr(night, "run_corpus", lambda *_: Part("known bugs", True, "none is back"))
+    monkeypatch.setattr("harness.search.repeat_corpus.entry_files", lambda folder: [])
     output = nightly()
     assert any(name.startswith("convergence") for name in output.claims)
     assert {"quorum safety", "tick budgets", "CRDT laws"} <= output.claims.keys()

@@ -4,7 +4,7 @@ import json
 import re
 import time
 from pathlib import Path
-from shutil import copy, rmtree
+from shutil import rmtree
 
 import pytest
 
@@ -14,7 +14,7 @@ from harness.dev.mutants import Hunt, PlantedBug
 from harness.diagnose import canary
 from harness.diagnose.canary import Node
 from harness.fit.fit import Where, plan_for
-from harness.nightly import known_bugs, night, night_sweeps, stored_nights
+from harness.nightly import night, night_sweeps, stored_nights
 from harness.nightly.night import NIGHTS, Night
 from harness.nightly.night_laws import CRDT_TESTS, TURNS, Turn
 from harness.nightly.night_words import night_lines
@@ -23,15 +23,17 @@ from harness.node import Answer, Persist
 from harness.outcome.ledger import Ledger
 from harness.plan.campaign import parse_campaign
 from harness.plan.reading import append_line, read_lines
-from harness.report.nights import sign
-from harness.report.stored import read_run, run_directories
+from harness.report.nights import compare_last, sign
 from harness.run.execution import execute
 from harness.run.store import RETRIED, RunDirectory
 from harness.run.where import where_to
 from harness.search import timed_sweep
 from harness.search.coverage import Coverage
+from harness.search.known_failures import Findings
+from harness.search.repeat_stored import _take_failing_again
 from harness.search.seed import run_seed
 from harness.search.skipped_runs import SKIPPED
+from harness.search.stored_failures import read_failure
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.harness.nightly.totals import VALID_RUN, totals_with
 from tests.harness.report.test_report import text_of
@@ -51,15 +53,16 @@ def nightly(tmp_path, monkeypatch):
     names = iter(f"2026010{day}T010000Z" for day in range(1, 9))
     monkeypatch.setattr(night, "bundled", lambda: {"tiny": tmp_path / "tiny.toml"})
     monkeypatch.setattr(night, "REAL", ())
+    monkeypatch.setattr("harness.search.repeat_corpus.entry_files", lambda folder: [])
     docker = BACKENDS["docker"]._replace(setup_obstacle=lambda subject: "no engine")
     monkeypatch.setitem(BACKENDS, "docker", docker)
     monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: None)
     monkeypatch.setattr(stored_nights, "name_for_now", lambda: next(names))
 
-    def nightly(campaign, caught_by="durability/lost-write"):
+    def nightly(campaign, *options, caught_by="durability/lost-write"):
         monkeypatch.setattr(night, "hunt", lambda *_: Hunt(BUG, caught_by, 1))
         (tmp_path / "tiny.toml").write_text(campaign)
-        return main(["nightly", "--for", "1s", "--jobs", "1", "--nights", str(tmp_path / "nights")])
+        return main(["nightly", "--for", "1s", "--jobs", "1", "--nights", str(tmp_path / "nights"), *options])
 
     return nightly
 
@@ -156,20 +159,26 @@ def test_an_installed_harness_has_a_canary_of_its_own(tmp_path, monkeypatch):
     assert night._canary(tmp_path).ok is False  # without its bug
 
 
-def test_the_failures_of_the_last_night_are_repeated(tmp_path, monkeypatch):
-    """The subject is a copy of the canary, and then the reference mesh, which has no such bug."""
-    copy(canary.__file__, tmp_path / "my_canary.py")
-    subject = tmp_path / "subject.toml"
-    subject.write_text('name = "mine"\npython = "my_canary:Node"\ntypes = ["gset"]\n')
-    campaign, where = parse_campaign(canary.CAMPAIGN, source="canary"), where_to("sim", subject)
-    monkeypatch.setattr(timed_sweep, "AT_ONCE_S", 0.5)
-    failed = run_seed(campaign, 0, where, None)
-    fingerprint, _ = timed_sweep.keep(campaign, failed, where, tmp_path / "last", until=0.0)
-    seen_in = {fingerprint: (campaign.name, "sim")}
-    for last, tonight in (("last", "tonight"), ("tonight", "tomorrow")):
-        assert known_bugs.still_there(tmp_path / last, tmp_path / tonight, subject) == (seen_in, set())
-        assert [one.fingerprint for one in map(read_run, run_directories(tmp_path / tonight))] == [fingerprint]
-    assert known_bugs.still_there(tmp_path / "last", tmp_path / "fixed", None) == ({}, set())
+def test_a_failure_is_as_old_as_the_oldest_with_its_anomaly():
+    def night_with(day, *failures):
+        return Night(name=f"2026010{day}T010000Z", subject="s", next_seed=0, failures=[*failures], parts=[], figures={})
+
+    old, other_steps = "durability/lost-write: add, kill", "durability/lost-write: add, cut, kill"
+    crash, other_crash = "crashes/node-crashed (KeyError: a b.py:1)", "crashes/node-crashed (KeyError: a b.py:2)"
+    tonight = compare_last([night_with(1, old, crash), night_with(2, other_steps, other_crash, "set_full/lost")])
+    assert tonight.seen == {
+        other_steps: "in each of the last 2 nightly runs ●●",
+        other_crash: "new",
+        "set_full/lost": "new",
+    }
+    assert tonight.gone == {crash: "gone ●○"}
+
+
+def test_a_night_begins_at_its_seed_unless_the_last_one_came_further(nightly, tmp_path):
+    for seed in ("5000", "7"):
+        nightly(TINY, "--seed", seed)
+    first, second = read_lines(tmp_path / "nights" / NIGHTS, Night)
+    assert 5000 < first.next_seed < second.next_seed
 
 
 def test_a_night_that_would_find_nothing_is_red(nightly, tmp_path, capsys):
@@ -196,15 +205,6 @@ def test_many_reasons_for_skips_are_one_line_on_the_terminal(tmp_path):
     assert "12 campaigns" in skipped and other == "canary: found"
 
 
-def test_known_bugs_that_do_not_fit_into_the_time_are_named(monkeypatch):
-    clock = [0.0]
-    monkeypatch.setattr(known_bugs.time, "monotonic", lambda: clock[-1])
-    monkeypatch.setattr(known_bugs, "relapse", lambda *_: clock.append(clock[-1] + 40))
-    part = known_bugs.run_corpus(night.Project(), None, until=30.0)
-    assert sign(part) == "◐" and part.said.startswith("1 tried, and none is back; left out for lack of time: ")
-    assert not known_bugs.run_corpus(night.Project(), None, until=3600.0).partial
-
-
 def test_a_canary_that_hangs_is_ended_and_red(tmp_path, monkeypatch):
     monkeypatch.setattr(night, "CANARY_S", 0.2)
     monkeypatch.setattr(canary, "found", lambda: time.sleep(60))
@@ -215,19 +215,19 @@ def test_a_canary_that_hangs_is_ended_and_red(tmp_path, monkeypatch):
 def test_the_terminal_the_title_and_the_table_have_one_number_of_runs(nightly, tmp_path, capsys, monkeypatch):
     """The store also has a repeated try, a skipped seed, and the replay of an earlier failure."""
 
-    def still_there(last, store, subject, runs):
+    def repeat_stored(known, stores):
         campaign, where = parse_campaign(TINY.encode(), source="tiny"), where_to("sim", None)
-        repeated, skipped = (run_seed(campaign, 901 + n, where, store, keep_all=True).kept for n in range(2))
+        repeated, skipped = (run_seed(campaign, 901 + n, where, known.store, keep_all=True).kept for n in range(2))
         Path(repeated, RETRIED).write_text('{"number": 1, "reason": "outside-load"}')
         Path(skipped, SKIPPED).write_text("too few operations succeeded")
-        replay = RunDirectory.in_store(store, "tiny", 900)
+        replay = RunDirectory.in_store(known.store, "tiny", 900)
         outcome = execute(plan_for(campaign, 900, where, source="tiny"), directory=replay)
-        runs.take_from_last_night(where, outcome, replay)
-        return {"earlier": ("tiny", "sim")}, set()
+        _take_failing_again(known, read_failure(replay.path), outcome, where)
+        return Findings("earlier failures", "failed", ["1 run failed again"])
 
     nightly(TINY)
     capsys.readouterr()
-    monkeypatch.setattr(night, "still_there", still_there)
+    monkeypatch.setattr(night, "repeat_stored", repeat_stored)
     nightly(TINY)
     runs = read_lines(tmp_path / "nights" / NIGHTS, Night)[-1].runs
     report = tmp_path / "nights" / "latest" / "report"

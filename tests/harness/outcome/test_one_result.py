@@ -10,6 +10,7 @@ from harness.cli.parser import main
 from harness.nightly import night
 from harness.outcome.seed_result import left_out
 from harness.search import all_campaigns, sweep
+from harness.search.triage import Shrunk
 from harness.subjects.claims import claims_of
 from tests.harness.aio.programs_here import a_program, starting_with
 from tests.harness.outcome.outcomes import run
@@ -38,13 +39,13 @@ def project(tmp_path, monkeypatch):
     monkeypatch.setattr("harness.project.bundled", dict)
     monkeypatch.setattr(night, "bundled", dict)
     monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
-    monkeypatch.setattr("harness.search.timed_sweep.keep", keeps_nothing)
+    monkeypatch.setattr("harness.search.triage.store_and_shrink", keeps_nothing)
     for module in (sweep, all_campaigns, search_commands):  # a module that is first imported here would keep the stub
         monkeypatch.setattr(module, "explain", explains_nothing)
 
 
 def keeps_nothing(*_):
-    return "a fingerprint", "nowhere"
+    return Shrunk("a fingerprint", "nowhere", 0.0)
 
 
 def explains_nothing(*_, **__):

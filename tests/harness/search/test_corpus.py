@@ -5,9 +5,15 @@ import sys
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from harness.cli.parser import main
-from harness.search import corpus
+from harness.fit.fit import plan_for
+from harness.plan.bundled import bundled
+from harness.plan.campaign import read_campaign
+from harness.run.execution import execute
+from harness.run.where import where_to
+from harness.search import corpus, retest
 from knhk_mesh.crdt.lwwregister import LWWRegister
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -50,3 +56,13 @@ def test_the_smallest_schedule_of_a_run_is_kept_once(registers, monkeypatch, tmp
     assert corpus.relapse(corpus.read_entry(path)) == []
     assert main(["keep", run, "Again."]) == 64 and "is there already" in capsys.readouterr().err
     assert main(["keep", str(tmp_path / "corpus"), "Nothing."]) == 64 and "is no failed run" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("only_cas", [True, False])
+def test_a_correct_register_passes_the_control_run_whatever_the_schedule_has(only_cas):
+    where = where_to("sim", ROOT / "docs/examples/raft/subject.toml")
+    plan = plan_for(read_campaign(bundled()["register"]), 0, where, source="register")
+    cas = next(op for op in plan.operations if op.action == "cas" and op.seen is not None)
+    operations = (replace(cas, seen=None, value=[1, 2]),) if only_cas else plan.operations
+    control = retest._control(replace(plan, operations=operations))
+    assert execute(control, subject=where.subject).verdict.validity == "valid"

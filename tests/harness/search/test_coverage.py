@@ -9,11 +9,12 @@ from harness.api.pytest_plugin import summary_lines
 from harness.fit.fit import SIMULATOR
 from harness.outcome.outcome import Judged
 from harness.plan.campaign import parse_campaign
-from harness.search import timed_sweep
 from harness.search.coverage import NO_PEER_MESSAGES, Coverage
 from harness.search.seed import SeedResult
+from harness.search.triage import Shrunk
 from harness.search.work import CampaignProgress
 from tests.harness.search.test_timed_sweep import TINY
+from tests.harness.search.test_triage import triage_in
 
 
 def run_with(validity="valid", **fields):
@@ -46,14 +47,13 @@ def test_a_fault_that_hit_only_in_unknown_runs_is_not_said_to_have_had_no_effect
 
 
 @pytest.mark.parametrize(("validity", "end"), [("unknown", "failures: 0; unknown runs: 1"), ("invalid", "failures: 1")])
-def test_an_unknown_run_is_no_distinct_failure(validity, end, tmp_path, monkeypatch):
-    monkeypatch.setattr(timed_sweep, "needed_faults", lambda run: frozenset())
+def test_an_unknown_run_is_no_distinct_failure(validity, end, tmp_path):
     progress = CampaignProgress(parse_campaign(TINY.encode(), source="tiny"), SIMULATOR, iter(()))
-    work = timed_sweep._NewSeeds([progress], store=tmp_path)
-    work.totals.ledger.add(Judged("tiny", run_with(validity)))
-    work.take(progress, run_with(validity))
-    work.shrinks.popleft().then(("a fingerprint", str(tmp_path)))
-    assert work.totals.state().endswith(end)
+    triage = triage_in(tmp_path)
+    triage.totals.ledger.add(Judged("tiny", run_with(validity)))
+    triage.take(progress, run_with(validity))
+    triage.next_shrink(has_new_runs=True).then(Shrunk("a fingerprint", str(tmp_path), 1.0))
+    assert triage.totals.state().endswith(end)
 
 
 def test_the_summary_of_pytest_names_impossible_faults_only_if_it_is_verbose():

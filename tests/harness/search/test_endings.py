@@ -122,7 +122,7 @@ def test_a_failure_outlives_a_hang_in_its_batch_and_in_its_search(monkeypatch, c
     monkeypatch.setattr(
         "harness.search.seed.run_seed", lambda *given, **more: (hangs if given[1] else run_seed)(*given, **more)
     )
-    monkeypatch.setattr(timed_sweep, "find_smallest", lambda *_, **__: time.sleep(120))
+    monkeypatch.setattr("harness.search.triage.find_smallest", lambda *_, **__: time.sleep(120))
     assert main(["sweep", "wrong.toml", "--for", "0.1s", "--jobs", "1", "--store", "store"]) == EXIT_INVALID
     output = capsys.readouterr().out
     assert "failed, but not shrunk to the end: wrong seed 0" in output and "the whole schedule, not shrunk" in output

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from checkers.verdict import Anomaly, Verdict, result
 from harness.run.execution import execute
-from harness.search import corpus
+from harness.search import corpus, known_bug, retest
 
 ENTRY = replace(corpus.read_entry(corpus.CORPUS / "halves-lost-write.json"), anomalies=["durability/lost-write"])
 REAL = replace(ENTRY, backend="local", subject="")
@@ -22,10 +22,13 @@ VERDICTS = {
 @pytest.fixture
 def runs(monkeypatch):
     history, letters = execute(ENTRY.plan).history, []
-    monkeypatch.setattr(corpus, "plan_obstacles", lambda *_: [])
-    monkeypatch.setattr(
-        corpus, "execute", lambda *_, **__: SimpleNamespace(history=history, verdict=VERDICTS[letters.pop(0)])
-    )
+
+    def next_run(plan, **_):
+        return SimpleNamespace(plan=plan, history=history, verdict=VERDICTS[letters.pop(0)])
+
+    for module in (corpus, retest):
+        monkeypatch.setattr(module, "plan_obstacles", lambda *_: [])
+        monkeypatch.setattr(module, "execute", next_run)
     return letters
 
 
@@ -38,11 +41,11 @@ def test_replays_are_counted_and_decide_the_number_of_runs(runs, tmp_path):
     entry = corpus.read_entry(path)
     assert (entry.shown, entry.replays, entry.runs) == (2, 5, 9)
     assert "does not prove a fix" in corpus.caveat(entry) and "about 4%" in corpus.caveat(entry)
-    assert (ENTRY.runs, corpus.caveat(ENTRY), REAL.runs) == (1, None, corpus.RUNS_MAX)
+    assert (ENTRY.runs, corpus.caveat(ENTRY), REAL.runs) == (1, None, known_bug.RUNS_MAX)
 
 
 @pytest.mark.parametrize(
-    ("letters", "said"), [("..x", "bug shows"), ("?x", "bug shows"), ("?..", "otherwise"), ("...", "")]
+    ("letters", "said"), [("..x", "bug shows"), ("?x", "bug shows"), ("?..", "unknown"), ("...", "")]
 )
 def test_each_run_must_pass(runs, letters, said):
     runs += letters

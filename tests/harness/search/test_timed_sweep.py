@@ -14,9 +14,8 @@ from harness.plan.campaign import parse_campaign
 from harness.plan.reading import read_lines
 from harness.run.store import COUNTED, HISTORY, VERDICT, Counted, count_run
 from harness.search import loop, timed_sweep
-from harness.search.seed import SeedResult, run_batch
+from harness.search.seed import run_batch
 from harness.search.timed_sweep import SweepOptions, SweepTotals
-from harness.search.work import CampaignProgress
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.harness.subjects.test_own_mesh import NODE
 
@@ -72,6 +71,13 @@ def test_each_campaign_goes_on_after_its_own_seeds(tmp_path):
     assert sorted((run.campaign, run.seed) for run in runs) == [("first", 0), ("first", 1), ("second", 0)]
 
 
+@pytest.mark.parametrize("keep_all", [True, False])
+def test_the_run_that_comes_first_in_real_time_is_kept_like_the_others(tmp_path, keep_all):
+    first, other = ((parse_campaign(TINY.replace("tiny", name), source=name), SIMULATOR) for name in ("first", "other"))
+    timed_sweep.sweep_for(0.001, SweepOptions([other], in_real_time=[first]), store=tmp_path, keep_all=keep_all)
+    assert (tmp_path / "first/latest" / HISTORY).exists() == keep_all
+
+
 def test_a_sweep_without_a_failure_leads_with_its_result(sweep, capsys):
     assert sweep() == EXIT_VALID
     assert re.fullmatch(r"result: no failure in \d+ runs?", capsys.readouterr().out.strip().splitlines()[0])
@@ -98,49 +104,6 @@ def test_of_equal_failures_one_is_kept_and_the_others_are_counted(sweep, tmp_pat
     assert f"Seen {len(counted(tmp_path)) + 1} times" in (store / "report" / "index.html").read_text()
 
 
-def test_a_failure_without_the_faults_of_the_known_ones_is_shrunk_too(tmp_path, monkeypatch):
-    monkeypatch.setattr(timed_sweep, "needed_faults", lambda run: frozenset([run.name]))
-    progress = CampaignProgress(parse_campaign(TINY.encode(), source="tiny"), SIMULATOR, iter(()))
-    work = timed_sweep._NewSeeds([progress], store=tmp_path / "store")
-    drawn = [["power loss", "pause"]] * 4 + [["pause", "partition"], ["partition"], ["pause", "power loss"]]
-    for seed, kinds in enumerate(drawn):
-        work.take(
-            progress, SeedResult(seed, "invalid", False, ["linearizable/not-linearizable"], 1, 1, [], kinds=kinds)
-        )
-    shrunk = []
-    while work.shrinks:
-        job = work.shrinks.popleft()
-        shrunk += job.seeds
-        needed = "power loss" if "power loss" in drawn[shrunk[-1]] else "partition"
-        job.then((f"needs {needed}", str(tmp_path / needed)))
-    assert shrunk == [0, 4]
-    assert [*work.totals.failures] == ["needs power loss", "needs partition"]
-    assert {run.seed: run.fingerprint for run in counted(tmp_path)} == {
-        **dict.fromkeys((1, 2, 3), "needs power loss"),
-        5: "needs partition",
-        6: "needs power loss",
-    }
-
-
-@pytest.mark.parametrize(("is_finished", "wanted"), [(True, ["a", "b"]), (False, ["a", "c"])])
-def test_failures_of_other_campaigns_that_look_alike_are_shrunk_once(tmp_path, monkeypatch, is_finished, wanted):
-    monkeypatch.setattr(timed_sweep, "needed_faults", lambda run: frozenset(["kill", "pause", "skew"]))
-    (tmp_path / "smallest").mkdir()
-    if not is_finished:
-        (tmp_path / "smallest/unfinished").touch()
-    work = timed_sweep._NewSeeds([], store=tmp_path / "store")
-    drawn = {"a": ["kill", "pause"], "b": ["kill"], "c": ["partition", "kill" if is_finished else "skew"]}
-    for name, kinds in {**drawn, "d": ["kill", "pause", "partition"]}.items():
-        progress = CampaignProgress(parse_campaign(TINY.replace("tiny", name), source=name), SIMULATOR, iter(()))
-        work.take(progress, SeedResult(0, "invalid", False, ["durability/lost-write"], 1, 1, [], kinds=kinds))
-    shrunk = []
-    while work.shrinks:
-        job = work.shrinks.popleft()
-        shrunk.append(job.progress.name)
-        job.then((f"as {shrunk[-1]}", str(tmp_path)))
-    assert shrunk == wanted
-
-
 def interrupts_and_cleans_up_slowly(_campaign, _result, _where, store, *_):
     try:
         time.sleep(0.2)
@@ -152,7 +115,7 @@ def interrupts_and_cleans_up_slowly(_campaign, _result, _where, store, *_):
 
 
 def test_an_interrupted_sweep_waits_for_its_workers_and_names_what_has_failed(sweep, tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr(timed_sweep, "keep", interrupts_and_cleans_up_slowly)
+    monkeypatch.setattr("harness.search.triage.store_and_shrink", interrupts_and_cleans_up_slowly)
     assert sweep(TINY + WRONG) == EXIT_INTERRUPTED
     assert (tmp_path / "cleaned").exists()
     assert "failed, but not shrunk to the end: tiny seed 0" in capsys.readouterr().out

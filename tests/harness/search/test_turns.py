@@ -20,11 +20,13 @@ from harness.search.results import SweepTotals
 from harness.search.search import search
 from harness.search.seed import SeedResult
 from harness.search.timed_sweep import _NewSeeds, for_option, opening_needs_s
+from harness.search.triage import Shrunk
 from harness.search.turns import next_campaign, unfinished_opening
 from harness.search.work import CampaignProgress, Until
 from harness.subjects.subject import read_subject
 from tests.harness.outcome.test_claims import to_test
 from tests.harness.search.test_timed_sweep import TINY
+from tests.harness.search.test_triage import triage_in
 
 EXAMPLES = Path(__file__).parents[3] / "docs" / "examples"
 OPENING = ["opening-race", "opening-power-loss", "opening-latency", "opening-partition", "opening-leader"]
@@ -91,9 +93,9 @@ def test_the_opening_gives_more_seeds_to_starts_and_rare_faults_if_they_are_chea
 def test_nothing_is_shrunk_before_the_opening_has_ended(tmp_path, monkeypatch):
     steps = tmp_path / "steps"
     monkeypatch.setattr("harness.search.seed.run_seed", partial(fails_at_first, steps))
-    monkeypatch.setattr("harness.search.timed_sweep.keep", partial(shrinks, steps))
+    monkeypatch.setattr("harness.search.triage.store_and_shrink", partial(shrinks, steps))
     campaigns = [CampaignProgress(c.campaign, c.where, iter([0]), 1, opens=True) for c in progress_of(OPENING, Where())]
-    list(search(_NewSeeds(campaigns, store=tmp_path, seconds=60), Until(60)))
+    list(search(_NewSeeds(campaigns, store=tmp_path, triage=triage_in(tmp_path)), Until(60)))
     assert steps.read_text().split() == [*["run"] * len(OPENING), "shrink"]
 
 
@@ -107,7 +109,7 @@ def fails_at_first(steps, campaign, seed, *_, **__):
 def shrinks(steps, *_):
     with steps.open("a") as file:
         file.write("shrink ")
-    return "a fingerprint", str(steps.parent)
+    return Shrunk("a fingerprint", str(steps.parent), 1.0)
 
 
 def test_each_other_campaign_runs_once_between_the_swarms_and_the_cheap_ones_first():
@@ -215,7 +217,9 @@ def test_swarms_on_real_nodes_wait_for_the_time_of_a_restart_and_get_it(tmp_path
     halves, power_loss, swarm = campaigns = progress_of(["halves", "opening-power-loss", "swarm-consensus"], where)
     power_loss.seeds_begun = power_loss.batches_running = 1
     assert next_campaign(campaigns) is halves
-    _NewSeeds(campaigns, store=tmp_path).take(power_loss, SeedResult(0, "valid", True, [], 0.0, 9.0, [], restart_s=4.0))
+    _NewSeeds(campaigns, triage=triage_in(tmp_path)).take(
+        power_loss, SeedResult(0, "valid", True, [], 0.0, 9.0, [], restart_s=4.0)
+    )
     assert (swarm.where.restart_s, halves.where.restart_s) == (4.0, 0.0)
 
 

@@ -1,0 +1,282 @@
+"""A failure stays red until it is repaired or accepted, in a sweep, in a nightly run, in pytest and in a replay.
+
+The subject is a set on one node.  The campaigns that show its bugs are not those of the project, so no new seed of a
+sweep can find these bugs.
+"""
+
+import json
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+
+from harness.cli.parser import main
+from harness.nightly import night, stored_nights
+from harness.run.where import where_to
+from harness.search import known_failures, nearby, retest, timed_sweep
+from harness.search.known_bug import read_entry
+from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+
+SOURCE = """
+import asyncio, json, os
+
+BUGS, DELAY_S = {bugs!r}, {delay_s}
+
+
+class Sets:
+    def __init__(self, node):
+        self.path = node.data / "journal"
+        lines = self.path.read_text().splitlines() if self.path.exists() else []
+        self.pairs = [json.loads(line) for line in lines]
+        if "crashes with nine" in BUGS and len(self.pairs) > 8:
+            raise KeyError("a restart")
+        if "crashes" in BUGS and self.pairs:
+            raise KeyError("a restart")
+        if "forgets" in BUGS:
+            self.pairs = []
+        if "keeps eight" in BUGS:
+            self.pairs = self.pairs[:8]
+
+    async def add(self, key, value):
+        await asyncio.sleep(DELAY_S)
+        with self.path.open("a") as file:
+            print(json.dumps([key, value]), file=file, flush=True)
+            if "no sync" not in BUGS:
+                os.fsync(file.fileno())
+        self.pairs.append([key, value])
+
+    def read(self, key):
+        values = sorted({{value for name, value in self.pairs if name == key}})
+        return values + values[:1] if "twice" in BUGS else values
+
+
+async def start(node):
+    (node.data / "journal").touch()
+    os.fsync(os.open(node.data, os.O_RDONLY))
+    return Sets(node)
+"""
+CAMPAIGN = """
+name = "{name}"
+shows = "No add is lost."
+cluster.nodes = 1
+load.duration_s = 0.5
+workloads = [{{ type = "gset", rate = 80 }}]
+faults = [{{ nodes = [0], start_s = 0.3, duration_s = 0.1, {fault} }}]
+"""
+FAULTS = {"pause": 'fault = "pause"', "kill": 'fault = "kill"', "power": 'fault = "kill", disk = "lose-unsynced"'}
+
+
+class Project:
+    def __init__(self, capsys):
+        self.capsys, self.output = capsys, ""
+
+    def build(self, *bugs, delay_s=0, head=""):
+        Path("adapter.py").write_text(head + SOURCE.format(bugs=bugs, delay_s=delay_s))
+
+    def knhk(self, *arguments):
+        self.capsys.readouterr()
+        code = main(list(map(str, arguments)))
+        self.output = "".join(self.capsys.readouterr())
+        print(self.output)
+        return code
+
+    def fail(self, campaign, *bugs):
+        self.build(*bugs)
+        assert self.knhk("run", f"{campaign}.toml") == EXIT_INVALID
+        return Path("store", campaign, "latest").resolve()
+
+    def keep(self, campaign, *bugs, options=()):
+        assert self.knhk("keep", self.fail(campaign, *bugs), "Adds get lost.", *options) == EXIT_VALID
+        return next(Path("corpus").glob(f"{campaign}-*.json"))
+
+    def sweep(self, *options):
+        return self.knhk("sweep", "--for", "0.2s", "--jobs", "1", "--until-caught", *options)
+
+    def nightly(self):
+        return self.knhk("nightly", "--for", "0.2s", "--jobs", "1", "--backend", "sim")
+
+    def pytest(self, *paths):
+        self.capsys.readouterr()
+        code = pytest.main(["-p", "knhk_pytest", "-p", "no:cacheprovider", "--knhk-seeds", "1", *map(str, paths)])
+        self.output = self.capsys.readouterr().out
+        return code
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
+    Path("pyproject.toml").write_text('[tool.knhk]\nsubject = "subject.toml"\n')
+    Path("subject.toml").write_text('name = "sets"\nadapter = "adapter.py"\ntypes = ["gset"]\nnodes = 1\n')
+    Path("campaigns").mkdir()
+    for name, fault in FAULTS.items():
+        Path(f"{name}.toml").write_text(CAMPAIGN.format(name=name, fault=fault))
+    Path("pause.toml").rename("campaigns/pause.toml")
+    monkeypatch.setattr("harness.project.bundled", dict)
+    monkeypatch.setattr(timed_sweep, "claims_to_test", lambda *_: {})
+    monkeypatch.setattr(night, "bundled", dict)
+    monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
+    names = iter(f"2026010{day}T010000Z" for day in range(1, 9))
+    monkeypatch.setattr(stored_nights, "name_for_now", lambda: next(names))
+    monkeypatch.setattr(nearby, "OTHER_SEEDS", 1)
+    monkeypatch.setattr(nearby, "WHOLE_RUNS", 1)
+    monkeypatch.setattr(nearby, "SHIFTS_NS", ())
+    monkeypatch.setattr(nearby, "STRETCHES", ())
+    return Project(capsys)
+
+
+def test_a_failure_of_the_store_is_red_until_it_is_repaired_and_is_then_named_once(project):
+    run = project.fail("kill", "forgets")
+    for _ in range(2):
+        assert project.sweep("--junit", "junit.xml") == EXIT_INVALID
+        assert f"{run.name}/smallest" in project.output
+    assert len(list(Path("store/kill").glob("*Z-*"))) == 1
+    for failure in ElementTree.parse("junit.xml").iter("failure"):
+        assert "lost-write: " in failure.text and "kill node 0" in failure.text
+    assert project.knhk("sweep", "pause", "--for", "0.2s", "--jobs", "1") == EXIT_VALID
+    project.build(delay_s=0.001)
+    assert project.sweep() == EXIT_VALID
+    assert run.name in project.output and "no longer shows" in project.output
+    assert project.sweep() == EXIT_VALID
+    assert run.name not in project.output and run.exists()
+
+
+@pytest.mark.parametrize("left", ["twice", "no sync"])
+def test_a_second_bug_in_the_same_run_is_not_lost_with_the_first(project, left):
+    project.fail("power", "twice", "no sync")
+    project.build(left)
+    for _ in range(2):
+        assert project.sweep() == EXIT_INVALID
+
+
+@pytest.mark.parametrize("options", [["--for", "1s"], ["--seeds", "0"]])
+def test_a_red_sweep_explains_its_failure_and_not_an_unknown_run(project, without_shrinking, options):
+    project.build("forgets")
+    idle = CAMPAIGN.format(name="idle", fault=FAULTS["pause"]) + 'checks = [{ name = "durability" }]'
+    Path("idle.toml").write_text(idle.replace("rate = 80", "rate = 0.001"))
+    for order in (["idle.toml", "kill.toml"], ["kill.toml", "idle.toml"]):
+        assert project.knhk("sweep", *order, *options, "--jobs", "2", "--junit", "junit.xml") == EXIT_INVALID
+        assert "unknown" in project.output and "store/kill/" in project.output.split("repeat it: ")[-1]
+        (failure,) = ElementTree.parse("junit.xml").iter("failure")
+        assert "acknowledged" in failure.get("message") and "kill node 0" in failure.text
+
+
+def test_the_failure_of_another_subject_is_left_alone(project):
+    project.fail("kill", "forgets")
+    Path("other.toml").write_text(Path("subject.toml").read_text())
+    assert project.sweep("--subject", "other.toml") == EXIT_VALID
+    assert project.sweep() == EXIT_INVALID
+
+
+def test_a_kept_failure_stays_red_when_only_its_timing_changes(project):
+    file = project.keep("kill", "forgets")
+    (run,) = Path("store/kill").glob("*Z-*")
+    project.build("forgets", delay_s=0.2)
+    for replayed in (file, run / "smallest"):
+        assert project.knhk("replay", replayed, "--store", "replays") == EXIT_INVALID
+        assert "its own schedule passes now" in project.output
+    assert project.pytest(file) == pytest.ExitCode.TESTS_FAILED
+    assert project.sweep("--store", "empty") == EXIT_INVALID
+    file.rename("elsewhere.json")
+    assert project.sweep() == EXIT_INVALID
+
+
+def test_a_pass_with_another_trace_says_how_many_schedules_were_tried_and_repeats_them(project, monkeypatch):
+    file = project.keep("kill", "forgets")
+    project.build(delay_s=0.01)
+    plans, execute = [], retest.execute
+    monkeypatch.setattr(retest, "execute", lambda plan, **more: plans.append(plan) or execute(plan, **more))
+    assert project.knhk("replay", file) == EXIT_VALID
+    first = plans.copy()
+    plans.clear()
+    assert project.pytest(file) == pytest.ExitCode.OK
+    assert plans == first and "5 nearby schedules were tried" in project.output
+    assert read_entry(file).before_shrinking.operations in [plan.operations for plan in plans]
+
+
+def test_a_pass_with_the_same_trace_needs_no_further_tries(project):
+    file = project.keep("kill", "twice")
+    project.build()
+    entry = read_entry(file)
+    now = retest.execute(entry.plan, subject=where_to("sim", Path("subject.toml")).subject)
+    file.write_text(file.read_text().replace(entry.trace_hash, now.trace_hash))
+    assert project.knhk("replay", file, "--json") == EXIT_VALID
+    assert '"tried": 0' in project.output
+
+
+def test_a_failure_is_unknown_if_no_nearby_schedule_can_be_judged(project, monkeypatch):
+    run = project.fail("kill", "forgets")
+    project.build(delay_s=0.001)
+    monkeypatch.setattr(retest, "_run_if_possible", lambda *_: None)
+    assert project.knhk("replay", run) == EXIT_UNKNOWN
+    for _ in range(2):
+        assert project.sweep() == EXIT_UNKNOWN
+        assert "could be judged" in project.output
+
+
+def test_a_known_failure_without_a_turn_is_not_green(project, monkeypatch):
+    project.keep("kill", "forgets")
+    monkeypatch.setattr(known_failures, "OVERTIME_S", -60)
+    assert project.sweep() == EXIT_UNKNOWN
+    assert "left out for lack of time: kill-lost-write" in project.output
+
+
+def test_an_accepted_bug_fails_nothing_and_each_summary_names_it(project):
+    file = project.keep("power", "no sync", options=["--accept", "Planned for May."])
+    Path("power.toml").rename("campaigns/power.toml")
+    assert project.knhk("sweep", "power", "--seeds", "1", "--junit", "junit.xml") == EXIT_VALID
+    assert "Planned for May" in project.output and "apart from accepted bugs in 1 of them" in project.output
+    assert "Planned for May" in Path("junit.xml").read_text()
+    assert project.pytest() == pytest.ExitCode.OK
+    assert "Planned for May" in project.output and "1 xfailed" in project.output
+    assert project.sweep() == EXIT_VALID and "Planned for May" in project.output
+    assert project.nightly() == EXIT_VALID and "Planned for May" in project.output
+    for name in ("summary.md", "index.html"):
+        assert "Planned for May" in Path("store/nights/latest/report", name).read_text()
+    project.build()
+    assert project.sweep() == EXIT_VALID and "It no longer shows" in project.output
+    assert project.pytest(file) == pytest.ExitCode.OK and "It no longer shows" in project.output
+
+
+@pytest.mark.parametrize(
+    ("accepted", "bugs", "campaign"),
+    [
+        (("power", "no sync"), ("no sync", "keeps eight"), "kill"),
+        (("kill", "keeps eight"), ("keeps eight", "forgets"), "kill"),
+        (("kill", "twice"), ("twice", "forgets"), "kill"),
+        (("kill", "forgets"), ("twice", "forgets"), "kill"),
+        (("kill", "crashes"), ("crashes", "crashes with nine"), "power"),
+    ],
+)
+def test_an_accepted_bug_hides_no_other_one(project, accepted, bugs, campaign):
+    project.keep(*accepted, options=["--accept", "Later."])
+    assert project.knhk("sweep", f"{accepted[0]}.toml", "--seeds", "1") == EXIT_VALID
+    project.build(*bugs)
+    assert project.knhk("sweep", f"{campaign}.toml", "--seeds", "1") == EXIT_INVALID
+
+
+def test_an_accepted_crash_is_followed_to_its_new_line(project):
+    file = project.keep("kill", "crashes")
+    assert project.knhk("keep", file, "--accept", " ") == EXIT_BAD_INPUT
+    assert project.knhk("keep", file, "--accept", "Later.") == EXIT_VALID
+    project.build("crashes", head="\n" * 20)
+    assert project.knhk("sweep", "power.toml", "--seeds", "1") == EXIT_VALID
+
+
+def test_a_nightly_run_takes_over_the_failures_of_the_last_one(project):
+    def summary():
+        return Path("store/nights/latest/report/summary.md").read_text()
+
+    project.build("forgets")
+    Path("kill.toml").rename("campaigns/kill.toml")
+    Path("campaigns/pause.toml").rename("pause.toml")
+    assert project.nightly() == EXIT_INVALID and ": new" in summary()
+    Path("campaigns/kill.toml").unlink()
+    Path("pause.toml").rename("campaigns/pause.toml")
+    assert project.sweep() == EXIT_INVALID
+    for nights in (2, 3):
+        assert project.nightly() == EXIT_INVALID and f"in each of the last {nights} nightly runs" in summary()
+    assert project.knhk("keep", "store/nights/latest", "--accept", "Later.") == EXIT_VALID
+    assert json.loads(next(Path("corpus").iterdir()).read_text())["before_shrinking"]["operations"]
+    assert project.nightly() == EXIT_VALID and ": accepted" in summary()
