@@ -27,6 +27,11 @@ ON_EXT4 = [
     *((name, "keep", way.left) for name, way in WAYS.items()),
     *((name, "drop", way.if_dropped) for name, way in WAYS.items() if way.if_dropped),
 ]
+ON_LINUX_6_18 = {
+    ("write_one_of_two_pages_again", "keep"): "a=old_",
+    ("truncate_to_the_same_size_within_a_page", "keep"): "a=old_",
+}
+"""What the ext4 of this version leaves instead.  The simulated disks follow the earlier versions."""
 ON_SIMULATED_DISKS = [
     *(pytest.param("server", name, marks=needs_servers) for name in WAYS),
     *(pytest.param("program", name) for name, way in WAYS.items() if not way.is_native),
@@ -77,7 +82,7 @@ def test_ext4_shows_and_leaves_what_the_suite_says(image, name, cache, left):
         way.communicate(f"{cache}\n", timeout=60)
     assert image.lose_power()
     assert (way.returncode, shown) == (0, WAYS[name].shown)
-    assert ways_to_write.show(image.data / "top") == left
+    assert ways_to_write.show(image.data / "top") in (left, ON_LINUX_6_18.get((name, cache)))
 
 
 def fail_and_go_on(node, name):
