@@ -1,6 +1,7 @@
 """What can be wrong with the engine: one clear line each, and nothing left behind."""
 
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -122,7 +123,7 @@ def test_no_command_takes_an_engine_that_was_named_and_is_not_there_for_all_well
 def run(tmp_path: Path, *options: str, **environment: str) -> subprocess.CompletedProcess:
     (tmp_path / "c.toml").write_text(CAMPAIGN)
     command = [sys.executable, "-m", "harness", "run", str(tmp_path / "c.toml"), "--backend", "docker"]
-    return subprocess.run(
+    done = subprocess.run(
         [*command, "--store", str(tmp_path / "store"), *options],
         cwd=ROOT,
         capture_output=True,
@@ -131,6 +132,8 @@ def run(tmp_path: Path, *options: str, **environment: str) -> subprocess.Complet
         env={**os.environ, **environment},
         check=False,
     )
+    done.stderr = re.sub(r"(?m)^x: [a-z ]+ \(\d+ s\)\n", "", done.stderr)  # a busy machine also prints its progress
+    return done
 
 
 def test_without_a_daemon_it_is_a_skip_that_says_so(tmp_path: Path) -> None:
