@@ -16,7 +16,7 @@ NODES_MIN = 3
 """Fewer nodes have no majority without their leader."""
 
 
-def with_fitted_ambush(plan: Plan, subject: Subject, can_do: Callable[[str], bool], *, is_bundled: bool) -> Plan:
+def with_fitted_ambush(plan: Plan, subject: Subject, can_do: Callable[[str], bool], *, may_fit: bool) -> Plan:
     if not any(isinstance(planned.fault, Ambush) for planned in plan.faults):
         return plan
     has_leader = subject.needs_majority and plan.electable >= NODES_MIN
@@ -39,7 +39,7 @@ def with_fitted_ambush(plan: Plan, subject: Subject, can_do: Callable[[str], boo
     plan = replace(plan, faults=tuple(faults))
     if sends_requests and plan.recovery:  # it has many objects to compare
         plan = replace(plan, recovery=replace(plan.recovery, slower_polls=True))
-    return _without_hiding_writes(plan) if sends_requests and is_bundled else plan
+    return _without_hiding_writes(plan) if sends_requests and may_fit else plan
 
 
 def _suits(capability: str, plan: Plan, subject: Subject) -> bool:

@@ -15,7 +15,7 @@ from harness.subjects.subject import Subject
 TIMEOUT_S = 60.0
 
 
-def with_command_load(plan: Plan, subject: Subject, *, is_bundled: bool, slowdown: float = 1.0) -> Plan:
+def with_command_load(plan: Plan, subject: Subject, *, may_fit: bool, slowdown: float = 1.0) -> Plan:
     """Return the plan whose only object is the drawn template.  An operation's action is the name of its command."""
     if not (subject.test_commands and plan.objects and all(map(subject.has, plan.objects))):
         return plan
@@ -27,7 +27,7 @@ def with_command_load(plan: Plan, subject: Subject, *, is_bundled: bool, slowdow
         for id, (at_ns, client, command) in enumerate(draw_load(template, plan.load_ns, random, slowdown=slowdown))
     )
     checks = plan.checks
-    if is_bundled:  # one driver may send any number of requests, so a count of answers says nothing
+    if may_fit:  # one driver may send any number of requests, so a count of answers says nothing
         checks = tuple(replace(check, options=_without_counts(check.options)) for check in checks)
     timeout_s = subject.timeout_s or TIMEOUT_S
     rate = "their own rate" if slowdown == 1 else "a lower rate, because each is costly"

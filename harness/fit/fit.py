@@ -3,7 +3,8 @@
 A plan is made in three stages:
 
 1. A campaign with `fit.enabled` is changed until the subject and the backend can run it: `Fitting` has these steps.
-   The bundled campaigns have that key.  A user's campaign runs as it is written.
+   The bundled campaigns have that key, and a user's may have it.  Any other campaign runs as it is written.
+   Only `is_bundled` says whether a campaign is ours, and so may demand no more than the subject's file claims.
 2. The compiler draws the plan's operations and faults from the seed.
 3. The plan is set to what the subject claims, whoever wrote the campaign: `claims` has these steps.
 
@@ -188,13 +189,13 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     slowdown = slowdown_of_commands(_drawn(campaign, plan.seed, campaign.name), where.operation_s)
     plan = with_subjects_deadline(with_noted_keys(plan, subject), subject)
     plan = without_absent_actions(plan, subject)
-    plan = with_fitted_ambush(plan, subject, can_do, is_bundled=campaign.fit.enabled)
-    plan = with_fitted_scenes(plan, subject, can_do, is_bundled=campaign.fit.enabled)
-    plan = with_command_load(plan, subject, is_bundled=campaign.fit.enabled, slowdown=slowdown)
+    plan = with_fitted_ambush(plan, subject, can_do, may_fit=campaign.fit.enabled)
+    plan = with_fitted_scenes(plan, subject, can_do, may_fit=campaign.fit.enabled)
+    plan = with_command_load(plan, subject, may_fit=campaign.fit.enabled, slowdown=slowdown)
     plan = with_membership(plan, subject, interval_ns=int(campaign.load.digest_interval_ms * MILLISECOND))
     plan = replace(plan, faults=tuple(within_promises(planned, subject) for planned in plan.faults))
     plan = with_fitted_crash_points(plan)
-    plan = with_failover_check(plan, subject, is_bundled=campaign.fit.enabled)
+    plan = with_failover_check(plan, subject, is_bundled=campaign.is_bundled)
     plan = with_protocol_checks(plan, subject)
     plan = with_quiet_end(plan, subject)
     plan = with_log_groups(plan)

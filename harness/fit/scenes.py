@@ -24,8 +24,8 @@ ROLE_WORDS = {NEEDS[harm]: harm for harm in NEEDS} | {NEEDS["thread"]: "pause", 
 """For each capability, the word that allows it in a role's `faults`."""
 
 
-def with_fitted_scenes(plan: Plan, subject: Subject, can_do: Callable[[str], bool], *, is_bundled: bool) -> Plan:
-    """A bundled campaign leaves its objects to the scenes, because a planned write could hide what a scene has lost."""
+def with_fitted_scenes(plan: Plan, subject: Subject, can_do: Callable[[str], bool], *, may_fit: bool) -> Plan:
+    """A fitted campaign leaves its objects to the scenes, because a planned write could hide what a scene has lost."""
     if not any(isinstance(planned.fault, Scenes) for planned in plan.faults):
         return plan
     capabilities = [name for name in USED if can_do(name) and _suits(name, plan, subject)]
@@ -33,7 +33,7 @@ def with_fitted_scenes(plan: Plan, subject: Subject, can_do: Callable[[str], boo
     plan = replace(plan, faults=tuple(_redrawn(planned, means, plan) for planned in plan.faults))
     if not any(map(means.allow, NEEDS)):
         return replace(plan, unsuited=plan.unsuited or "no role has a fault of the scenes in faults")
-    if not is_bundled:
+    if not may_fit:
         return plan
     taken = {entry.name for entry in usable_at_any_time(plan)}
     return replace(plan, operations=tuple(op for op in plan.operations if op.object not in taken))

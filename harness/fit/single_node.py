@@ -20,7 +20,7 @@ DOES_NOT_SERVE = "a cluster of one node does not serve"
 
 
 def is_trial(campaign: Campaign, subject: Subject) -> bool:
-    return campaign.fit.only == "single-node" and not subject.layout
+    return campaign.is_bundled and campaign.fit.only == "single-node" and not subject.layout
 
 
 def judged_by_data(plan: Plan, subject: Subject) -> Plan:

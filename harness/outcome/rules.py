@@ -119,7 +119,7 @@ def _one_node_undecided(attempt: Attempt) -> str | None:
 
 def has_unclaimed_network(campaign: Campaign, plan: Plan, subject: Subject) -> bool:
     """Whether the campaign's network is very poor throughout.  A request that passes several services may time out."""
-    if not campaign.fit.enabled or campaign.fit.opening or subject.kind.contract:
+    if not campaign.is_bundled or campaign.fit.opening or subject.kind.contract:
         return False
     if campaign.network.loss >= HEAVY_LOSS:  # in the plan, such a loss may have become a fault that ends at the heal
         return True
@@ -146,7 +146,7 @@ def _may_leave_no_quorum(attempt: Attempt) -> bool:
     subject, plan = attempt.subject, attempt.result.plan
     if attempt.campaign.is_swarm:
         return True
-    if not attempt.campaign.fit.enabled or not plan.faults:
+    if not attempt.campaign.is_bundled or not plan.faults:
         return False
     return subject.has_byzantine_quorums or (subject.needs_majority and splits_every_majority(plan))
 
@@ -166,7 +166,7 @@ def _is_idle(verdict: Verdict) -> bool:
 
 
 def _clients_waited(attempt: Attempt) -> str | None:
-    may_wait = attempt.campaign.fit.enabled and attempt.result.plan.faults and not attempt.subject.kind.contract
+    may_wait = attempt.campaign.is_bundled and attempt.result.plan.faults and not attempt.subject.kind.contract
     return CLIENTS_WAITED if may_wait and _only_waited(_doubts(attempt)) else None
 
 
@@ -179,14 +179,14 @@ def _only_waited(doubts: Sequence[CheckResult]) -> bool:
 
 
 def _role_away(attempt: Attempt) -> str | None:
-    if not attempt.campaign.fit.enabled or not _is_idle(attempt.result.verdict):
+    if not attempt.campaign.is_bundled or not _is_idle(attempt.result.verdict):
         return None
     return ROLE_AWAY if mostly_lacks_a_role(attempt.result.plan) else None
 
 
 def _fault_impossible(attempt: Attempt) -> str | None:
     doubts = _doubts(attempt)
-    if not attempt.campaign.fit.enabled or len(doubts) != 1:
+    if not attempt.campaign.is_bundled or len(doubts) != 1:
         return None
     return doubts[0].figures.get("impossible")
 

@@ -29,7 +29,7 @@ from harness.plan.custom import check_type
 from harness.plan.draw import cases, draw, leaves_open, place_in_file
 from harness.plan.reading import decode, read_bytes
 from harness.plan.workloads.workload import Share, Shares
-from harness.support.errors import BadInput
+from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, root_of
 
 DelayMs = Annotated[float, Meta(ge=0, le=60_000)]
@@ -256,16 +256,13 @@ class Campaign(_Table, frozen=True):
     python_path: tuple[str, ...] = ()
     """Further directories with the modules that the campaign names."""
     swarm: Swarm | None = None
+    is_bundled: bool = False
+    """Whether the campaign is ours.  Only `read_campaign` sets it.  `fit.enabled` says nothing about that."""
 
     @property
     def is_swarm(self) -> bool:
         """Whether each seed has other faults: those that `swarm` draws, or those of a reactive fault."""
         return self.swarm is not None or any(isinstance(spec, ReactiveSpec) for spec in self.faults)
-
-    @property
-    def is_bundled(self) -> bool:
-        """A user's file may fit itself, too.  But `read_campaign` gives it the folders of the user's modules."""
-        return self.fit.enabled and not self.python_path
 
     @property
     def names_code(self) -> bool:
@@ -296,7 +293,8 @@ class OpenCampaign(Campaign, frozen=True, kw_only=True):
         The function turns a place in the drawn campaign into the place in the file.
         """
         tables = draw(self.tables, seed, source=source)
-        return replace(_decode(tables, source), python_path=self.python_path), partial(place_in_file, tables)
+        campaign = replace(_decode(tables, source), python_path=self.python_path, is_bundled=self.is_bundled)
+        return campaign, partial(place_in_file, tables)
 
 
 def read_campaign(path: Path) -> Campaign:
@@ -313,7 +311,7 @@ def read_campaign(path: Path) -> Campaign:
 @cache
 def _bundled_campaign(text: bytes, source: str) -> Campaign:
     campaign = parse_campaign(text, source=source)
-    return replace(campaign, fit=replace(campaign.fit, enabled=True))
+    return replace(campaign, is_bundled=True, fit=replace(campaign.fit, enabled=True))
 
 
 def parse_campaign(text: bytes, *, source: str) -> Campaign:
@@ -340,6 +338,7 @@ def workload_table(table: Any) -> Any:
 
 
 def _decode(tables: dict[str, Any], source: str) -> Campaign:
+    require("is_bundled" not in tables, source, "", "Object contains unknown field `is_bundled`")
     ready = dict(tables)
     for key, prepare in (("faults", fault_table), ("workloads", workload_table)):
         if isinstance(tables.get(key), list):

@@ -163,7 +163,7 @@ def _has_pauses(progress: CampaignProgress) -> bool:
 def _cannot_hit(progress: CampaignProgress) -> bool:
     """Whether no fault of a bundled campaign has hit in its last run, and the next seed would have the same faults."""
     campaign = progress.campaign
-    if progress.last_run is None or progress.draws_plans or not campaign.fit.enabled:
+    if progress.last_run is None or progress.draws_plans or not campaign.is_bundled:
         return False
     faults_that_hit, all_faults = progress.last_run.faults
     return all_faults > 0 and faults_that_hit == 0
@@ -209,7 +209,7 @@ def _swarms_that_are_due(swarms: Sequence[CampaignProgress]) -> Sequence[Campaig
 
 def _has_byzantine_node(progress: CampaignProgress) -> bool:
     campaign = progress.campaign
-    return campaign.fit.enabled and any(_draws_lies(spec) or isinstance(spec, TwinsSpec) for spec in campaign.faults)
+    return campaign.is_bundled and any(_draws_lies(spec) or isinstance(spec, TwinsSpec) for spec in campaign.faults)
 
 
 def _draws_lies(spec: FaultSpec) -> bool:
@@ -218,7 +218,7 @@ def _draws_lies(spec: FaultSpec) -> bool:
 
 def _share_of_swarms(others: Sequence[CampaignProgress]) -> float:
     for progress in others:
-        where, is_bundled = progress.where, progress.campaign.fit.enabled
+        where, is_bundled = progress.where, progress.campaign.is_bundled
         if not (is_bundled and where.subject.needs_majority and has_virtual_time(where.backend)):
             return SWARM_SHARE
     return CONSENSUS_SWARM_SHARE
@@ -251,7 +251,7 @@ def _next_of_side(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
 def _weight(progress: CampaignProgress) -> float:
     """Return the share of a campaign among those of its side, where 1 is the usual one."""
     campaign, kind = progress.campaign, progress.where.subject.kind
-    if not (campaign.is_swarm and campaign.fit.enabled):
+    if not (campaign.is_swarm and campaign.is_bundled):
         return 1.0
     if campaign.fit.only == "single-node":
         return NARROW_WEIGHT
@@ -269,10 +269,9 @@ def _weight(progress: CampaignProgress) -> float:
 
 def _rank_for_first_run(progress: CampaignProgress) -> tuple[int, bool, bool, float]:
     """The least rank comes first, and False is less than True."""
-    fit = progress.campaign.fit
-    is_bundled = fit.enabled  # a user's campaign runs as it is written
-    is_preferred = fit.first and not has_virtual_time(progress.where.backend)
-    return progress.stored_runs, is_bundled, not is_preferred, cost(progress)
+    campaign = progress.campaign
+    is_preferred = campaign.fit.first and not has_virtual_time(progress.where.backend)
+    return progress.stored_runs, campaign.is_bundled, not is_preferred, cost(progress)
 
 
 def unfinished_opening(campaigns: Sequence[CampaignProgress]) -> dict[str, float]:

@@ -126,13 +126,14 @@ def test_a_leader_that_reads_without_a_quorum_is_found_when_it_is_deposed(tmp_pa
 
 
 @pytest.mark.parametrize(("faults", "skipped"), [([{"fault": "pause", "pick": 3, "start_s": 0.5}], True), ([], False)])
-def test_a_fitted_campaign_is_skipped_if_its_faults_make_an_adapters_clients_wait(faults, skipped):
+def test_a_bundled_campaign_is_skipped_if_its_faults_make_an_adapters_clients_wait(faults, skipped):
     """Without a fault, one client is simply too slow for this rate, and the run stays unknown."""
     workload = {"type": "gset", "rate": 40 if faults else 20_000, "clients": 1, "objects": 1}
     load = {"duration_s": 3 if faults else 0.05, "operation_timeout_ms": 500}
     tables = {"name": "x", "shows": "-", "cluster": {"nodes": 3}, "load": load, "workloads": [workload]}
     where = example("async-set", tolerates=())  # with "byzantine", a fourth node would go on serving
-    found = totals(campaign_from(tables | {"faults": faults, "fit": {"enabled": True}}, source="x"), where, [0])
+    written = campaign_from(tables | {"faults": faults, "fit": {"enabled": True}}, source="x")
+    found = totals(replace(written, is_bundled=True), where, [0])
     assert (found.skipped, found.failed["unknown"]) == ((1, 0) if skipped else (0, 1))
 
 
