@@ -6,15 +6,12 @@ file tolerates "byzantine".
 
 from __future__ import annotations
 
-import re
 from functools import lru_cache
 
-from harness.plan.reading import read_bytes
+from harness.subjects.adapter.outline import has_hook
 from harness.subjects.subject import Subject, class_of, not_tolerated
 
 MANUAL = "docs/byzantine.md"
-_SIGN = re.compile(rb"^\s+def +sign\(\s*self,[^,)]+,?\s*\)", re.MULTILINE)
-"""The harness's process must not import the adapter of an asyncio program."""
 
 
 @lru_cache(maxsize=8)
@@ -30,7 +27,7 @@ def why_no_lies(subject: Subject) -> str | None:
     if subject.python:
         return None if callable(getattr(class_of(subject), "sign", None)) else f"{name} has no method sign"
     if subject.is_asyncio:
-        has_sign = _SIGN.search(read_bytes(subject.adapter_file))
+        has_sign = has_hook(subject.adapter_file, "sign", is_asyncio=True)
         return None if has_sign else f"{subject.adapter_file.name} has no method sign"
     return f"{name} is {subject.kind.noun}, whose messages the harness cannot sign"
 

@@ -6,7 +6,6 @@ Without a file, the subject is the reference mesh.
 from __future__ import annotations
 
 import os
-import re
 import sys
 from collections.abc import Iterable
 from pathlib import Path
@@ -34,6 +33,8 @@ from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.owned_keys import Keys
 from harness.plan.workloads.weak import STAND_INS
 from harness.plan.workloads.workload import Workload
+from harness.subjects.adapter.adapter import ADD_MEMBER, REMOVE_MEMBER
+from harness.subjects.adapter.outline import has_hook, starts_a_program
 from harness.subjects.compose.commands import NO_CLIENT, with_commands
 from harness.subjects.compose.config import read_config
 from harness.subjects.compose.project import ComposeProject
@@ -66,14 +67,6 @@ Tolerated = Literal[
 ]  # fmt: skip
 CONFIG = "{config}"
 NODE_PROCESS = "harness.subjects.sans_io.node_process"
-_START = re.compile(rb"^async +def +start\b|^from \S+ import .*\bstart\b", re.MULTILINE)
-_PLAIN_START = re.compile(rb"^def +start\b", re.MULTILINE)
-_SERVER = re.compile(rb"^(def +|class +|from \S+ import .*\b)?(command|Client)\b", re.MULTILINE)
-"""A server's adapter may have a helper that is named `start`."""
-_MAY_HAVE_COMMAND = re.compile(rb"\bcommand\b|\bimport +\*")
-"""Without a `command`, an adapter is not a server's.  Its `Client` then belongs to the program."""
-_CHANGES = re.compile(rb"^\s+(?:async +)?def +(add|remove)_member\(\s*self,[^,)]+,?\s*\)", re.MULTILINE)
-"""An action of a workload has a further argument, for its object."""
 _METHODS_OF_THE_HARNESS = (
     "open", "close", "setup", "ready", "read", "members", "leader", "clock", "leave", "add_member", "remove_member",
 )  # fmt: skip
@@ -417,11 +410,7 @@ def _has_start(subject: Subject, adapter: str, source: str, place: str) -> bool:
     if subject.compose:
         require_filled_in(file)
         return False
-    code = read_bytes(file)
-    if _START.search(code):
-        return True
-    is_server = _SERVER.search(code) and _MAY_HAVE_COMMAND.search(code)
-    return bool(_PLAIN_START.search(code)) and not is_server
+    return starts_a_program(file)
 
 
 def _as_server(subject: Subject) -> Subject:
@@ -444,8 +433,10 @@ def _as_server(subject: Subject) -> Subject:
     require({*subject.offers} <= {*SERVER.offers}, source, "offers", f"an adapter has only {', '.join(SERVER.offers)}")
     require({*takes}.isdisjoint(("batches", "digests")), source, "takes", "an adapter takes no batches and no digests")
     require(subject.types != tuple(WORKLOADS), source, "types", 'must list what the client has, such as ["register"]')
-    source_code = read_bytes(subject.directory / next((table.adapter for table in roles.values()), subject.adapter))
-    if len({*_CHANGES.findall(source_code)}) == 2 and "member-changes" not in subject.offers:
+    first = next(iter(roles.values()), RoleTable(adapter=subject.adapter, is_asyncio=is_asyncio))
+    file = subject.directory / first.adapter
+    changes_members = all(has_hook(file, name, is_asyncio=first.is_asyncio) for name in (ADD_MEMBER, REMOVE_MEMBER))
+    if changes_members and "member-changes" not in subject.offers:
         subject = msgspec.structs.replace(subject, offers=(*subject.offers, "member-changes"))
     return msgspec.structs.replace(subject, takes=takes, is_asyncio=is_asyncio, roles=roles)
 
