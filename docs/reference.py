@@ -81,6 +81,8 @@ def _claim_row(when: str, claim: Claim) -> tuple[str, ...]:
     evidence = [f"{' or '.join(needs.faults)} that took effect" if needs.faults else "a fault that took effect"]
     if needs.faults == ("leader",):
         evidence = ["a fault at the leader"]
+    if needs.campaigns:
+        evidence = [f"the campaign {' or '.join(f'`{name}`' for name in needs.campaigns)}"]
     if needs.real_time:
         evidence = ["real nodes"]
     if needs.budgets:
@@ -91,7 +93,7 @@ def _claim_row(when: str, claim: Claim) -> tuple[str, ...]:
         evidence.append(f"a successful `{needs.action}`")
     if needs.seeds:
         evidence.append("nodes that know only their seeds")
-    return claim.name, when, claim.says, _names(claim.runs), "; ".join(evidence)
+    return claim.name, when, claim.says, _names(claim.runs) or "none", "; ".join(evidence)
 
 
 def rules() -> Iterator[str]:

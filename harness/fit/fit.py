@@ -72,6 +72,7 @@ from harness.fit.promises import (
 from harness.fit.roles import Unfit, in_words, onto_roles
 from harness.fit.scenes import with_fitted_scenes
 from harness.fit.single_node import is_trial, judged_by_data
+from harness.fit.unclaimed import is_unclaimed, without_unclaimed
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport
 from harness.plan.claim import wiped_by
 from harness.plan.compiler import compile_campaign, with_link_limit
@@ -169,6 +170,8 @@ def _plan_for(campaign: Campaign, seed: int, where: Where, source: str, outline:
     if campaign.fit.enabled:
         if not subject.kind.contract:
             plan = with_stale_reads(plan, subject)
+        if campaign.is_bundled:
+            plan = without_unclaimed(plan, subject)
         plan = _tolerated(plan, subject)
         unsuited = why_unsuited(campaign, subject) or why_too_few_nodes(plan, subject) or plan.unsuited
         unsuited = unsuited or why_no_majority_stays(plan, subject) or why_no_quorum_stays(plan, subject)
@@ -185,7 +188,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
         plan = with_link_limit(plan, plan.faults)
     if subject.kind.contract and (refused := [name for name in TAKES if name not in subject.takes]):
         plan = replace(plan, fitted=(*plan.fitted, f"{subject.name} does not take {', '.join(refused)}"))
-    can_do = partial(_can_do, plan=plan, where=where)
+    can_do = partial(_may_draw, campaign=campaign, plan=plan, where=where)
     slowdown = slowdown_of_commands(_drawn(campaign, plan.seed, campaign.name), where.operation_s)
     plan = with_subjects_deadline(with_noted_keys(plan, subject), subject)
     plan = without_absent_actions(plan, subject)
@@ -228,6 +231,12 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
 def _can_do(capability: str, plan: Plan, where: Where) -> bool:
     reason_against = BACKENDS[where.backend].support(plan, where.subject)[capability]
     return not reason_against
+
+
+def _may_draw(capability: str, campaign: Campaign, plan: Plan, where: Where) -> bool:
+    if campaign.is_bundled and is_unclaimed(capability, where.subject):
+        return False
+    return _can_do(capability, plan, where)
 
 
 def _tolerated(plan: Plan, subject: Subject) -> Plan:
@@ -297,6 +306,8 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
     transport = where.transport or transports[0]
     support = BACKENDS[where.backend].support(probe(transport), where.subject)
     capabilities = [name for name, reason_against in support.items() if not reason_against]
+    if campaign.is_bundled:
+        capabilities = [name for name in capabilities if not is_unclaimed(name, where.subject)]
     fitting = Fitting(drawn, seed, where.subject, capabilities)
     fitted, notes = fitting.campaign, fitting.notes
     if slower := for_restarts(fitted, where.subject.round_s or where.subject.kind.round_s, where.restart_s):

@@ -11,8 +11,8 @@ Otherwise it is **unknown** if
     - a rule has left out more seeds of a campaign than its limit allows;
     - a campaign that the user has named has no run that counts, or none in which a fault took effect;
     - the search must test the subject's claims, and has not tested one.  A claim that the backend cannot test does not
-      count, nor a failover that is only implied.  A word of `tolerates` counts even if the file's roles forbid its
-      fault.
+      count, nor a failover that is only implied, nor a claim that is made by default.  A word of `tolerates` counts
+      even if the file's roles forbid its fault.
 
 Otherwise it has **passed**.  A claim is tested if some valid run has its evidence, which `harness.subjects.claims`
 names.
@@ -39,7 +39,7 @@ SEEDS_TO_REACH = 100
 """A campaign with fewer runs need not reach the situations that it requires."""
 NO_EFFECT = "no fault took effect in any run"
 
-State = Literal["held", "broken", "not tested"]
+State = Literal["held", "broken", "not tested", "not claimed"]
 
 
 class Reason(msgspec.Struct, frozen=True):
@@ -166,6 +166,8 @@ def unreached(campaign: str, seeds: int, situations: dict[str, int]) -> list[str
 
 
 def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
+    if claim.given_up:
+        return ClaimRow(name, "not claimed", 0, "the subject's file has it in unclaimed", claim.says, counts=False)
     counts = not claim.optional
     evidence = ledger.evidence.get(name, ClaimEvidence())
     if evidence.words:
@@ -174,12 +176,16 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
         detail = evidence.first_broken
         if claim.optional:
             detail = f"missing in {detail}; that fails nothing, unless the subject's file says majority = true"
+        elif claim.how_to_give_up:
+            detail = f"{detail}; {claim.how_to_give_up}"
         return ClaimRow(name, "broken", evidence.broken, detail, claim.says, counts)
     if evidence.accepted:
         detail = f"accepted in {', '.join(evidence.accepted)}"
         return ClaimRow(name, "broken", sum(evidence.accepted.values()), detail, claim.says, counts=False)
     if evidence.held:
         return ClaimRow(name, "held", evidence.held, "", claim.says, counts)
+    if claim.later_runs:
+        return ClaimRow(name, "not tested", 0, _why_default_is_untested(claim, ledger), claim.says, counts=False)
     own_runs = {run: ledger.campaigns.get(run, CampaignTally()) for run in claim.runs}
     possible = {run: campaign for run, campaign in own_runs.items() if not campaign.obstacle}
     waiting = [run for run, campaign in possible.items() if not campaign.has_had_its_turn]
@@ -194,6 +200,17 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
     else:
         detail = _why_no_evidence(claim, possible)
     return ClaimRow(name, "not tested", 0, detail, claim.says, counts)
+
+
+def _why_default_is_untested(claim: ExpectedClaim, ledger: Ledger) -> str:
+    campaigns = {run: ledger.campaigns.get(run, CampaignTally()) for run in claim.later_runs}
+    if obstacle := claim.obstacle or _obstacle_of_all(campaigns):
+        return f"cannot be tested here: {obstacle}"
+    run, campaign = next((run, campaign) for run, campaign in campaigns.items() if not campaign.obstacle)
+    left_out_for = [detail for rule, detail in campaign.details.items() if rule != "time-over"]
+    if left_out_for and not campaign.judged:
+        return f"{run} was left out, because {left_out_for[0]}"
+    return f"a default, which a sweep need not test; the campaign {run} is for it"
 
 
 def _state_of(evidence: ClaimEvidence) -> State:

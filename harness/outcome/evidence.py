@@ -23,7 +23,7 @@ from harness.explain.summary import hits_on_subject
 from harness.fit.fit import fault_kinds
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.subjects.claims import FAILOVER, Claim, Needs
+from harness.subjects.claims import FAILOVER, RECOVERY, Claim, Needs
 
 
 class Facts(NamedTuple):
@@ -36,8 +36,11 @@ class Facts(NamedTuple):
     actions: frozenset[str] | None
     budgets: bool = False
     real_time: bool = False
+    campaign: str = ""
 
     def meet(self, needs: Needs) -> bool:
+        if needs.campaigns:
+            return self.campaign in needs.campaigns
         if (needs.budgets and not self.budgets) or (needs.real_time and not self.real_time):
             return False
         has_fault = bool(self.faults.intersection(needs.faults) if needs.faults else self.faults or needs.budgets)
@@ -58,6 +61,7 @@ def facts_of_plan(plan: Plan, *, simulated: bool) -> Facts:
         actions=None,
         budgets=_judges_claimed_budgets(plan),
         real_time=not simulated,
+        campaign=plan.campaign,
     )
 
 
@@ -78,6 +82,7 @@ def facts_of_run(result: Result, effective_kinds: Collection[str]) -> Facts:
         actions=frozenset(name for op in succeeded for name in (op.action, op.invoke.level)),
         budgets=_judges_claimed_budgets(plan),
         real_time=not has_virtual_time(result.history.header.backend),
+        campaign=plan.campaign,
     )
 
 
@@ -134,7 +139,7 @@ def broken_claims(claims: Sequence[Claim], result: Result, facts: Facts) -> list
             if anomaly.name not in allowed:
                 broken.update(_claims_of_anomaly(claims, found.checker, anomaly, result.plan))
     if broken:
-        own = [claim for claim in claims if result.plan.campaign in claim.runs]
+        own = [claim for claim in claims if claim.is_tested_by(result.plan.campaign)]
         broken.update(claims_about_faults(own, facts))
     if _has_failed_over(result) is False:
         broken.add(FAILOVER)
@@ -147,10 +152,13 @@ def claims_about_faults(claims: Sequence[Claim], facts: Facts) -> list[str]:
     Only its checkers can break the guarantee of a type, or an optional claim.
     """
     about_faults = [claim for claim in claims if not claim.optional and not claim.needs.types]
-    return [claim.name for claim in about_faults if _has_faults_of(claim.needs, facts)]
+    return [claim.name for claim in about_faults if _has_faults_of(claim, facts)]
 
 
-def _has_faults_of(needs: Needs, facts: Facts) -> bool:
+def _has_faults_of(claim: Claim, facts: Facts) -> bool:
+    needs = claim.needs
+    if needs.campaigns:  # without checkers of its own, the claim is about the cluster that these campaigns have
+        return facts.campaign in needs.campaigns and not claim.checkers
     return not facts.faults.isdisjoint(needs.faults) or (needs.seeds and facts.seeds)
 
 
@@ -163,7 +171,8 @@ def _claims_of_anomaly(claims: Sequence[Claim], checker: str, anomaly: Anomaly, 
     objects = [entry for entry in plan.objects if entry.name == anomaly.data.get("object")]
     objects = objects or [entry for entry in plan.objects if entry.checker == checker] or list(plan.objects)
     types = {name for entry in objects for name in (entry.type, entry.workload)}
-    return [claim.name for claim in claims if types.intersection(claim.needs.types)]
+    of_types = [claim.name for claim in claims if types.intersection(claim.needs.types)]
+    return of_types or [RECOVERY]  # a subject without data has no guarantee of a type
 
 
 def _has_failed_over(result: Result) -> bool | None:

@@ -128,6 +128,10 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
     """Why this search cannot test it."""
     blocked_by_file: bool = False
     """Whether the backend could test it, and only another key of the subject's file prevents that."""
+    later_runs: tuple[str, ...] = ()
+    how_to_give_up: str = ""
+    """The advice for a failure that needs the claim."""
+    given_up: bool = False
 
     def merged(self, other: ExpectedClaim) -> ExpectedClaim:
         """One backend that can test the claim is enough."""

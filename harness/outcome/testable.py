@@ -11,7 +11,7 @@ from harness.fit.obstacles import fault_support
 from harness.outcome.evidence import facts_of_plan
 from harness.outcome.ledger import ExpectedClaim
 from harness.plan.campaign import Campaign
-from harness.subjects.claims import Claim, Needs, claims_of
+from harness.subjects.claims import MEMORY, Claim, Needs, claims_of, given_up_claims, how_to_give_up
 
 
 def claims_to_test(
@@ -22,13 +22,20 @@ def claims_to_test(
     for claim in claims_of(where.subject):
         runs = [name for name in claim.runs if name in runnable]
         entry = ExpectedClaim(says=claim.says, optional=claim.optional, runs=runs, faults=claim.needs.faults)
+        entry.later_runs = claim.later_runs
+        entry.how_to_give_up = how_to_give_up(claim, where.subject)
         takes_any_run = claim.needs._replace(types=()) == Needs()
-        if not takes_any_run and not any(_may_test(runnable[name], claim, where) for name in runs):
+        if claim.later_runs:  # the ledger has the obstacles of these campaigns
+            if claim.name == MEMORY and not has_virtual_time(where.backend):
+                entry.obstacle = "only the simulator measures the memory of a node's objects"
+        elif not takes_any_run and not any(_may_test(runnable[name], claim, where) for name in runs):
             # A type's runs without faults still show bugs, and so does a budget's run in virtual time.
             entry.runs = runs if claim.needs.types or claim.needs.real_time else []
             entry.obstacle = _obstacle(claim, where, obstacles)
             entry.blocked_by_file = bool(claim.word) and _backend_has_fault(claim, where)
         expected[claim.name] = entry
+    for claim in given_up_claims(where.subject):
+        expected[claim.name] = ExpectedClaim(says=claim.says, given_up=True)
     return expected
 
 

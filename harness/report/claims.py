@@ -21,7 +21,7 @@ class ShownClaim(NamedTuple):
 def shown_claim(row: ClaimRow, promises: Sequence[Promise]) -> ShownClaim:
     """A row that cannot change the result is neither red nor a warning."""
     evidence = evidence_words(row)
-    if row.state == "not tested":
+    if row.state in ("not tested", "not claimed"):
         return ShownClaim("unknown" if row.counts else "not tested", row.state, evidence)
     if row.state == "broken":
         return ShownClaim("broken" if row.counts else "partly", row.state, evidence)

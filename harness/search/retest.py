@@ -22,6 +22,8 @@ from harness.backends.registry import has_virtual_time
 from harness.fit.abilities import skipped_faults
 from harness.fit.fit import Where
 from harness.fit.obstacles import plan_obstacles
+from harness.fit.unclaimed import unclaimed_obstacles
+from harness.plan.bundled import bundled, large
 from harness.plan.campaign import Expect
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan, PlannedOperation
@@ -75,6 +77,8 @@ def retest(bug: Entry, where: Where, is_accepted: IsAccepted = nothing_is_accept
     """Run the schedule of a known failure, and what else it takes to say that it is gone.  Raises BadInput."""
     plan, _ = with_changed_subject(bug.plan, where)
     obstacles = plan_obstacles(plan, where.backend, where.subject)
+    if plan.campaign in bundled() | large():
+        obstacles += unclaimed_obstacles(plan, where.subject)
     if not obstacles and len(plan.checks) == 1:  # a shrunk plan has one checker, and needs each of its faults
         obstacles = [reason for _, reason in skipped_faults(plan, where.backend, where.subject)]
     if obstacles:

@@ -1,21 +1,24 @@
 """What a subject's file claims.  That is decided here, before the first run, and no run changes it.
 
 Each claim has the short runs that test it, and the evidence that counts.  These runs are the *opening* of a timed
-sweep.  `harness.outcome` says when a claim has held, and docs/claims.md has this table for users.
+sweep.  Some claims are made *by default*, because bundled campaigns can be red for them although the file has no word
+about them.  These have no short runs, and a sweep need not test them.  The key `unclaimed` gives such a claim up.
+
+`harness.outcome` says when a claim has held, and docs/claims.md has this table for users.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from functools import lru_cache
-from typing import NamedTuple
+from typing import NamedTuple, get_args
 
 from faults.kinds.failover import NODES_MIN
 from faults.roles import exposed, size_of
 from harness.plan.custom import workload_named
 from harness.subjects.hooks import why_no_lies
 from harness.subjects.maelstrom.workloads import NAMES as MAELSTROM_WORKLOADS
-from harness.subjects.subject import Subject, why_no_roster
+from harness.subjects.subject import Subject, Unclaimed, why_claimed, why_no_roster
 
 FEW_TYPES = 3
 """If more types than these have the same guarantee, they share one claim."""
@@ -39,6 +42,8 @@ class Needs(NamedTuple):
     budgets: bool = False
     """Whether the budgets in the subject's file must have been judged.  Then no fault is needed unless one is named."""
     real_time: bool = False
+    campaigns: tuple[str, ...] = ()
+    """The run must be of one of these bundled campaigns, because no other judges the claim.  It needs no fault."""
 
 
 class Claim(NamedTuple):
@@ -58,6 +63,11 @@ class Claim(NamedTuple):
     """Whether the file only implies the claim.  It is then reported, and fails nothing."""
     word: str = ""
     """The word of `tolerates`, if the file has it."""
+    later_runs: tuple[str, ...] = ()
+    """For a claim that is made by default: the bundled campaigns that test it, if a sweep has time for them."""
+
+    def is_tested_by(self, campaign: str) -> bool:
+        return campaign in self.runs or campaign in self.later_runs
 
 
 class Row(NamedTuple):
@@ -77,7 +87,9 @@ GUARANTEE = Claim(
 START_RUN = "opening-start"
 COMMON_RUNS = (*GUARANTEE.runs, "opening-power-loss", "opening-single-node", "opening-leader")
 FAILOVER = "failover"
+RECOVERY = "recovery"
 TICK_BUDGETS = "tick budgets"
+MEMORY = "memory"
 
 
 def _tolerates(word: str) -> Callable[[Subject], bool]:
@@ -108,6 +120,20 @@ def _under(name: str, says: str, faults: tuple[str, ...], *runs: str) -> Claim:
     return Claim(name, says, runs, Needs(faults), in_swarms=runs)
 
 
+def _judged_only_in(name: str, says: str, *campaigns: str, checkers: tuple[str, ...] = ()) -> Claim:
+    return Claim(name, says, (), Needs(campaigns=campaigns), checkers, later_runs=campaigns)
+
+
+def _gets_skews_by_default(subject: Subject) -> bool:
+    has_clock = subject.kind.has_adapter  # a command gets a skew only if it offers `clock`
+    return has_clock and not subject.claims_skew
+
+
+def _is_tried_alone(subject: Subject) -> bool:
+    has_free_size = not subject.layout and not subject.has_byzantine_quorums
+    return has_free_size and subject.claims_durability and not subject.kind.budgets
+
+
 TABLE = (
     Row(
         "its data is `durable`",
@@ -124,7 +150,7 @@ TABLE = (
         "always",
         lambda subject: True,
         Claim(
-            "recovery",
+            RECOVERY,
             "no node or task crashes, and the nodes serve again after faults",
             ("opening-partition", "opening-power-loss", START_RUN),
             checkers=("crashes", "recovery", "availability"),
@@ -279,7 +305,7 @@ TABLE = (
             "a Byzantine node cannot break the correct ones",
             ("opening-twins", "opening-altered-frames", "flawed-commits", "flawed-frames", "flawed-records"),
             Needs(faults=("byzantine",)),
-            checkers=("acceptance",),
+            checkers=("acceptance", "selection"),
             in_swarms=("opening-twins", "opening-altered-frames"),
         ),
     ),
@@ -325,6 +351,60 @@ TABLE = (
         lambda subject: bool(subject.data_files),
         _under("damaged files", "a damaged file on one node loses nothing", ("file damage",), "opening-damage"),
     ),
+    Row(
+        "by default, for any other subject with an adapter",
+        _gets_skews_by_default,
+        Claim(
+            "skew",
+            "wrong wall clocks change no result, but a node may stop",
+            (),
+            Needs(faults=("skew",)),
+            later_runs=("opening-skew", "clock-skew"),
+        ),
+    ),
+    Row(
+        "by default, for a subject with a disk",
+        lambda subject: subject.kind.disks,
+        Claim(
+            "disk-errors",
+            "a write or a sync that fails changes no result, but the node may stop",
+            (),
+            Needs(faults=("disk", "failed sync")),
+            later_runs=("disk-errors",),
+        ),
+    ),
+    Row(
+        "by default, if its data is `durable` and the number of its nodes is open",
+        _is_tried_alone,
+        _judged_only_in(
+            "single-node",
+            "a cluster of one node returns the right data, and does not crash once it has served",
+            "opening-single-node",
+            "swarm-single-node",
+            "swarm-single-scenes",
+        ),
+    ),
+    Row(
+        "by default, for a subject in Python",
+        lambda subject: subject.simulated().kind.in_python,
+        _judged_only_in(
+            MEMORY,
+            "memory stops growing when the writes stop",
+            "long-calm",
+            checkers=("leaks", "footprint/memory-grows"),
+        ),
+    ),
+    Row(
+        "by default, for the reference mesh",
+        lambda subject: subject.kind.budgets,
+        _judged_only_in(
+            "cost budgets",
+            "the work and the traffic for each write keep their budgets",
+            "baseline",
+            "halves",
+            checkers=("work", "footprint/too-much-traffic"),
+        ),
+    ),
 )
 
 
@@ -333,7 +413,7 @@ def claims_of(subject: Subject) -> tuple[Claim, ...]:
     """Return the subject's claims, first those of its types.  Raises BadInput."""
     claims = list(_guarantees(subject))
     for row in TABLE:
-        if not row.applies(subject):
+        if not row.applies(subject) or row.claim.name in subject.unclaimed:
             continue
         claim = row.claim
         if claim.name in subject.tolerates:
@@ -342,6 +422,20 @@ def claims_of(subject: Subject) -> tuple[Claim, ...]:
             claim = claim._replace(optional=True)
         claims.append(claim)
     return tuple(claims)
+
+
+def given_up_claims(subject: Subject) -> list[Claim]:
+    """Return the claims that the file names in `unclaimed`."""
+    by_name = {row.claim.name: row.claim for row in TABLE}
+    return [by_name[name] for name in dict.fromkeys(subject.unclaimed)]
+
+
+def how_to_give_up(claim: Claim, subject: Subject) -> str:
+    """Return the advice for a failure that needs this claim.  Return "" if the key `unclaimed` cannot take it."""
+    if subject.file is None or claim.name not in get_args(Unclaimed) or why_claimed(subject, claim.name):
+        return ""
+    words = ", ".join(f'"{name}"' for name in (*subject.unclaimed, claim.name))
+    return f"if {subject.name} does not promise that, write unclaimed = [{words}] in {subject.file.name}"
 
 
 def _guarantees(subject: Subject) -> Iterator[Claim]:

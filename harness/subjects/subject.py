@@ -20,7 +20,7 @@ from checkers.transactions.models import DEFAULT
 from checkers.transactions.runs import claims_only_weak
 from checkers.values.decisions import FORK
 from faults.kinds.operator import Operator
-from faults.roles import Role, role_of
+from faults.roles import Role, role_of, size_of
 from harness.node import FRAME_BYTES_MAX
 from harness.plan import limits
 from harness.plan.campaign import TAKES, Cluster, Route, Takes, Transport
@@ -65,6 +65,8 @@ from harness.support.places import ROOT
 Tolerated = Literal[
     "strangers", "small-frames", "lost-disks", "leaves", "byzantine", "rejoins", "duplicates", "skew", "kills"
 ]  # fmt: skip
+Unclaimed = Literal["skew", "disk-errors", "single-node", "memory", "leaves", "lost-disks"]
+"""The claims that a file can make without a word, and that no other key gives up."""
 CONFIG = "{config}"
 NODE_PROCESS = "harness.subjects.sans_io.node_process"
 _METHODS_OF_THE_HARNESS = (
@@ -88,6 +90,7 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     takes: tuple[Takes, ...] = TAKES
     previous: str = ""
     tolerates: tuple[Tolerated, ...] = ()
+    unclaimed: tuple[Unclaimed, ...] = ()
     adapter: str = ""
     options: dict[str, Any] = {}
     start_s: Annotated[float, msgspec.Meta(gt=0, le=3600)] = 30.0
@@ -230,6 +233,8 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     @property
     def claims_skew(self) -> bool:
         """Whether wrong wall clocks must change no result."""
+        if "skew" in self.unclaimed:
+            return False
         return "skew" in self.tolerates or "clock" in self.offers or self.kind.hosted
 
     def may_get(self, capability: str) -> bool:
@@ -241,12 +246,16 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
 
     def survives_wipes(self, types: Iterable[str]) -> bool:
         """Whether objects of these types outlive a lost disk.  The node contract promises it only for its own types."""
+        if "lost-disks" in self.unclaimed:
+            return False
         if "lost-disks" in self.tolerates:
             return True
         return self.kind.contract and not any(map(_needs_every_disk, types))
 
     def survives_leaves(self, types: Iterable[str]) -> bool:
         """Whether the other nodes go on serving objects of these types after a node has gone for good."""
+        if "leaves" in self.unclaimed:
+            return False
         if "leaves" in self.tolerates or not {"members", "member-changes"}.isdisjoint(self.offers):
             return True
         return self.survives_wipes(types)
@@ -325,6 +334,10 @@ def read_subject(path: Path | None) -> Subject:
         require(inside, path.name, f"data_files[{index}]", 'must lie in the data directory, such as "wal/*.log"')
     require(subject.route != "leader" or "leader" in subject.offers, path.name, "route", 'needs offers = ["leader"]')
     _check_operator_actions(subject, path.name)
+    for index, name in enumerate(subject.unclaimed):
+        claimed_by = why_claimed(subject, name)
+        problem = f'gives up "{name}", but {claimed_by} claims it; remove one of the two'
+        require(not claimed_by, path.name, f"unclaimed[{index}]", problem)
     if subject.latency:
         problem = "is about the requests of an adapter's client, and a test command may send any number of them"
         require(not subject.test_commands, path.name, "latency", problem)
@@ -494,7 +507,24 @@ def previous_of(subject: Subject) -> Subject:
         raise BadInput(subject.file.name, "previous", str(error)) from None
 
 
+def why_claimed(subject: Subject, name: str) -> str:
+    """Return the key of the file that asks for this claim, or ""."""
+    if name in subject.tolerates:
+        return f'tolerates = ["{name}"]'
+    if name == "skew" and "clock" in subject.offers and not subject.kind.hosted:  # a class offers it without a word
+        return 'offers = ["clock"]'
+    if name == "single-node" and size_of(subject.layout) == 1:
+        return "nodes = 1"
+    return ""
+
+
+def not_claimed(subject: Subject, name: str) -> str:
+    return f'{subject.name} has "{name}" in unclaimed'
+
+
 def not_tolerated(subject: Subject, name: str) -> str:
+    if name in subject.unclaimed:
+        return not_claimed(subject, name)
     if subject.kind is REFERENCE_MESH and name == "small-frames":
         return NO_SMALL_FRAMES
     if subject.kind.faults is not None and name not in subject.kind.on_request:

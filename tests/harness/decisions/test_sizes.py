@@ -43,7 +43,7 @@ def test_each_bundled_campaign_has_3f_plus_1_nodes_and_leaves_a_quorum(tmp_path)
             assert faulty and not rest, name
             assert len({*byzantine_seats(plan), *nodes_under((Leave, Failover), plan.faults)}) <= faulty, name
     assert {"swarm-consensus", "swarm-ambush"} <= runnable
-    assert all(runnable.intersection(claim.runs) for claim in claims_of(subject))
+    assert all(runnable.intersection(claim.runs) for claim in claims_of(subject) if claim.runs)
 
 
 def test_the_nodes_still_know_only_their_seeds(tmp_path):

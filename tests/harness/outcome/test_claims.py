@@ -68,7 +68,7 @@ def store(tmp_path):
 
 
 def names(subject):
-    return [claim.name for claim in claims_of(subject)]
+    return [claim.name for claim in claims_of(subject) if claim.runs]
 
 
 def to_test(where):
