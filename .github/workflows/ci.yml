@@ -11,7 +11,7 @@ jobs:
       fail-fast: false
       matrix:
         stages:
-          - check docs install mutants
+          - check docs install mutants verdicts
           - test slow-tests
           - real-tests container-tests
           - acceptance servers campaign simulated

@@ -1,0 +1,140 @@
+"""The right result of each cell.  It follows from what the manual promises, and never from what a sweep prints."""
+
+from __future__ import annotations
+
+from typing import Literal, NamedTuple
+
+from verdicts.cell import MAY_BE_FRESH, SYSTEMS, Cell, Defect
+from verdicts.program.machines import READS, WITHOUT_KEY, actions_of
+from verdicts.variations import VARIATIONS
+
+OF_KEYS = ("key", "key-writes")
+OF_WRITES = ("writes", "key-writes")
+SHARES = ("most", "few")
+COUNTS_EACH_WRITE = ("gcounter", "pncounter", "queue", "log", "list-append")
+IDEMPOTENT = ("gset", "twopset", "unique-ids")
+
+
+class Expectation(NamedTuple):
+    """A broken subject is never green.  A correct one is green, at the latest after following the printed advice."""
+
+    subject: Literal["broken", "correct", "no cell"]
+    reason: str
+
+
+def broken(reason: str) -> Expectation:
+    return Expectation("broken", reason)
+
+
+def correct(reason: str) -> Expectation:
+    return Expectation("correct", reason)
+
+
+def no_cell(reason: str) -> Expectation:
+    return Expectation("no cell", reason)
+
+
+def expectation_of(cell: Cell) -> Expectation:
+    if cell.defect is None:
+        if VARIATIONS[cell.variation].needs_peers and not SYSTEMS[cell.system].has_peers:
+            return no_cell("a single node calls nobody")
+        return correct("a variation keeps each promise")
+    if reason := _why_it_cannot_strike(cell, cell.defect):
+        return no_cell(reason)
+    return BY_SYMPTOM[cell.defect.symptom](cell, cell.defect)
+
+
+def _why_it_cannot_strike(cell: Cell, defect: Defect) -> str:
+    actions = actions_of(cell.type)
+    needs_peers = defect.scope == "node" or defect.onset in ("partition", "reset")
+    if needs_peers and not SYSTEMS[cell.system].has_peers:
+        return "a single node has no peers"
+    if defect.scope in OF_KEYS and "txn" not in actions and set(actions) <= set(WITHOUT_KEY):
+        return "the type has no keys"
+    if defect.scope == "action" and len(actions) == 1:
+        return "the only action is all requests"
+
+    hit = [defect.action] if defect.action else actions
+    hits_writes = not set(hit) <= set(READS)
+    hits_reads = "read" in hit and defect.scope not in OF_WRITES
+    if not hits_writes and (defect.scope in OF_WRITES or defect.symptom in ("drop", "twice")):
+        return "it needs a write"
+    if not hits_reads and defect.symptom in ("stale", "lag"):
+        return "it needs a read"
+    return ""
+
+
+def _without_service(cell: Cell, defect: Defect) -> Expectation:
+    """The request is refused, raises or hangs."""
+    if defect.scope in SHARES:
+        return _with_partial_service(cell, defect)
+    if defect.scope in OF_KEYS:
+        return broken("recovery repeats each action on the keys that the load has used")
+    if defect.onset != "start":
+        return broken("after the heal, each node that has served must serve each action again")
+    if defect.scope != "node":
+        return broken("each action must succeed")
+    if SYSTEMS[cell.system].serving_nodes > 2:
+        return broken("a node must serve if two others of its role serve side by side")
+    if defect.symptom == "refuse":
+        return no_cell("one of two nodes may be a follower, which may refuse")
+    return broken("a follower may refuse, but must not raise or hang")
+
+
+def _with_partial_service(cell: Cell, defect: Defect) -> Expectation:
+    if defect.symptom == "refuse":
+        if defect.scope == "few":
+            return correct("without a budget, a system may refuse some requests")
+        return no_cell("so many refusals break no promise, but may leave too little evidence")
+    if defect.scope == "few":
+        return no_cell("only a large share of errors is ruled out")
+    if defect.onset != "start":
+        return no_cell("after a fault, a request may be repeated until it succeeds")
+    return broken("without a fault, a large share of errors makes the result unknown")
+
+
+def _dropped(cell: Cell, defect: Defect) -> Expectation:
+    if cell.type == "lease" and defect.action == "release":
+        return no_cell("a lease ends by itself")
+    return broken("an acknowledged write must take effect")
+
+
+def _done_twice(cell: Cell, defect: Defect) -> Expectation:
+    if cell.type in COUNTS_EACH_WRITE:
+        return broken("each write must take effect once")
+    if cell.type in IDEMPOTENT:
+        return correct("the second time changes nothing that a client can see")
+    return no_cell("the second time shows only if another write comes between the two, or the type allows it")
+
+
+def _stale_for_ever(cell: Cell, defect: Defect) -> Expectation:
+    if _must_be_fresh(cell):
+        return broken("a linearizable read sees each write that has ended")
+    if cell.type == "log":
+        return no_cell("a poll may be stale, and the load has no other read")
+    if defect.scope in SHARES:
+        return no_cell("the type allows stale reads, and a repeated read is fresh")
+    return broken("reads must converge to the acknowledged writes")
+
+
+def _stale_for_a_moment(cell: Cell, defect: Defect) -> Expectation:
+    if _must_be_fresh(cell):
+        return broken("a linearizable read sees each write that has ended")
+    if cell.type in (*MAY_BE_FRESH, "owned-keys"):
+        return correct("reads may be stale until the deadline after the heal")
+    return no_cell("a node may have to read its own writes")
+
+
+def _must_be_fresh(cell: Cell) -> bool:
+    return cell.is_fresh or cell.type == "register"
+
+
+BY_SYMPTOM = {
+    "refuse": _without_service,
+    "raise": _without_service,
+    "hang": _without_service,
+    "drop": _dropped,
+    "twice": _done_twice,
+    "stale": _stale_for_ever,
+    "lag": _stale_for_a_moment,
+}
