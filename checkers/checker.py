@@ -36,9 +36,13 @@ class ObjectOptions(Options, frozen=True, kw_only=True):
 
 
 class ReadOptions(ObjectOptions, frozen=True, kw_only=True):
-    """With `stale_reads`, a read before the final one may lack what its node has acknowledged or shown."""
+    """With `stale_reads`, a read before the final one may lack what its node has acknowledged or shown.
+
+    With `fresh_reads`, each read must show what any node has acknowledged or shown before the read began.
+    """
 
     stale_reads: bool = False
+    fresh_reads: bool = False
 
 
 class Run(NamedTuple):

@@ -2,6 +2,7 @@
 
     `out-of-bounds`  a read is outside of its range
     `unequal-final`  the final reads of the core nodes differ
+    `stale-read`     with `fresh_reads`: a read lacks what any node had acknowledged or shown before it began
 
 During the run a node may lack recent operations of other nodes, but not its own.  It cannot show operations that have
 not begun.  So a read of node N, invoked at b and answered at e, is between
@@ -32,6 +33,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.wipes import Wipe
 from checkers.traits import Traits
+from checkers.values.fresh_reads import STALE_READ, WENT_BACK, stale_counter_reads, went_back_notes
 from checkers.verdict import Anomaly, CheckResult, Doubt, result
 
 NAME = "counter"
@@ -56,14 +58,20 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
     anomalies: list[Anomaly] = []
     unknown: list[str | Doubt] = [] if names else ["there is no counter to judge"]
     figures: dict[str, object] = {}
+    fresh_reads = isinstance(options, ReadOptions) and options.fresh_reads
+    stale_reads = isinstance(options, ReadOptions) and options.stale_reads
     counted = False
     for name in names:
         finished, unfinished = evidence.on(name)
         operations = finished + unfinished
         reads = _reads(operations, evidence.wipes.told)
-        if isinstance(options, ReadOptions) and options.stale_reads:
+        if stale_reads:
             reads = [read._replace(own=read.begun) for read in reads]
         found, unsure = _judge_reads(evidence, reads)
+        if fresh_reads:
+            found += stale_counter_reads(evidence, name)
+        elif stale_reads and (went_back := next(stale_counter_reads(evidence, name, same_node=True), None)):
+            figures.setdefault(WENT_BACK, went_back.message)
         final = {one.operation.node: one.operation for one in reads if one.operation.invoke.final}
         missing = evidence.unread(name, final)
         if missing:
@@ -80,7 +88,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
         figures[name] = {"reads": len(reads), "bounds": [*bounds], "final": ends}
     if names and not counted:
         unknown.append(f"{', '.join(names)}: nothing was ever counted")
-    return result(NAME, anomalies, unknown=unknown, figures=figures)
+    return result(NAME, anomalies, unknown=unknown, notes=went_back_notes(figures), figures=figures)
 
 
 def _reads(operations: list[Operation], wipes: list[Wipe]) -> list[_Read]:
@@ -186,7 +194,7 @@ def _judge_finals(name: str, finals: dict[int, Operation], bounds: _Bounds) -> l
 CHECKER = Checker(
     name=NAME,
     check=check,
-    anomalies=("out-of-bounds", "unequal-final"),
+    anomalies=("out-of-bounds", "unequal-final", STALE_READ),
     options=ReadOptions,
     usual=lambda run: run.judged_by(NAME),
     traits=Traits(under_any_fault=True),

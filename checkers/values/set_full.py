@@ -15,6 +15,7 @@ equal after the heal.
     `phantom`    an element was shown before a client had begun to add it
     `duplicate`  a read has an element more than once
     `failed-but-visible`   an element was shown, and every add of it that had begun by then failed
+    `stale-read` with `fresh_reads`: a read lacks what any node had acknowledged or shown before it began
 
 If a node no longer shows an element after a kill, and the history does not say whether the disk was lost, the result is
 unknown.
@@ -39,6 +40,7 @@ from checkers.evidence.elements import SetState
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import Element
+from checkers.values.fresh_reads import STALE_READ, WENT_BACK, stale_set_reads, went_back_notes
 from checkers.verdict import Anomaly, CheckResult, Doubt, percentiles_ms, result
 from checkers.words import nodes, short
 
@@ -71,6 +73,10 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
     for one in sets:
         one.follow()
         unknown += one.unsettled[:WORST_SHOWN]
+        if isinstance(options, ReadOptions) and options.fresh_reads:
+            one.anomalies += stale_set_reads(evidence, one.name)
+        elif one.went_back:
+            figures.setdefault(WENT_BACK, one.went_back)
         missing = evidence.unread(one.name, one.final)
         if missing:
             unknown.append(f"{one.name}: no final read of core nodes {missing}")
@@ -81,7 +87,8 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
         names = ", ".join(one.name for one in sets)
         unknown.append(f"{names}: nothing was ever added" if sets else "there is no set to judge")
     figures.update(_staleness(sets))
-    return result(NAME, [found for one in sets for found in one.anomalies], unknown=unknown, figures=figures)
+    anomalies = [found for one in sets for found in one.anomalies]
+    return result(NAME, anomalies, unknown=unknown, notes=went_back_notes(figures), figures=figures)
 
 
 def _staleness(sets: list[_Set]) -> dict[str, Any]:
@@ -111,6 +118,7 @@ class _Set:
         self.anomalies: list[Anomaly] = []
         self.unsettled: list[str] = []  # elements that may have been lost with a disk in a kill
         self.late: list[Doubt] = []  # elements that a busy machine may have kept from some nodes
+        self.went_back = ""  # with stale reads: the first one that lacks what its node had shown
         self._too_busy = evidence.too_busy
         self.final: dict[int, tuple[int, frozenset[Element]]] = {}  # node -> event and elements of its final read
         self.staleness: dict[int, list[int]] = {}
@@ -150,7 +158,7 @@ class _Set:
             events = [*self._adds_before(element, operation), operation.number]
             self._found("duplicate", element, said, events, nodes=[node], copies=further + 1)
         self._appear(operation, change.add, before_invoked)
-        if not self._stale_reads:
+        if not self.went_back:
             self._vanish(operation, self._gone(operation, state, before_event))
 
     def _adds_before(self, element: Element, read: Operation) -> list[int]:
@@ -179,7 +187,9 @@ class _Set:
             ):
                 continue
             said = f"was shown by node {node} and then was not, though no client removed it"
-            if self._wipes.untold(now):
+            if self._stale_reads:
+                self.went_back = f"{self.name}: element {short(element)} {said}"
+            elif self._wipes.untold(now):
                 why = "a kill may explain it, if the disk was lost"
                 self.unsettled.append(f"{self.name}: element {short(element)} {said}; {why}")
             else:
@@ -302,7 +312,7 @@ def _nodes(anomaly: Anomaly) -> Iterable[int]:
 CHECKER = Checker(
     name=NAME,
     check=check,
-    anomalies=("lost", "phantom", "duplicate", "failed-but-visible"),
+    anomalies=("lost", "phantom", "duplicate", "failed-but-visible", STALE_READ),
     options=ReadOptions,
     usual=lambda run: run.judged_by(NAME),
 )
