@@ -1,4 +1,4 @@
-"""Names the most frequent error of a run in which answers are missing.  That error is often the cause."""
+"""Tells errors from refusals, and names the most frequent error of a run.  That error is often the cause."""
 
 from __future__ import annotations
 
@@ -8,12 +8,25 @@ from collections.abc import Sequence
 
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
-from checkers.verdict import (
-    CheckResult,
-)
+from checkers.evidence.serving import is_unanswered
+from checkers.verdict import CheckResult
 from checkers.words import clip, counted
 
 CHARS_MAX = 300
+LARGE_SHARE, ERRORS_MIN = 0.2, 10
+"""Without a fault, so large a share of errors leaves a run unknown, if they are at least so many."""
+_RAISED = re.compile(r"\w+: .*\(\S+:\d+\)$|[A-Z]\w*(?:Error|Exception): ?$")
+
+
+def is_error(op: Operation) -> bool:
+    """Whether the request has neither succeeded nor been refused: it has raised an exception, or got no answer.
+
+    A read that raises has failed, as a refused one has.  Only the place in the code at the end of its error tells them
+    apart, because an adapter may quote an exception in a refusal.
+    """
+    if op.outcome != "fail":
+        return op.outcome == "info"
+    return is_unanswered(op) or bool(_RAISED.match(op.complete.error or ""))
 
 
 def error_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[str]:

@@ -6,7 +6,10 @@ This checker is never invalid, because a correct system may refuse under faults.
       before the load ends.  So may faults that stop every node.
     - Nothing succeeded for half of the load, and half of the required faults began and ended in that time.
     - An action never succeeded, and contention does not explain that: it kept raising an exception that no other
-      action raised, or it was tried TRIES times.  A `cas`, or an action of a user's workload, may always be refused.
+      action raised, or it was tried ten times.  A `cas`, or an action of a user's workload, may be refused throughout
+      one run, but not throughout a sweep.
+    - Before the first fault, a fifth of all requests, or of those with one action, ended in exceptions or time-outs.
+      They must be at least ten.  Errors of a node that is still starting do not count.
     - Most planned operations never began, because their clients were still waiting.
 
 Complexity: O(n log n) for n operations.  Cannot see: a stall of the writes while reads go on (see `availability`).
@@ -24,6 +27,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.serving import exception_of, is_refusal
 from checkers.evidence.spans import Span
+from checkers.service.calm_errors import calm_requests, too_many_errors
 from checkers.service.errors import frequent_errors
 from checkers.service.requests import Requests
 from checkers.verdict import CheckResult, Doubt, result
@@ -55,7 +59,10 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     unknown: list[str | Doubt] = [busy.about(reason) if busy else reason for reason in slow]
     failing = list(_never_succeeded(evidence))
     figures = {}
-    if never > begun and not stalls and not failing:
+    if errors := list(too_many_errors(calm_requests(evidence))):
+        figures["calm_errors"] = True
+        unknown = [*(busy.about(reason) if busy else reason for reason in errors), *unknown]
+    if never > begun and not stalls and not failing and not errors:
         figures["clients_waited"] = True
     return result(NAME, [], unknown=[*failing, *unknown], figures=figures)
 
