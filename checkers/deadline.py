@@ -45,7 +45,8 @@ def deadline_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[s
     anomalies = [(found.checker, anomaly) for found in results for anomaly in found.anomalies]
     if not anomalies or (due := _due(evidence)) is None:
         return []
-    late = [op for op in evidence.operations if op.start_ns >= due and not op.invoke.by_client]
+    own_requests = (op for op in (*evidence.operations, *evidence.recovery) if not op.invoke.by_client)
+    late = [op for op in own_requests if op.start_ns >= due]
     late_lines = {op.number: op for op in late}
     shown_by: dict[str, list[Operation]] = {}
     for checker, anomaly in anomalies:

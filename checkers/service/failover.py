@@ -3,6 +3,7 @@
     `no-failover`   under the fault `failover`, a read or a new write did not succeed on the other nodes, although all
                     other faults were lifted, and a deadline had passed.  If nodes served side by side during the load
                     (`evidence.serving`), each of them must serve again.  Otherwise one node is enough.
+                    Or no other node serves an action on one of the keys that the load has used (`repeated_load`).
 
 Without the option `claimed`, that is only a note.  It is also a note if the cluster later needed the adapter's
 `recover`, because earlier faults may then be why it did not serve.  The figure `served` says whether the others served.
@@ -21,6 +22,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
 from checkers.history import FaultEntry
+from checkers.service import repeated_load
 from checkers.service.errors import frequent_errors
 from checkers.traits import Property, Traits
 from checkers.verdict import Anomaly, CheckResult, Doubt, result
@@ -77,7 +79,7 @@ def _requests_by_fault(evidence: Evidence) -> Iterator[tuple[FaultEntry, list[Op
             yield fault, sorted(requests, key=lambda op: op.invoked_at)
 
 
-def client_of(fault: str, request: int, node: int) -> str:
+def client_of(fault: str, request: int | str, node: int) -> str:
     """Return the name under which a node gets all tries of one request."""
     return f"nemesis/{fault}/{request}/{node}"
 
@@ -91,6 +93,8 @@ def each_must_serve(evidence: Evidence, type: str, action: str) -> frozenset[int
 def _unserved(evidence: Evidence, requests: list[Operation]) -> list[Operation]:
     """Return the failed tries of the last request, if it was not served.  No other request follows such a one."""
     last = requests[-1]
+    if repeated_load.series_of(last):
+        return repeated_load.unserved(requests, evidence.header.deadline.total_ns)
     request, _, _ = last.process.rpartition("/")
     tries = [op for op in requests if op.process.startswith(f"{request}/")]
     served = {op.node for op in tries if op.ok}
@@ -103,9 +107,10 @@ def _unserved(evidence: Evidence, requests: list[Operation]) -> list[Operation]:
 
 
 def _message(fault: FaultEntry, failed: list[Operation]) -> str:
+    what = repeated_load.in_words(failed[-1])
     waited_s = (failed[-1].end_ns - failed[0].start_ns) / 1e9
     return (
-        f"{failed[-1].object}: no {failed[-1].action} succeeded on {nodes(sorted({op.node for op in failed}))} "
+        f"{failed[-1].object}: no {what} succeeded on {nodes(sorted({op.node for op in failed}))} "
         f"in {waited_s:.1f} s, while only {nodes(fault.nodes)} was away; clients got {frequent_errors(failed)}"
     )
 

@@ -23,6 +23,7 @@ from checkers.evidence.differences import canonicals, differences, grouped
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import ObjectEntry
+from checkers.service.repeated_load import series_of
 from checkers.types import type_named
 from checkers.words import nodes_that, short
 
@@ -64,7 +65,7 @@ def lags(evidence: Evidence) -> Iterator[Lag]:
     """Yield what the nodes lacked at their last reads, whether their time was over or not."""
     core = set(evidence.header.core)
     for entry in filter(must_spread, evidence.header.objects):
-        ending = [op for op in evidence.ending if op.object == entry.name and op.node in core]
+        ending = [op for op in evidence.ending if op.object == entry.name and op.node in core and not series_of(op)]
         finals = _last_reads([op for op in ending if op.final])
         if any(len(_values(entry, reads)) > 1 for reads in finals):
             continue

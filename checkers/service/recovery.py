@@ -6,6 +6,7 @@
                       restart (`absent_nodes`).
                       Or no node answers a read, although writes were acknowledged, and no read failed before a fault.
                       Or a core node that answers reads lacks a new write after a deadline (`new_writes`).
+                      Or no node serves an action on one of the keys that the load has used (`repeated_load`).
 
 The writes come after the final reads, because a new write could repair or hide what the faults have broken.  An
 adapter's `recover` starts the deadline again, and a note says that it was needed.  A node that crashed is left to
@@ -14,6 +15,7 @@ adapter's `recover` starts the deadline again, and a note says that it was neede
 Unknown: `recover` failed, or the machine had no idle processor for half of the time waited.  Load does not
 excuse nodes that are `evidence.stuck`.  If no node answers a final read, only outside load can excuse that.
 Also unknown: the requests only timed out, on a network that loses a tenth of its frames or more even after the heal.
+Also unknown: a fifth of the requests still ends in errors, a deadline after the nodes began to serve again.
 
 Complexity: O(1) an operation.  Cannot see: writes of a workload without `example`; a node to which the load sent no
 such request; whether new writes spread, if the plan is older than `recovery.reads_new_writes`.
@@ -31,8 +33,9 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.serving import Serving
 from checkers.evidence.spans import Span
+from checkers.service import repeated_load
 from checkers.service.absent_nodes import have_had_their_time, never_served, never_started
-from checkers.service.errors import frequent_errors
+from checkers.service.errors import frequent_errors, is_error
 from checkers.service.lateness import TIME_OUTS
 from checkers.service.new_writes import is_read, lags
 from checkers.traits import Property, Traits
@@ -62,8 +65,9 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     """Invalid if a node does not serve again, or does not get new writes."""
     if evidence.healed is None:
         return result(NAME, [], unknown=["the run never came to its heal"])
-    findings = [finding for finding in (*_unserved(evidence), *_behind(evidence)) if not finding.is_early]
-    unknown: list[str | Doubt] = []
+    found = (*_unserved(evidence), *_behind(evidence), *_unserved_load(evidence))
+    findings = [finding for finding in found if not finding.is_early]
+    unknown = list(_lasting_errors(evidence))
     notes = []
     for call in evidence.told("recover"):
         if error := call.data.get("error"):
@@ -133,6 +137,38 @@ def _unserved(evidence: Evidence) -> Iterator[_Finding]:
             yield _absence(evidence, requests, what, "another node serves")
 
 
+def _unserved_load(evidence: Evidence) -> Iterator[_Finding]:
+    failed = repeated_load.unserved(evidence.recovery, evidence.header.deadline.total_ns)
+    if not failed or evidence.crashes:
+        return
+    last = failed[-1]
+    if any(call.number > last.number for call in evidence.told("recover") if not call.data.get("error")):
+        return
+    waited = Span(evidence.healed or 0, last.end_ns)
+    message = (
+        f"{last.object}: no {repeated_load.in_words(last)} succeeded on any node in the "
+        f"{(waited.end - waited.begin) / 1e9:.1f} s after the heal, although the nodes serve other requests, and no "
+        f"other client was active; clients got {frequent_errors(failed)}"
+    )
+    last_tries = {op.node: op.number for op in failed}
+    data = {"object": last.object, "action": last.action, "nodes": sorted(last_tries)}
+    yield _Finding(Anomaly(NOT_RECOVERED, message, sorted(last_tries.values()), data), failed, waited)
+
+
+def _lasting_errors(evidence: Evidence) -> Iterator[str | Doubt]:
+    requests = repeated_load.lasting_errors(evidence.recovery, evidence.header.deadline.total_ns)
+    if not requests:
+        return
+    errors = [op for op in requests if is_error(op)]
+    waited_s = (requests[-1].end_ns - (evidence.healed or 0)) / 1e9
+    message = (
+        f"{len(errors)} of the last {len(requests)} requests ended in errors, {waited_s:.1f} s after the heal; "
+        f"clients got {frequent_errors(errors)}. If the system needs longer to recover, raise deadline_s"
+    )
+    busy = evidence.starvation(Span(requests[0].start_ns, requests[-1].end_ns))
+    yield busy.about(message) if busy else message
+
+
 def _absence(evidence: Evidence, failed: list[Operation], what: str, although: str) -> _Finding:
     """Return the finding about nodes of `absent_nodes`, whose requests have all `failed`."""
     last = {op.node: op for op in failed}
@@ -167,7 +203,8 @@ def _tries(evidence: Evidence) -> dict[tuple[str, str, str], list[Operation]]:
     entries = {entry.name: entry for entry in evidence.header.objects}
     tries: dict[tuple[str, str, str], list[Operation]] = {}
     polls = (op for op in evidence.operations if op.object in entries and op.process.startswith("observer"))
-    for op in chain((op for op in polls if is_read(entries[op.object], op)), evidence.recovery):
+    new_requests = (op for op in evidence.recovery if not repeated_load.series_of(op))
+    for op in chain((op for op in polls if is_read(entries[op.object], op)), new_requests):
         if entry := entries.get(op.object) or entries.get(op.object.rpartition("-")[0]):
             tries.setdefault((entry.type, op.action, op.object if is_read(entry, op) else ""), []).append(op)
     return tries

@@ -186,6 +186,7 @@ def _recovery(cluster: PlannedCluster, takes: Collection[Takes]) -> Recovery:
         each_write=True,
         awaits_writes=True,
         reads_new_writes=True,
+        repeats_load=True,
         idle_writers_max=UNSET if is_small else IDLE_WRITERS_MAX,
     )
 

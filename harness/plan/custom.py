@@ -27,7 +27,7 @@ from harness.support.errors import BadInput, require
 from harness.support.named import describe, is_reference, load
 
 PLAIN = Workload()
-_HOOKS = ("then", "only_reads", "knows", "chooses", "covering_reads", "numbered_write")
+_HOOKS = ("then", "only_reads", "knows", "chooses", "covering_reads", "covering_writes", "numbered_write")
 _IN_PLANS = ("type", "operations", "reads", "final_reads", "converges", "checker", "anomalies", "removes")
 """A plan has all that follows from these fields.  So it runs without the code of a workload that sets no others."""
 
@@ -57,6 +57,8 @@ def _call(name: str, field: str, hook: Callable[..., Any], first: Any, *others: 
         found = hook(first, *deepcopy(others))
         if field == "covering_reads":
             return [(action, as_json(value, name)) for action, value in found]
+        if field == "covering_writes":
+            return list(found)
     except Exception as error:
         raise BadInput(name, field, describe(error)) from None
     if field != "numbered_write" and (field != "chooses" or found is None):

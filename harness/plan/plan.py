@@ -181,6 +181,8 @@ class Recovery(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """Whether all nodes are read until they show the new writes."""
     idle_writers_max: Annotated[int, Meta(ge=1)] | msgspec.UnsetType = msgspec.UNSET
     """How many of the nodes that took no such write during the load get a new one.  Without a number, all do."""
+    repeats_load: bool = False
+    """Whether the recovery and each failover end with each action of the load, on the keys that the load has used."""
 
 
 class Quiet(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

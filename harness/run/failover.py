@@ -2,7 +2,8 @@
 
 The requests begin when all other faults are lifted.  Each object is read, because a store may have one object only on
 the node that is away.  Then each type gets a new write.  The reads come first, so that no write hides a lost one.  The
-checker says whether each node must succeed, or only one, because followers may refuse.
+checker says whether each node must succeed, or only one, because followers may refuse.  The real load comes last
+(`repeated_load`).
 
 A user's workload gets only reads, because its checker may know only the writes of its own load.
 """
@@ -16,9 +17,10 @@ from itertools import count
 from checkers.evidence.evidence import Evidence
 from checkers.history import ObjectEntry
 from checkers.service.failover import client_of, each_must_serve
+from checkers.service.repeated_load import series_name
 from faults.fault import Nemesis, Proof
 from faults.kinds.failover import Failover
-from harness.backends.backend import Op
+from harness.backends.backend import Answer, Op
 from harness.plan.bounds import deadline_on
 from harness.plan.custom import workload_of
 from harness.plan.limits import MILLISECOND
@@ -26,6 +28,7 @@ from harness.plan.plan import Plan, PlannedOperation
 from harness.run.new_requests import new_write, reads_of
 from harness.run.operator import inject_part
 from harness.run.reactive.actor import RunParts
+from harness.run.repeated_load import RepeatedLoad
 from harness.run.tasks import Future, sleep, spawn
 from harness.support.errors import OperationFailed
 
@@ -49,6 +52,7 @@ class AbsentNode:
         (self._node,) = fault.nodes
         self._absence = ""  # the id of the kill, the partition or the pause
         self._values = count(FIRST_VALUE)
+        self._serving: set[int] = set()  # the nodes that have served the latest request
 
     async def start(self, nemesis: Nemesis) -> Proof:
         if self._fault.by == "partition":
@@ -64,13 +68,27 @@ class AbsentNode:
         deadline_ns = deadline_on(self._run.plan, backend.allowance).total_ns
         until = backend.now() + deadline_ns
         load = Evidence(self._run.recorder.history)
+        pause_ns = max(POLL_NS, deadline_ns // POLLS)
         for number, request in enumerate(self._requests()):
-            if not await self._is_served(
-                number, request, load, until=until, pause_ns=max(POLL_NS, deadline_ns // POLLS)
-            ):
+            if not await self._is_served(number, request, load, until=until, pause_ns=pause_ns):
                 break
+        else:
+            await self._repeat_load(load, within_ns=deadline_ns, pause_ns=pause_ns)
         await nemesis.lift(self._absence)
         return {}
+
+    async def _repeat_load(self, load: Evidence, *, within_ns: int, pause_ns: int) -> None:
+        plan = self._run.plan
+        if not (plan.recovery and plan.recovery.repeats_load) or load.crashes:
+            return
+        others = [node for node in plan.takers if node != self._node]
+        repeated = RepeatedLoad(plan, self._run.backend, self._send_again, self._values, others, self._serving)
+        for series in repeated.series_of(load, _writable(plan)):
+            if not await repeated.is_served(series, within_ns=within_ns, pause_ns=pause_ns):
+                break
+
+    async def _send_again(self, series: int, node: int, op: Op) -> Answer:
+        return await self._send(series_name(series), node, op)
 
     def _requests(self) -> list[Request]:
         plan = self._run.plan
@@ -84,48 +102,52 @@ class AbsentNode:
         """Ask all other nodes at once, and again those that have failed.  A request that no node can get is served."""
         backend = self._run.backend
         waiting = [node for node in self._run.plan.takers if node != self._node]
-        any_has_served = False
+        serving = self._serving = set()
         for tries in count(1):
             sent = {node: op for node in waiting if (op := request(node)) is not None}
             if not sent:
                 return True
-            answers = {node: self._send(number, node, op) for node, op in sent.items()}
-            waiting = [node for node, succeeded in answers.items() if not await succeeded]
-            any_has_served |= len(waiting) < len(sent)
+            answers = {node: self._send(str(number), node, op) for node, op in sent.items()}
+            waiting = [node for node, answer in answers.items() if (await answer).outcome != "ok"]
+            serving.update(sent.keys() - waiting)
             op = next(iter(sent.values()))
-            if any_has_served and each_must_serve(load, op.type, op.action).isdisjoint(waiting):
+            if serving and each_must_serve(load, op.type, op.action).isdisjoint(waiting):
                 return True
             if tries >= TRIES_MIN and backend.now() >= until:
                 break
             await sleep(backend, pause_ns)
         return False
 
-    def _send(self, number: int, node: int, op: Op) -> Future[bool]:
+    def _send(self, request: str, node: int, op: Op) -> Future[Answer]:
         clients, now = self._run.clients, self._run.backend.now()
-        client = client_of(self._id, number, node)
+        client = client_of(self._id, request, node)
         operation = PlannedOperation(clients.number(), now, client, node, op.object, op.type, op.action, op.value)
-        succeeded: Future[bool] = Future()
+        answered: Future[Answer] = Future()
 
         async def send() -> None:
             try:
-                await clients.invoke(operation)
-            except OperationFailed:
-                succeeded.set(False)
+                result = await clients.invoke(operation)
+            except OperationFailed as error:
+                answered.set(Answer(error.outcome))
             else:
-                succeeded.set(True)
+                answered.set(Answer("ok", result))
 
         spawn(send())
-        return succeeded
+        return answered
 
 
 def _on_any_node(read: Op, node: int) -> Op:
     return read
 
 
+def _writable(plan: Plan) -> list[ObjectEntry]:
+    """Return the objects of the bundled types that have a write which is possible at any time."""
+    return [entry for entry in plan.objects if entry.has_code and not entry.imported and workload_of(entry).example[0]]
+
+
 def _written_objects(plan: Plan) -> list[ObjectEntry]:
-    """Return the first object of each bundled type that has a write which is possible at any time."""
+    """Return the first of these objects for each type."""
     firsts: dict[str, ObjectEntry] = {}
-    for entry in plan.objects:
-        if entry.has_code and not entry.imported and workload_of(entry).example[0]:
-            firsts.setdefault(entry.workload or entry.type, entry)
+    for entry in _writable(plan):
+        firsts.setdefault(entry.workload or entry.type, entry)
     return list(firsts.values())

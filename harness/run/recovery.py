@@ -1,7 +1,7 @@
 """The last steps of a run: new writes and a read on each core node, and what an operator would do if they fail.
 
 Each node must take a write and answer a read.  Then all nodes must show the new writes.  The other kinds of write come
-last, because they may undo these.
+next, because they may undo these.  The real load comes last (`repeated_load`), and goes on while it meets errors.
 
 In a large cluster, the plan limits the writes on idle nodes, which took no such write during the load.  All nodes are
 still read.
@@ -13,16 +13,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import partial
-from itertools import count
+from itertools import count, cycle, islice
 
 from msgspec import UNSET
 from msgspec.structs import replace
 
 from checkers import client_errors
 from checkers.evidence.evidence import Evidence
+from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
 from checkers.history import RECOVERY, Complete, History, Invoke, ObjectEntry, Phase
+from checkers.service import repeated_load
 from checkers.service.absent_nodes import TRIES_MIN
+from checkers.service.errors import ERRORS_MIN, is_error
 from checkers.service.new_writes import FIRST_VALUE, lags, must_spread
 from checkers.service.recovery import NAME, not_recovered
 from faults.streams import stream
@@ -33,10 +36,14 @@ from harness.plan.steps import planned_fault
 from harness.run.nemesis import Faults, Injection
 from harness.run.new_requests import new_write, reads_of
 from harness.run.observer import PAUSES_IN_WAIT, Observer
+from harness.run.repeated_load import RepeatedLoad, Series
 from harness.run.tasks import Future, sleep
 from harness.subjects.adapter.adapter import RECOVER, RECOVER_SECONDS
 
 ROUNDS_MIN, SENDS_MAX = TRIES_MIN, 8
+POLLS = 50
+"""A long deadline has about so many tries of a request that is refused at once."""
+SERIES_MAX = 1000
 WRITE, READ = "(write)", "(read)"
 
 
@@ -65,7 +72,59 @@ class Recovery:
             return False
         if self._plan.recovery and self._plan.recovery.reads_new_writes:
             await self._await_new_writes()
-        return await self._succeed([(entry, step) for entry in firsts for step in self._others(entry)])
+        if not await self._succeed([(entry, step) for entry in firsts for step in self._others(entry)]):
+            return False
+        return not (self._plan.recovery and self._plan.recovery.repeats_load) or await self._repeat_load(objects)
+
+    async def _repeat_load(self, objects: list[ObjectEntry]) -> bool:
+        """A crashed node may have had the only copy of a key.  `crashes` reports that run."""
+        evidence = Evidence(self._recorder.history)
+        serving = {op.node for op in evidence.recovery if op.ok and op.writes}
+        if not serving or evidence.crashes:
+            return True
+        load = RepeatedLoad(self._plan, self._backend, self._send, self._values, self._observer.core, serving)
+        series = load.series_of(evidence, objects)
+        if not await self._each_is_served(load, series):
+            return False
+        errors = map(is_error, repeated_load.on_serving_nodes(self._requests()))
+        return not any(errors) or await self._go_on_while_errors(load, series)
+
+    async def _each_is_served(self, load: RepeatedLoad, series: list[Series]) -> bool:
+        """Each series has its own deadline, so the time that the others took is not held against the subject."""
+        for next_series in series:
+            if not await load.is_served(next_series, within_ns=self._observer.deadline_ns, pause_ns=self._pause_ns):
+                return False
+        return True
+
+    async def _go_on_while_errors(self, load: RepeatedLoad, series: list[Series]) -> bool:
+        """A single error may be that of a connection that a fault has broken.  Errors that go on are not normal."""
+        until, errors_before = self._backend.now() + self._observer.deadline_ns, 0
+        for next_series in islice(cycle(series), SERIES_MAX):
+            if not await self._each_is_served(load, [next_series]):
+                return False
+            sent = repeated_load.on_serving_nodes([op for op in self._requests() if repeated_load.series_of(op)])
+            if len(sent) >= repeated_load.CLEAN_MIN and repeated_load.has_come_to_rest(sent):
+                break
+            errors = sum(map(is_error, sent))
+            if errors >= ERRORS_MIN and self._backend.now() >= until:
+                break
+            if errors > errors_before:
+                errors_before = errors
+                await sleep(self._backend, self._pause_ns)
+        return True
+
+    async def _send(self, series: int, node: int, op: Op) -> Answer:
+        writes = not workload_of(self._recorder.objects.get(op.object)).is_read(op.action, op.value)
+        role = f"{repeated_load.series_name(series)}.{RECOVERY}"
+        return (await self._observer.survey([node], op, writes=writes, role=role))[node]
+
+    def _requests(self) -> list[Operation]:
+        """Return the requests after the final reads."""
+        return Evidence(self._ending()).recovery
+
+    @property
+    def _pause_ns(self) -> int:
+        return max(self._observer.poll_ns, self._observer.deadline_ns // POLLS)
 
     async def _await_new_writes(self) -> None:
         """Read all nodes until they show the new writes.  The last reads begin when their time is over."""
@@ -124,7 +183,7 @@ class Recovery:
                 if have_had_their_time or is_prolonged or not self._is_busy(since=self._healed):
                     break
                 until, is_prolonged = backend.now() + observer.busy_extra_ns, True
-            await sleep(backend, max(observer.poll_ns, observer.deadline_ns // 50))
+            await sleep(backend, self._pause_ns)
         return False
 
     def _nodes_for(self, entry: ObjectEntry, step: str) -> tuple[int, ...]:

@@ -23,6 +23,11 @@ def _operations(shares: Shares, random: Random, _values: Iterator[Element]) -> I
             yield "transfer", {"from": source, "to": target, "amount": random.randint(1, AMOUNT_MAX)}, None
 
 
+def _to_each_account(_transfers: object) -> Iterator[dict[str, int]]:
+    for account in range(ACCOUNTS):
+        yield {"from": account, "to": (account + 1) % ACCOUNTS, "amount": 1}
+
+
 _TRANSFER = {"from": 0, "to": 1, "amount": 7}
 WORKLOAD = Workload(
     operations=_operations,
@@ -32,6 +37,7 @@ WORKLOAD = Workload(
     empty={},
     example=([("transfer", _TRANSFER)], {"0": -7, "1": 7}),
     numbered_write=lambda _: ("transfer", _TRANSFER),
+    covering_writes=_to_each_account,
     linearizable=True,
     void=("transfer",),
 )

@@ -16,7 +16,7 @@ from random import Random
 from typing import Any
 
 from checkers.history import Element
-from harness.plan.workloads.workload import Draft, Shares, Workload
+from harness.plan.workloads.workload import NEW_NUMBER, Draft, Shares, Workload
 
 TXN, READ = "txn", "r"
 SLOTS, STEPS_MAX, WRITES_PER_KEY = 6, 4, 16
@@ -24,6 +24,8 @@ SLOTS, STEPS_MAX, WRITES_PER_KEY = 6, 4, 16
 SKEWING = 0.3
 """This share of transactions reads a pair of slots, and writes one of them.  Random steps seldom show write skew."""
 KEYS_PER_FINAL_READ = 32
+WRITES_AGAIN_MAX = 16
+"""After the heal, so many keys whose last write has failed get a new one.  So many transactions are repeated, too."""
 UNWRITTEN = 0
 """Only the load of a Maelstrom program writes this key.  A read of it shows that a node serves."""
 
@@ -37,6 +39,7 @@ def transactions(write: str, *, reads_first: float = 0.0) -> Workload:
         only_reads=lambda _action, steps: isinstance(steps, list) and all(map(_is_read, steps)),
         final_reads=((TXN, [[READ, UNWRITTEN, None]]),),
         covering_reads=_covering_reads,
+        covering_writes=partial(_covering_writes, write),
         checker="transactions",
         claim="transactions keep the claimed consistency",
         example=([(TXN, [[write, 7, 7]])], None),
@@ -97,3 +100,33 @@ def _covering_reads(operations: Sequence[tuple[str, Any]]) -> Iterator[tuple[str
     keys = list({repr(key): key for key in written}.values())  # a script may send any JSON
     for first in range(0, len(keys), KEYS_PER_FINAL_READ):
         yield TXN, [[READ, key, None] for key in keys[first : first + KEYS_PER_FINAL_READ]]
+
+
+def _covering_writes(write: str, transactions: Sequence[tuple[Any, bool]]) -> Iterator[Any]:
+    """A key whose last write has failed is written alone.  For the other keys, a whole transaction is repeated.
+
+    So a store gets only such combinations of keys as it has served.
+    """
+    failures: Counter[int] = Counter()
+    last_served: dict[int, Any] = {}
+    for steps, has_succeeded in transactions:
+        for key in _written_keys(steps):
+            if has_succeeded:
+                del failures[key]
+                last_served.pop(key, None)  # so the key moves to the end
+                last_served[key] = steps
+            else:
+                failures[key] += 1
+    for key, _ in failures.most_common(WRITES_AGAIN_MAX):
+        yield [[write, key, NEW_NUMBER]]
+    repeated: list[Any] = []
+    for steps in reversed(last_served.values()):
+        if steps not in repeated and len(repeated) < WRITES_AGAIN_MAX:
+            repeated.append(steps)
+            yield [[function, key, None if function == READ else NEW_NUMBER] for function, key, _ in steps]
+
+
+def _written_keys(steps: Any) -> list[int]:
+    """A script may send any JSON."""
+    steps = [step for step in steps if isinstance(step, list) and len(step) == 3] if isinstance(steps, list) else []
+    return [key for function, key, _ in steps if function != READ and isinstance(key, int)]

@@ -28,6 +28,8 @@ VALUES_APART = 10**9
 Integer = Annotated[int, Meta(ge=-(1 << 63), le=(1 << 63) - 1)]
 Draft = tuple[str, Any, float | None]
 """(action, value, seen): an operation that has no time and no node yet."""
+NEW_NUMBER = ...
+"""In a value of `covering_writes`, it stands for a number that no other write has."""
 Share = Annotated[float, Meta(ge=0, le=1)]
 
 
@@ -116,6 +118,8 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     """From (all clients' (action, value) on an object by planned time, unique numbers) to the values that they send."""
     covering_reads: Callable[[Sequence[tuple[str, Any]]], Iterable[tuple[str, Any]]] | None = None
     """From the (action, value) that clients have sent to an object, to further final reads."""
+    covering_writes: Callable[[Sequence[tuple[Any, bool]]], Iterable[Any]] | None = None
+    """From (value, whether it succeeded) of each write to an object, to the values of new writes to the same keys."""
     numbered_write: Callable[[int], tuple[str, Any]] | None = None
     """From a unique number to a write that is possible at any time, if the number cannot be the whole value."""
     nameless: bool = False

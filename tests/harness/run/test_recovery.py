@@ -106,7 +106,7 @@ def test_an_object_that_is_gone_is_invalid_although_no_final_read_shows_a_loss(t
         ("register", refuses("self.node.number and action != 'read'"), {}),
         ("register", refuses("self.node.number"), {}),
         ("register", refuses("self.node.number != (self.now > 2)"), {}),
-        ("register", "await self.lose(0.6 * (self.now > 4.4))", {"objects": 8}),
+        ("register", "await self.lose(0.6 * (4.4 < self.now < 20))", {"objects": 8}),
         ("lock", "pass", {}),
         ("lock", refuses("self.node.number != (self.now > 2)"), {}),
     ],
@@ -117,7 +117,7 @@ def test_an_object_that_is_gone_is_invalid_although_no_final_read_shows_a_loss(t
         "only the leader writes",
         "only the leader serves",
         "another leader serves",
-        "most requests are lost",
+        "most requests are lost for a while",
         "a lock",
         "a lock with another leader",
     ],
@@ -241,7 +241,7 @@ def test_only_the_kinds_of_writes_that_were_served_follow_and_not_in_an_older_pl
 
     outcome = run(tmp_path)
     assert sent(outcome) == {"write", "read", "cas"} and all(op.ok for op in outcome.evidence.recovery)
-    older = replace(outcome.plan, recovery=replace(outcome.plan.recovery, each_write=False))
+    older = replace(outcome.plan, recovery=replace(outcome.plan.recovery, each_write=False, repeats_load=False))
     assert sent(execute(older, subject=read_subject(tmp_path / "subject.toml"), repeat=False)) == {"write", "read"}
     (tmp_path / "other").mkdir()
     assert sent(run(tmp_path / "other", more="Subject.cas = None")) == {"write", "read"}

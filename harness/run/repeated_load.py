@@ -1,0 +1,209 @@
+"""Sends the real load once more, with one client: each action that has succeeded, on each key that the load has used.
+
+A new write to a new key shows only that a node serves.  It misses a key that stays locked, a shard that has no owner,
+and an action that alone is broken.  `recovery` and `failover` therefore end with these requests.
+
+A *series* is a request with those that it needs before and after it, such as a write and then a `cas` from that value.
+No other client is active, so a correct system has no reason to refuse.  Any one node may serve a series, because a
+node need not have each key.  `checkers.service.repeated_load` judges the answers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from itertools import count
+from typing import Any, NamedTuple
+
+from checkers.evidence.evidence import Evidence
+from checkers.evidence.operations import Operation
+from checkers.history import ObjectEntry
+from checkers.service.absent_nodes import TRIES_MIN
+from harness.backends.backend import Answer, Backend, Op
+from harness.plan.custom import workload_of
+from harness.plan.plan import Plan
+from harness.plan.workloads.workload import NEW_NUMBER, Draft
+from harness.run.tasks import sleep
+
+OBJECTS_MAX = 16
+"""Of each type.  Those whose last writes have failed come first."""
+SENDS_MAX = 4
+"""A request that follows a write is sent so often.  On a lossy network, two requests in a row may seldom succeed."""
+
+Send = Callable[[int, int, Op], Awaitable[Answer]]
+"""Sends an operation of the series with this number to a node."""
+
+
+class Series(NamedTuple):
+    """`request` is None if the new write is all.  With `follows_write`, a new write to the same object comes first."""
+
+    entry: ObjectEntry
+    request: Draft | None
+    follows_write: bool
+
+
+class RepeatedLoad:
+    """Sends series to `nodes`.  Those in `serving` have just served, and take turns.  The others are asked last."""
+
+    def __init__(
+        self, plan: Plan, backend: Backend, send: Send, values: Iterator[int], nodes: Sequence[int], serving: set[int]
+    ) -> None:
+        self._plan, self._backend, self._send, self._values = plan, backend, send, values
+        self._nodes, self._serving = nodes, serving
+        self._numbers = count()
+        self._known: dict[str, Any] = {}
+        self._maybe_held: set[str] = set()  # the locks that a client may still hold, and that new ones stand in for
+        self._in_doubt: set[str] = set()  # the locks that an earlier try may have left held
+
+    def series_of(self, load: Evidence, objects: Sequence[ObjectEntry]) -> list[Series]:
+        """Return the series that repeat what the load has done to these objects."""
+        by_workload: dict[str, dict[ObjectEntry, list[Operation]]] = {}
+        for entry in objects:
+            sent = [op for operations in load.on(entry.name) for op in operations if op.invoke.by_client]
+            if sent:
+                by_workload.setdefault(entry.workload or entry.type, {})[entry] = sent
+            if _may_be_held(entry, load):
+                self._maybe_held.add(entry.name)
+        series: list[Series] = []
+        for sent_to in by_workload.values():
+            served = {op.action: op for sent in sent_to.values() for op in sent if op.ok}
+            by_suspicion = sorted(sent_to, key=lambda entry: -_last_failures(entry, sent_to[entry]))
+            for entry in by_suspicion[:OBJECTS_MAX]:
+                series += _series_on(entry, sent_to[entry], served)
+        return series
+
+    async def is_served(self, series: Series, *, within_ns: int, pause_ns: int) -> bool:
+        """Try one node after the other, until one has served or the time is over."""
+        number, until = next(self._numbers), self._backend.now() + within_ns
+        for rounds in count(1):
+            for node in self._in_order(series, number):
+                if await self._try(series, number, node):
+                    self._serving.add(node)
+                    return True
+            if not self._in_order(series, number):
+                return True
+            if rounds >= TRIES_MIN and self._backend.now() >= until:
+                break
+            await sleep(self._backend, pause_ns)
+        return False
+
+    def _in_order(self, series: Series, number: int) -> list[int]:
+        """Return the nodes that may get the series.  There is none if only a lock that may be held is left."""
+        entry, workload = series.entry, workload_of(series.entry)
+        if entry.name in self._maybe_held and not (self._plan.recovery and self._plan.recovery.new_objects):
+            return []
+        is_read = not series.follows_write and series.request is not None and workload.is_read(*series.request[:2])
+        nodes = [node for node in self._nodes if is_read or workload.may_write(node, entry.name)]
+        serving = [node for node in nodes if node in self._serving]
+        first = number % len(serving) if serving else 0
+        return [*serving[first:], *serving[:first], *(node for node in nodes if node not in serving)]
+
+    async def _try(self, series: Series, number: int, node: int) -> bool:
+        entry, workload = series.entry, workload_of(series.entry)
+        if not series.follows_write:
+            assert series.request is not None
+            return await self._request(entry, entry.name, series.request, number, node) == "ok"
+        value = next(self._values)
+        name = f"{entry.name}-{value}" if entry.name in self._maybe_held else entry.name
+        action, written = workload.new_write(value)
+        outcome = await self._request(entry, name, (action, written, None), number, node)
+        if outcome != "ok":
+            if workload.turn and outcome == "info":
+                self._in_doubt.add(entry.name)
+            elif entry.name in self._in_doubt:
+                self._maybe_held.add(entry.name)
+            return False
+        if series.request is None:
+            return True
+        after_write = workload.after(written)
+        action, value, seen = series.request
+        request = (action, after_write[action], None) if action in after_write else (action, value, seen)
+        outcome = given_back = await self._persist(entry, name, request, number, node)
+        if workload.turn:
+            release = workload.turn[1]
+            if action != release:
+                given_back = await self._persist(entry, name, (release, after_write[release], None), number, node)
+            if given_back != "ok":
+                self._in_doubt.add(entry.name)
+        return outcome == "ok"
+
+    async def _persist(self, entry: ObjectEntry, name: str, request: Draft, number: int, node: int) -> str:
+        for _ in range(SENDS_MAX):
+            outcome = await self._request(entry, name, request, number, node)
+            if outcome != "info":
+                break
+        return outcome
+
+    async def _request(self, entry: ObjectEntry, name: str, request: Draft, number: int, node: int) -> str:
+        """Return the outcome.  It is "ok" if a client of the load would send nothing with what this one knows."""
+        workload = workload_of(entry)
+        action, value, seen = request
+        value = _with_new_numbers(value, self._values)
+        if seen is not None and workload.chooses:
+            chosen = workload.chooses(self._known.get(name), action, value, seen)
+            if chosen is None:
+                return "ok"
+            action, value = chosen
+        answer = await self._send(number, node, Op(name, entry.type, action, value))
+        if answer.outcome == "ok" and workload.knows:
+            self._known[name] = workload.knows(self._known.get(name), action, value, answer.value)
+        return answer.outcome
+
+
+def _series_on(entry: ObjectEntry, sent: Sequence[Operation], served: dict[str, Operation]) -> Iterator[Series]:
+    """`served` has the last ok operation of each action on any object of this type.  The reads come first."""
+    workload = workload_of(entry)
+    write, written = workload.a_write
+    final_reads = {op.action: op.value for op in entry.finals if op.reads}
+    after_write = workload.after(written)
+    # Nothing says what the other actions of a user's workload need, or when they may be refused.
+    others = [] if entry.imported else sorted(served.keys() - {write, *final_reads, *after_write})
+    reads = [action for action in others if action in workload.reads]
+    for action, value in final_reads.items():
+        if action in served:
+            yield Series(entry, (action, value, None), follows_write=False)
+    for action in reads:
+        yield Series(entry, _as_draft(served[action]), follows_write=False)
+    if write not in served:
+        return
+    writes: list[Draft | None] = [_as_draft(served[action]) for action in others if action not in reads]
+    writes += [(action, None, None) for action in after_write if action in served or workload.turn]
+    yield from (Series(entry, request, follows_write=True) for request in writes or [None])
+    if workload.covering_writes:
+        covering = workload.covering_writes([(op.value, op.ok) for op in sent if op.action == write])
+        yield from (Series(entry, (write, value, None), follows_write=False) for value in covering)
+
+
+def _as_draft(op: Operation) -> Draft:
+    """If the client has chosen the value by what it knew, it chooses again."""
+    seen = op.invoke.symbol.get("seen") if isinstance(op.invoke.symbol, dict) else None
+    return op.action, op.value if seen is None else NEW_NUMBER, seen
+
+
+def _with_new_numbers(value: Any, numbers: Iterator[int]) -> Any:
+    if value is NEW_NUMBER:
+        return next(numbers)
+    return [_with_new_numbers(item, numbers) for item in value] if isinstance(value, list) else value
+
+
+def _last_failures(entry: ObjectEntry, sent: Sequence[Operation]) -> int:
+    """Return how many writes to the object have failed since the last one that succeeded."""
+    workload = workload_of(entry)
+    writes = [op for op in sent if not workload.is_read(op.action, op.value)]
+    return next((failures for failures, op in enumerate(reversed(writes)) if op.ok), len(writes))
+
+
+def _may_be_held(entry: ObjectEntry, load: Evidence) -> bool:
+    """Whether a client may hold this lock.  An acquire without an answer may take effect at any time."""
+    turn = workload_of(entry).turn
+    if turn is None:
+        return False
+    acquire, release = turn
+    holders = []
+    for op in load.ops(object=entry.name):
+        if op.action == acquire and op.outcome == "info":
+            return True
+        if op.action == acquire and op.ok:
+            holders.append(op.value)
+        elif op.action == release and op.ok:
+            holders = [holder for holder in holders if holder != op.value]
+    return bool(holders)

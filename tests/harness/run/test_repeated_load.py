@@ -1,0 +1,114 @@
+"""After the heal, each action must succeed on each key that the load has used, and errors must end."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+import knhk
+from checkers.service.repeated_load import series_of
+from harness.fit.fit import Where, plan_for
+from harness.run.execution import execute
+from harness.subjects.subject import read_subject
+from tests.harness.aio.programs_here import a_program
+from tests.harness.run import test_recovery
+from tests.harness.run.test_recovery import refuses, result_of
+
+PAUSE = {"fault": "pause", "nodes": [0], "start_s": 1, "duration_s": 0.2}
+LATER = "self.now > 1.9"
+
+
+def run(directory, admit="pass", *, type="register", faults=(PAUSE,), **workload):
+    shutil.copy(Path(__file__).with_name("keyed_store.py"), directory)
+    source = "from keyed_store import *\n"
+    source += f"class Subject(KeyedStore):\n    def admit(self, action, keys):\n        {admit}\n"
+    source += "async def start(node):\n    return Subject(node)\n"
+    workloads = [{"type": type, "rate": 60, "objects": 3, "clients": 2, "reads": 0.3, **workload}]
+    campaign = knhk.campaign("x", workloads=workloads, cluster={"nodes": 1}, load={"duration_s": 2}, faults=[*faults])
+    subject = read_subject(a_program(directory, source, type=type))
+    return execute(plan_for(campaign, 1, Where(subject=subject), source="x"), subject=subject, repeat=False)
+
+
+@pytest.mark.parametrize(
+    ("type", "actions"),
+    [
+        ("register", {"read", "write", "cas"}),
+        ("lease", {"acquire", "fenced-write", "release"}),
+        ("log", {"poll", "send"}),
+        ("list-append", {"txn"}),
+    ],
+)
+def test_a_correct_store_serves_each_action_on_each_object(tmp_path, type, actions):
+    outcome = run(tmp_path, type=type)
+    repeated = [op for op in outcome.evidence.recovery if series_of(op)]
+    assert outcome.verdict.validity == "valid" and all(op.ok for op in repeated)
+    assert {op.action for op in repeated} == actions
+    assert all(any(op.object.startswith(entry.name) for op in repeated) for entry in outcome.plan.objects)
+
+
+@pytest.mark.parametrize(
+    ("type", "condition", "action"),
+    [
+        pytest.param("register", "action == 'write' and keys[0].endswith('-3')", "write", marks=pytest.mark.smoke),
+        ("register", "action == 'cas' and keys[0].endswith('-2')", "cas"),
+        ("lease", "action == 'write'", "fenced-write"),
+        ("log", "action == 'poll'", "poll"),
+        ("list-append", "len(keys) > 1", "txn"),
+        ("list-append", "max(self.values) in keys", "txn"),
+    ],
+)
+def test_one_key_or_one_action_that_stays_refused_is_invalid(tmp_path, type, condition, action):
+    outcome = run(tmp_path, refuses(f"{LATER} and {condition}"), type=type)
+    (anomaly,) = result_of(outcome, "recovery").anomalies
+    assert (anomaly.name, anomaly.data["action"]) == ("not-recovered", action)
+    assert any("deadline_s" in note for note in outcome.verdict.notes)
+
+
+def test_an_older_plan_repeats_no_load(tmp_path):
+    plan = run(tmp_path, refuses(f"{LATER} and action == 'poll'"), type="log").plan
+    older = replace(plan, recovery=replace(plan.recovery, repeats_load=False))
+    assert execute(older, subject=read_subject(tmp_path / "subject.toml")).verdict.validity == "valid"
+
+
+def test_a_key_that_is_free_again_within_the_deadline_is_valid(tmp_path):
+    outcome = run(tmp_path, refuses("1.9 < self.now < 9 and action == 'write' and keys[0].endswith('-3')"))
+    assert outcome.verdict.validity == "valid"
+
+
+@pytest.mark.parametrize(
+    ("condition", "checker"),
+    [
+        (f"{LATER} and self.requests % 3 == 0", "recovery"),
+        ("self.now < 1 and action == 'write' and self.requests % 4", "progress"),
+        ("self.now < 1 and self.requests % 3 == 0", "progress"),
+    ],
+    ids=["for good after a fault", "most writes before a fault", "a third of all before a fault"],
+)
+def test_a_large_share_of_errors_without_a_fault_is_unknown(tmp_path, condition, checker):
+    outcome = run(tmp_path, f"assert not ({condition}), 'corrupt index'")
+    assert outcome.verdict.validity == "unknown"
+    assert "corrupt index" in result_of(outcome, checker).notes[0]
+
+
+@pytest.mark.parametrize(
+    "admit",
+    [
+        "assert self.now > 0.6",
+        "assert self.requests % 20",
+        "assert not (1 < self.now < 5 and self.requests % 3 == 0)",
+        "if self.requests % 3 == 0: raise Refused('ConflictError: try again')",
+    ],
+    ids=["a slow start", "a small share", "errors that end after the heal", "refusals that quote an exception"],
+)
+def test_other_errors_are_valid(tmp_path, admit):
+    assert run(tmp_path, admit).verdict.validity == "valid"
+
+
+@pytest.mark.parametrize(
+    ("condition", "anomalies"), [("False", []), (f"{test_recovery.STUCK} and action == 'cas'", ["no-failover"])]
+)
+def test_the_others_must_serve_each_action_while_a_node_is_away(tmp_path, condition, anomalies):
+    away = {"fault": "failover", "nodes": [2], "by": "partition", "start_s": 1.5}
+    outcome = test_recovery.run(tmp_path, refuses(condition), faults=[away], seconds=3)
+    assert [anomaly.name for anomaly in result_of(outcome, "failover").anomalies] == anomalies
