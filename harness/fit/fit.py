@@ -202,6 +202,10 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     plan = with_protocol_checks(plan, subject)
     plan = with_quiet_end(plan, subject)
     plan = with_log_groups(plan)
+    if not subject.kind.contract:
+        plan = replace(plan, awaits_backlog=True)
+    elif campaign.is_bundled and not subject.kind.budgets:
+        plan = replace(plan, quick_disks_after_load=plan.quick_set_up)
     plan = without_slow_disks(plan, subject)
     if not subject.claims_durability:
         plan = with_spared_disks(plan, subject, can_lose_power=_can_do("kill-lose-unsynced", plan, where))

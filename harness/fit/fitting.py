@@ -19,7 +19,6 @@ from typing import get_args
 from msgspec.structs import replace
 
 from checkers.effects import effects_of
-from checkers.service.recovery import HEAVY_LOSS
 from faults.kinds import FaultSpec, kind_of
 from faults.kinds.byzantine import ByzantineSpec
 from faults.kinds.disk import DiskSpec
@@ -36,6 +35,7 @@ from faults.swarm import DEFAULT_KINDS, NEEDS
 from faults.swarm_resets import ResetKind
 from faults.upkeep import Upkeep
 from harness.fit.failover import possible_failover
+from harness.fit.good_network import GOOD, as_faults, must_end_at_heal
 from harness.fit.guarantee import guarantee, has_users_sentence
 from harness.fit.pace import factor_for, for_remote_calls, stretched
 from harness.fit.types import as_type
@@ -92,6 +92,7 @@ class Fitting:
         if not subject.kind.contract:
             self._fit_network()
             self._fit_server()
+        self._end_poor_network()
         if not subject.kind.budgets:
             self.campaign = replace(self.campaign, faults=tuple(map(self._nearest_possible, self.campaign.faults)))
             self._fit_costs()
@@ -298,21 +299,20 @@ class Fitting:
     def _fit_server(self) -> None:
         """Leave out the promises of the reference mesh.  A server claims only what its types and its file say."""
         self._drop_availability(f"{self._subject.name} may refuse during and after faults")
-        self._end_heavy_loss()
         if self.notes:
             self._restate_claim()
 
-    def _end_heavy_loss(self) -> None:
-        """A server's requests cross the network.  While it loses much, they time out although the server is correct."""
+    def _end_poor_network(self) -> None:
         campaign = self.campaign
-        loss = campaign.network.loss
-        if loss >= HEAVY_LOSS:
-            self._change(
-                "the loss ends at the heal, because a request may cross the network",
-                network=replace(campaign.network, loss=0.0),
-                faults=(*campaign.faults, LinkSpec(loss=loss, start_s=0.0)),
-                load=_with_fixed_length(campaign),
-            )
+        if not must_end_at_heal(campaign, self._subject):
+            return
+        self._change(
+            "the network is poor only from the first request to the heal",
+            network=GOOD,
+            faults=(*campaign.faults, *as_faults(campaign.network)),
+            load=_with_fixed_length(campaign),
+        )
+        self._restate_claim()
 
     def _drop_availability(self, reason: str) -> None:
         others = tuple(check for check in self.campaign.checks if check.name != "availability")

@@ -251,6 +251,10 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """Whether the run judges latency.  The simulator then holds up no thread, and a real run notes our delays."""
     quick_set_up: bool = False
     """Whether a simulated program's slow disks are slow only during the load, and not in the set-up or afterwards."""
+    quick_disks_after_load: bool = False
+    """The same for the slow disks of a simulated class, which has no set-up."""
+    awaits_backlog: bool = False
+    """Whether the deadline begins again while the subject still answers requests for which we no longer wait."""
     drawn_listings: bool = False
     """Whether the seed draws the order in which a simulated program's directories are listed."""
     spares_disks: bool = False

@@ -109,7 +109,9 @@ class Client:
         pauses: Pauses | None = None,
         chain: Chain | None = None,
         acknowledgements: Acknowledgements | None = None,
+        answered_late: Callable[[], None] = lambda: None,
     ) -> None:
+        self._answered_late = answered_late
         self._acknowledgements = acknowledgements
         self._following = following
         self._pauses = pauses or Pauses()
@@ -256,6 +258,8 @@ class Client:
 
     def _complete(self, request: Batch, answer: Answer) -> None:
         if self._current is not request:
+            if answer.outcome == "ok":
+                self._answered_late()
             return  # a late answer to a request that timed out, or the timer of one that has ended
         self._current = ()
         first, outcome = request[0], answer.outcome
@@ -430,8 +434,12 @@ class Clients:
             timeout_ns=self._timeout_ns,
             objects=objects,
             chain=self._chain,
+            answered_late=self._note_late_answer,
             **of_the_load,
         )
+
+    def _note_late_answer(self) -> None:
+        self._recorder.answered_late_at = self._backend.now()
 
     async def invoke(self, operation: PlannedOperation) -> Any:
         """Send an operation now, even after `close`, and return its result.  Raises OperationFailed."""

@@ -2,7 +2,8 @@
 
 Until the deadline, equal nodes are not enough: they must also show each acknowledged write (`harness.run.awaited`).
 If such writes are still arriving at the deadline, the subject is working off a backlog of our load.  That shows no
-loss, so the deadline begins again, at most BACKLOGS_MAX times.
+loss, so the deadline begins again, at most BACKLOGS_MAX times.  The same holds while the subject answers requests of
+the load that have timed out, or reads of ours that have waited behind these.
 
 Nodes that answer get a second deadline, so that the verdict can tell late convergence from none.  A node that has not
 answered for a whole deadline has had its time.  On a busy machine the wait is made longer once, because only a long
@@ -69,6 +70,7 @@ class Observer:
         self._lacks_writes: dict[Hashable, bool] = {}  # by common state
         self._arrived_at: int | None = None  # when equal reads that lack writes last had a new state
         self._backlogs = 0
+        self._read_late_at: int | None = None  # when a read that had waited behind the load was last answered
 
     @property
     def poll_ns(self) -> int:
@@ -189,7 +191,15 @@ class Observer:
             self._lacks_writes[state] = self.lacks_writes()
         return not self._lacks_writes[state]
 
+    def _answers_old_requests(self) -> bool:
+        if not self.plan.awaits_backlog or self._backlogs >= BACKLOGS_MAX:
+            return False
+        recently = self._backend.now() - self.deadline_ns // RECENT
+        return any(at is not None and at >= recently for at in (self.recorder.answered_late_at, self._read_late_at))
+
     def _works_off_backlog(self) -> bool:
+        if self._answers_old_requests():
+            return True
         if self._arrived_at is None or self._backlogs >= BACKLOGS_MAX:
             return False
         return self._arrived_at >= self._due - max(self.deadline_ns // RECENT, self._batch_ns)
@@ -307,6 +317,9 @@ class Observer:
         while self.plan.recovery and (failed := [node for node in answers if answers[node].outcome != "ok"]):
             if len(failed) < len(answers) and self._followers_refuse(op):
                 return {node: answer for node, answer in answers.items() if node not in failed}
+            if backend.now() >= until and self._answers_old_requests():
+                self._begin_deadline_again()
+                until = self._due
             if backend.now() >= until:
                 self._given_up.update(failed)
             if self._given_up.issuperset(failed):
@@ -356,8 +369,23 @@ class Observer:
                     )
                 )
 
+        def answered_late() -> None:
+            end_of_backlog = self.recorder.answered_late_at
+            if end_of_backlog is not None and sent_at <= end_of_backlog:
+                self._read_late_at = self._backend.now()
+
+        sent_at = self._backend.now()
         answers: Future[dict[int, Answer]] = Future()
         timeout_ns, workload = self.plan.operation_timeout_ns, workload_of(self.recorder.objects.get(op.object))
         sent = replace(declared(op, workload), client=OBSERVER)
-        Survey(self._backend, nodes, sent, timeout_ns=timeout_ns, started=started, answered=answered, done=answers.set)
+        Survey(
+            self._backend,
+            nodes,
+            sent,
+            timeout_ns=timeout_ns,
+            started=started,
+            answered=answered,
+            done=answers.set,
+            answered_late=answered_late,
+        )
         return answers

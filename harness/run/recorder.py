@@ -72,6 +72,8 @@ class Recorder:
         self.objects = {entry.name: entry for entry in header.objects}
         self.excused = Excuses()
         self.last_phase: Phase | None = None
+        self.answered_late_at: int | None = None
+        """When a request of a client last succeeded after its time-out.  The history has no event for that."""
 
     def record(self, event: Event) -> None:
         """Append `event`.  A set that was read is given as a whole list.

@@ -9,7 +9,10 @@ from harness.backends.backend import Answer, Backend, Op
 
 
 class Survey:
-    """Sends `ask` to the nodes.  `done` gets an answer for each node: "info" if the node was too late."""
+    """Sends `ask` to the nodes.  `done` gets an answer for each node: "info" if the node was too late.
+
+    `answered_late` is called if such a node succeeds after all.
+    """
 
     def __init__(
         self,
@@ -21,7 +24,9 @@ class Survey:
         started: Callable[[int], None],
         answered: Callable[[int, Answer], None],
         done: Callable[[dict[int, Answer]], None],
+        answered_late: Callable[[], None] = lambda: None,
     ) -> None:
+        self._answered_late = answered_late
         self._answers: dict[int, Answer] = {}
         self._missing = len(nodes)
         self._answered = answered
@@ -33,6 +38,8 @@ class Survey:
 
     def _take(self, node: int, answer: Answer) -> None:
         if node in self._answers or not self._missing:
+            if answer.outcome == "ok":
+                self._answered_late()
             return
         self._answers[node] = answer
         self._answered(node, answer)

@@ -159,6 +159,8 @@ class SimulatorBackend:
         self._liars.tap(self._number_of.get)
         for at in sample_times(self._plan):
             self.loop.at(at, tell_heaps, self.hosts)
+        if self._plan.quick_disks_after_load:
+            self.loop.at(self._plan.load_ns, self.set_quick_disks, True)
         self._guard(self._boot)
 
     def _boot(self) -> None:
