@@ -32,7 +32,7 @@ import msgspec
 
 from checkers.words import counted
 from harness.outcome.ledger import CampaignTally, ClaimEvidence, ExpectedClaim, Ledger, Result
-from harness.outcome.rules import RULES
+from harness.outcome.rules import rule_named
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 
 SEEDS_TO_REACH = 100
@@ -140,7 +140,7 @@ def _of_campaign(name: str, campaign: CampaignTally, *, has_error: bool) -> Iter
 
 def _over_limit(campaign: CampaignTally) -> Iterator[str]:
     for rule_name, seeds in campaign.left_out.items():
-        rule = RULES[rule_name]
+        rule = rule_named(rule_name)
         if not rule.limit.allows(seeds, campaign.judged, named=campaign.named):
             share = f"{seeds} of its {counted(seeds + campaign.judged, 'seed')}"
             yield f"{share} cannot be judged, because {campaign.details[rule_name]}. {rule.cure}"
@@ -241,8 +241,8 @@ def _why_no_evidence(claim: ExpectedClaim, campaigns: dict[str, CampaignTally]) 
         if campaign.failed or campaign.unknown:
             return f"{run} was {'invalid' if campaign.failed else 'unknown'}, and no other run has tested it"
         for rule, detail in campaign.details.items():
-            if not campaign.judged and RULES[rule].cure:
-                return f"{run} was left out, because {detail}; {RULES[rule].cure}"
+            if not campaign.judged and rule_named(rule).cure:
+                return f"{run} was left out, because {detail}; {rule_named(rule).cure}"
     needed = f"a fault of the kind {' or '.join(claim.faults)}" if claim.faults else "a fault"
     words = f"no valid run had {needed} that took effect, and all else that it needs"
     if not campaigns:

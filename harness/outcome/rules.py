@@ -1,36 +1,31 @@
 """The only reasons to leave out or to repeat a seed.  The table in docs/claims.md is made from RULES.
 
-A rule that applies after the run can hide a bug.  So none applies to an invalid run, unless the subject has claimed
-nothing about it, and each must say how much of one campaign it may take.  A seed that is left out is evidence for no
-claim.  Before you add a rule, try to decide the case from the subject's file, before the run.
+A rule that applies after the run can hide a bug.  So `rule_for` lets none apply to an invalid run, and each must say
+how much of one campaign it may take.  A seed that is left out is evidence for no claim.  Before you add a rule, try to
+decide the case before the run: from the subject's file, or in `harness.fit.service_stops`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Literal, NamedTuple
+from collections.abc import Callable
+from typing import Literal, NamedTuple, get_args
 
+from checkers.service import crashes
 from checkers.service.errors import frequent_errors
-from checkers.service.recovery import HEAVY_LOSS
-from checkers.verdict import CheckResult, Verdict
+from checkers.verdict import CheckResult
 from harness.fit import single_node
-from harness.fit.claims import splits_every_majority
-from harness.fit.pace import SLOW_MS
-from harness.fit.role_outages import mostly_lacks_a_role
+from harness.fit.service_stops import Extent, ServiceStop
 from harness.plan.campaign import Campaign
-from harness.plan.network import poor_links
-from harness.plan.plan import Plan
 from harness.run.execution import TRIES, Result
 from harness.subjects.subject import Subject
 
+FormerName = Literal["one-node-undecided", "poor-network", "clients-waited", "role-away"]
+"""Stored nights may have these names.  All four are now "service-may-stop"."""
 RuleName = Literal[
     "cannot-run",
     "one-node-does-not-serve",
-    "one-node-undecided",
-    "poor-network",
+    "service-may-stop",
     "too-few-answers",
-    "clients-waited",
-    "role-away",
     "fault-impossible",
     "not-started",
     "time-over",
@@ -38,12 +33,8 @@ RuleName = Literal[
     "anomaly-not-shown",
     "neighbours",
     "worker-died",
+    FormerName,
 ]
-IDLE = "too few operations succeeded under its faults"
-CLIENTS_WAITED = "most of its load never began, because clients waited for answers under its faults"
-POOR_NETWORK = "it does not serve on the campaign's network, which is slow or loses frames throughout"
-ROLE_AWAY = "too few operations succeeded, and its faults take a whole role away for most of the load"
-UNDECIDED_ALONE = "a cluster of one node did not serve enough for a verdict"
 
 
 class WholeCampaign(NamedTuple):
@@ -90,6 +81,8 @@ class Attempt(NamedTuple):
     campaign: Campaign
     subject: Subject
     result: Result
+    may_stop: ServiceStop | None = None
+    """What `why_service_may_stop` has said before the run."""
 
 
 class Rule(NamedTuple):
@@ -101,6 +94,8 @@ class Rule(NamedTuple):
     applies: Callable[[Attempt], str | None] | None = None
     """Returns the detail if the rule applies to a run.  It is None if the search itself sees the case."""
     cure: str = ""
+    despite: tuple[str, ...] = ()
+    """The checkers whose anomalies do not count if the rule applies, because the subject has claimed nothing then."""
 
 
 def _one_node_does_not_serve(attempt: Attempt) -> str | None:
@@ -109,79 +104,36 @@ def _one_node_does_not_serve(attempt: Attempt) -> str | None:
     return single_node.why_not_serving(attempt.result.evidence)
 
 
-def _one_node_undecided(attempt: Attempt) -> str | None:
-    if not single_node.is_trial(attempt.campaign, attempt.subject):
+def _idle_with_any_seed(attempt: Attempt) -> str | None:
+    stop = attempt.may_stop
+    if stop is None or stop.by_chance or not _is_idle(attempt, stop.extent):
         return None
-    verdict = attempt.result.verdict
-    harness_failed = any(attempt.result.evidence.told("harness-failed"))
-    return UNDECIDED_ALONE if verdict.validity == "unknown" and not harness_failed else None
+    return stop.words
 
 
-def has_unclaimed_network(campaign: Campaign, plan: Plan, subject: Subject) -> bool:
-    """Whether the campaign's network is very poor throughout.  A request that passes several services may time out."""
-    if not campaign.is_bundled or campaign.fit.opening or subject.kind.contract:
-        return False
-    if campaign.network.loss >= HEAVY_LOSS:  # in the plan, such a loss may have become a fault that ends at the heal
-        return True
-    return any(links.latency_ms >= SLOW_MS for links in poor_links(plan.cluster))
-
-
-def _poor_network(attempt: Attempt) -> str | None:
-    is_poor = has_unclaimed_network(attempt.campaign, attempt.result.plan, attempt.subject)
-    return POOR_NETWORK if is_poor and _is_idle(attempt.result.verdict) else None
-
-
-def _too_few_answers(attempt: Attempt) -> str | None:
-    if not _may_leave_no_quorum(attempt) or not _is_idle(attempt.result.verdict):
+def _idle_by_chance(attempt: Attempt) -> str | None:
+    stop = attempt.may_stop
+    if stop is None or not stop.by_chance or not _is_idle(attempt, stop.extent):
         return None
     failed = [op for op in attempt.result.evidence.operations if op.invoke.by_client and not op.ok]
-    return f"{IDLE}; clients got {frequent_errors(failed)}" if failed else IDLE
+    return f"{stop.words}; clients got {frequent_errors(failed)}" if failed else stop.words
 
 
-def _may_leave_no_quorum(attempt: Attempt) -> bool:
-    """Most fixed faults of bundled campaigns leave a majority time to serve.  3f + 1 nodes need more than that.
-
-    After a partition without a majority, split votes can fill the time until the next fault.
-    """
-    subject, plan = attempt.subject, attempt.result.plan
-    if attempt.campaign.is_swarm:
+def _is_idle(attempt: Attempt, extent: Extent) -> bool:
+    """Whether the run has doubts, and a stop of the service of this extent explains them all."""
+    doubts = {doubt.checker: doubt.figures for doubt in _doubts(attempt)}
+    progress, exposure = doubts.get("progress", {}), doubts.get("exposure", {})
+    if not doubts or "calm_errors" in progress or any(attempt.result.evidence.told("harness-failed")):
+        return False
+    if extent == "no return":
         return True
-    if not attempt.campaign.is_bundled or not plan.faults:
+    if extent == "clients wait" and not progress.get("clients_waited"):
         return False
-    return subject.has_byzantine_quorums or (subject.needs_majority and splits_every_majority(plan))
-
-
-def _is_idle(verdict: Verdict) -> bool:
-    """Whether the run is unknown because too few operations succeeded.  `convergence` may follow from that."""
-    if verdict.validity != "unknown":
-        return False
-    undecided = {result.checker: result.figures for result in verdict.results if result.validity == "unknown"}
-    exposure = undecided.get("exposure", {})
-    if exposure.get("too_few_answers") and exposure.get("writes") == 0 and "run" not in undecided:
-        return True  # without any acknowledged write, the checkers of values are unknown, too
-    undecided.pop("convergence", None)
-    if not undecided:
-        return False
-    return all(checker == "progress" or figures.get("too_few_answers") for checker, figures in undecided.items())
-
-
-def _clients_waited(attempt: Attempt) -> str | None:
-    may_wait = attempt.campaign.is_bundled and attempt.result.plan.faults and not attempt.subject.kind.contract
-    return CLIENTS_WAITED if may_wait and _only_waited(_doubts(attempt)) else None
-
-
-def _only_waited(doubts: Sequence[CheckResult]) -> bool:
-    """Whether the clients waited, and each other doubt is that they got too few answers, which follows from that."""
-    others = [doubt for doubt in doubts if not doubt.figures.get("clients_waited")]
-    if len(others) == len(doubts):
-        return False
-    return all(doubt.validity == "unknown" and doubt.figures.get("too_few_answers") for doubt in others)
-
-
-def _role_away(attempt: Attempt) -> str | None:
-    if not attempt.campaign.is_bundled or not _is_idle(attempt.result.verdict):
-        return None
-    return ROLE_AWAY if mostly_lacks_a_role(attempt.result.plan) else None
+    if extent == "requests fail":
+        if exposure.get("too_few_answers") and exposure.get("writes") == 0 and "run" not in doubts:
+            return True  # without any acknowledged write, the checkers of values are unknown, too
+        doubts.pop("convergence", None)  # its doubt may follow from the others
+    return bool(doubts) and all(name == "progress" or found.get("too_few_answers") for name, found in doubts.items())
 
 
 def _fault_impossible(attempt: Attempt) -> str | None:
@@ -210,52 +162,25 @@ _RULES = (
         "leave out the campaign",
         WholeCampaign(),
         _one_node_does_not_serve,
+        despite=(crashes.NAME,),
     ),
     Rule(
-        "one-node-undecided",
-        "the run of such a cluster is unknown",
-        "A correct node may wait for a peer after its restart.",
+        "service-may-stop",
+        "a run is unknown only for lack of answers, and with any seed its plan may stop the service",
+        "For example, a front end cannot answer without its only database.",
         "leave out the seed",
         WholeCampaign(),
-        _one_node_undecided,
-    ),
-    Rule(
-        "poor-network",
-        "the network of a bundled campaign is very slow or lossy throughout, and the nodes do not start on it, or "
-        "the run is unknown only because too few operations succeeded",
-        "Only the node contract promises service on such a network. Other subjects have their own time-outs.",
-        "leave out the seed",
-        WholeCampaign(),
-        _poor_network,
-        cure="if it shall serve there, raise the time-outs between its services",
-    ),
-    Rule(
-        "too-few-answers",
-        "a run is unknown only because too few operations succeeded: a swarm's, a bundled one of 3f + 1 nodes, or a "
-        "bundled one whose partition takes a majority that the subject needs",
-        "Such faults may leave a correct subject no time to serve.",
-        "leave out the seed",
-        Half(grace=3),
-        _too_few_answers,
-        cure="`knhk check-subject` finds an action that always fails, and measures the subject's round_s",
-    ),
-    Rule(
-        "clients-waited",
-        "the run of a bundled campaign is unknown only because its clients waited for most of the load",
-        "Only the node contract promises answers under faults.",
-        "leave out the seed",
-        WholeCampaign(),
-        _clients_waited,
+        _idle_with_any_seed,
         cure="let the client give up sooner, or raise round_s in the subject's file",
     ),
     Rule(
-        "role-away",
-        "the plan of a bundled campaign takes a whole role away for most of the load, and the run is unknown only "
-        "because too few operations succeeded",
-        "A front end cannot answer without its only database.",
+        "too-few-answers",
+        "a run is unknown only for lack of answers, and its plan may stop the service by chance",
+        "Such faults may leave a correct subject no time to serve.",
         "leave out the seed",
-        WholeCampaign(),
-        _role_away,
+        Half(grace=3),
+        _idle_by_chance,
+        cure="`knhk check-subject` finds an action that always fails, and measures the subject's round_s",
     ),
     Rule(
         "fault-impossible",
@@ -316,10 +241,17 @@ RULES: dict[RuleName, Rule] = {rule.name: rule for rule in _RULES}
 
 def rule_for(attempt: Attempt) -> tuple[Rule, str] | None:
     """Return the rule that leaves this run out, with the detail.  None if its verdict counts."""
+    invalid = {found.checker for found in attempt.result.verdict.results if found.validity == "invalid"}
     for rule in _RULES:
-        if rule.applies is not None and (detail := rule.applies(attempt)):
+        if rule.applies is None or not invalid.issubset(rule.despite):
+            continue
+        if detail := rule.applies(attempt):
             return rule, detail
     return None
+
+
+def rule_named(name: RuleName) -> Rule:
+    return RULES["service-may-stop" if name in get_args(FormerName) else name]
 
 
 def tries_of(name: RuleName) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from checkers.verdict import Validity
-from harness.outcome.rules import RULES, RuleName
+from harness.outcome.rules import RuleName, rule_named
 from harness.run.store import RETRY_WORDS, RetryReason
 
 
@@ -112,5 +112,5 @@ def left_out(seed: int, rule: RuleName, reasons: list[str]) -> SeedResult:
         rule=rule,
         idle=rule == "too-few-answers",
         not_started=rule == "not-started",
-        ends_campaign=RULES[rule].then == "leave out the campaign",
+        ends_campaign=rule_named(rule).then == "leave out the campaign",
     )

@@ -32,8 +32,9 @@ from harness.explain.untested import untested, untested_actions
 from harness.fit import single_node
 from harness.fit.fit import Where, fault_kinds, plan_for
 from harness.fit.obstacles import plan_obstacles
+from harness.fit.service_stops import why_service_may_stop
 from harness.outcome.evidence import broken_claims, facts_of_run, impossible_claims, tested_claims
-from harness.outcome.rules import POOR_NETWORK, Attempt, has_unclaimed_network, rule_for
+from harness.outcome.rules import Attempt, rule_for
 from harness.outcome.seed_result import SeedResult as SeedResult
 from harness.outcome.seed_result import Try as Try
 from harness.outcome.seed_result import left_out
@@ -97,21 +98,19 @@ def run_seed(
     # The opening has seed 0, so the sample would double each of its runs.  A swarm's seed 0 follows at once.
     tries = _Tries(plan, where, store, list(earlier), stores_each=stores_each_try, sampled=not campaign.fit.opening)
     is_alone_on_trial = single_node.is_trial(campaign, where.subject)
-    begun_at, begun_s = time.monotonic(), processor_time()
+    may_stop = why_service_may_stop(plan, where.subject, campaign=campaign)
+    begun_s = processor_time()
     try:
         outcome = tries.run_once() if simulated or shared else tries.run_until_decided()
     except NotStarted as error:
-        problem = error.problem.removesuffix(LOG_FOLLOWS)
         if is_alone_on_trial:
+            problem = error.problem.removesuffix(LOG_FOLLOWS)
             return left_out(seed, "one-node-does-not-serve", [f"{single_node.DOES_NOT_SERVE}: {problem}"])
-        if has_unclaimed_network(campaign, plan, where.subject):
-            result = left_out(seed, "poor-network", [f"{POOR_NETWORK}: {problem}"])
-            return replace(result, wall_s=time.monotonic() - begun_at)
         raise
     cost_s = processor_time() - begun_s
     retry = retry_reason(outcome) if shared else None
 
-    if found := rule_for(Attempt(campaign, where.subject, outcome)):
+    if found := rule_for(Attempt(campaign, where.subject, outcome, may_stop)):
         rule, detail = found
         if tries.kept is not None:
             mark_skipped(Path(tries.kept), detail)

@@ -8,6 +8,7 @@ from harness.explain.event_words import EventWords
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines
 from harness.explain.summary import summary_lines
+from harness.fit.service_stops import why_service_may_stop
 from harness.outcome.rules import RULES, Attempt, rule_for
 from harness.plan.campaign import parse_campaign
 from harness.plan.plan import byzantine_seats, encode_plan
@@ -129,7 +130,9 @@ def test_bundled_partitions_may_leave_a_quorum_no_time_to_serve(home, tolerates,
     where = qbft(home, tolerates=tolerates)
     campaign = NO_QUORUM.replace("NODES", str(sum(map(len, groups)))).replace("GROUPS", str(groups))
     result = run(plan_of(campaign, where), where)
-    rule, _ = rule_for(Attempt(parse_campaign(campaign.encode(), source=""), where.subject, result)) or (None, "")
+    ours = replace(parse_campaign(campaign.encode(), source=""), is_bundled=True)
+    may_stop = why_service_may_stop(result.plan, where.subject, campaign=ours)
+    rule, _ = rule_for(Attempt(ours, where.subject, result, may_stop)) or (None, "")
     assert result.verdict.validity == "unknown" and (rule is RULES["too-few-answers"]) == is_left_out
 
 

@@ -22,7 +22,7 @@ SEEDS = {
     "unknown": (2, lambda seed, claims: run("unknown", seed)),
     "without an effect": (2, lambda seed, claims: run("valid", seed, faults=(0, 1), claims_tested=claims)),
     "left out": (2, lambda seed, claims: left_out(seed, "too-few-answers", ["idle"])),
-    "left out without a limit": (2, lambda seed, claims: left_out(seed, "clients-waited", ["they waited"])),
+    "left out without a limit": (2, lambda seed, claims: left_out(seed, "service-may-stop", ["they waited"])),
 }
 
 

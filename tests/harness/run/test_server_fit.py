@@ -7,12 +7,10 @@ from msgspec.structs import replace
 
 import knhk
 from checkers.history import CheckEntry
-from checkers.verdict import CheckResult
 from faults.kinds.disk import Disk
 from harness.fit.claims import with_least_answers
 from harness.fit.fit import Where, plan_for, transports_for
 from harness.fit.obstacles import campaign_obstacles
-from harness.outcome.rules import _only_waited
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.claim import wiped_by
@@ -57,21 +55,6 @@ def test_a_disk_error_may_miss_a_store_that_is_partitioned_from_its_client():
     (exposure,) = (check for check in plan.checks if check.name == "exposure")
     disk_errors = {planned.id for planned in plan.faults if isinstance(planned.fault, Disk)}
     assert disk_errors and disk_errors <= set(exposure.options["drawn"])
-
-
-@pytest.mark.parametrize(
-    ("exposure", "validity", "is_skipped"),
-    [
-        ({"too_few_answers": True}, "unknown", True),
-        ({}, "unknown", False),
-        ({"too_few_answers": True}, "invalid", False),
-    ],
-)
-def test_too_few_answers_follow_from_waiting_clients_but_no_other_doubt_does(exposure, validity, is_skipped):
-    waited = CheckResult("progress", "unknown", figures={"clients_waited": True})
-    other = CheckResult("exposure", validity, figures=exposure)
-    assert _only_waited([other, waited]) == is_skipped
-    assert not _only_waited([other])
 
 
 def test_a_slow_server_sets_the_time_out():

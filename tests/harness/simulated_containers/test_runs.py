@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 import knhk
 from harness.fit.fit import Where, plan_for
-from harness.outcome.rules import has_unclaimed_network
+from harness.fit.service_stops import POOR_NETWORK, why_service_may_stop
 from harness.plan.bundled import bundled
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.commands import DIRECTORY
@@ -162,20 +162,18 @@ def test_the_server_of_an_adapter_runs_in_its_image(project, options, anomalies)
     assert "from-the-image" in log_of(run)
 
 
-@pytest.mark.parametrize(("latency_ms", "rule"), [(300, "poor-network"), (1, None)])
-def test_a_project_that_cannot_start_on_a_very_slow_network_is_left_out_there(project, latency_ms, rule):
+def test_a_project_starts_on_a_good_network_in_a_campaign_with_a_very_slow_one(project):
     """The front gives up on its back end after 0.3 s."""
     front = script(f"until timeout 0.3 nc back 80 </dev/null; do sleep 0.1; done; exec {' '.join(SERVE)}")
     project.write({"store": front, "back": script("nc -ll -p 80 -e true")})
-    text = f"{CAMPAIGN}network = {{ latency_ms = {latency_ms} }}\n[fit]\n"
+    text = f"{CAMPAIGN}network = {{ latency_ms = 300 }}\n[fit]\n"
     campaign = parse_campaign(text.encode(), source="far")
-    campaign = replace(campaign, fit=replace(campaign.fit, enabled=True))
+    campaign = replace(campaign, is_bundled=True, fit=replace(campaign.fit, enabled=True))
     result = run_seed(campaign, 0, Where("sim", read_subject(project.subject)), None)
-    assert result.rule == rule
-    assert result.as_expected or rule
+    assert result.as_expected and result.rule is None
 
 
-@pytest.mark.parametrize(("backs", "rule"), [(1, "role-away"), (2, None)])
+@pytest.mark.parametrize(("backs", "rule"), [(1, "service-may-stop"), (2, None)])
 def test_a_run_without_answers_is_left_out_only_if_its_faults_take_a_whole_role_away(project, backs, rule):
     """The front needs all its back ends, and one of them is killed."""
     handler = "for back in $(cat /tmp/backs); do timeout 0.2 nc $back 80 </dev/null || exit; done; exec set-server"
@@ -185,7 +183,7 @@ def test_a_run_without_answers_is_left_out_only_if_its_faults_take_a_whole_role_
     """
     project.write({"store": script(front), "back": script("nc -ll -p 80 -e true", deploy={"replicas": backs})})
     text = f'{CAMPAIGN}faults = [{{ fault = "kill", role = "back", pick = 1 }}]\nfit.enabled = true'
-    campaign = parse_campaign(text.encode(), source="away")
+    campaign = replace(parse_campaign(text.encode(), source="away"), is_bundled=True)
     result = run_seed(campaign, 0, Where("sim", read_subject(project.subject)), None)
     assert (result.validity, result.rule) == ("unknown", rule)
 
@@ -195,4 +193,4 @@ def test_which_bundled_networks_a_project_need_not_serve_on(project, name, is_un
     project.write({"store": script(f"exec {' '.join(SERVE)}"), "back": script("nc -ll -p 80 -e true")})
     subject, campaign = read_subject(project.subject), read_campaign(bundled()[name])
     plan = plan_for(campaign, 0, Where("sim", subject), source=name)
-    assert has_unclaimed_network(campaign, plan, subject) == is_unclaimed
+    assert (why_service_may_stop(plan, subject, campaign=campaign) == POOR_NETWORK) == is_unclaimed
