@@ -92,8 +92,9 @@ def judge(subject: str, result: Sweep) -> tuple[str, str]:
     runs = len(result.campaigns)
     if result.colour == "green" or result.only_lacks_time:
         return "green", f"in {runs} runs, the defect began in {result.began} and struck in {result.struck}"
-    if not result.struck:
-        return result.colour, f"the defect had not struck yet: {first_reason}"
+    has_struck = result.struck_in_last_run if result.last_verdict else result.struck > 0
+    if not has_struck:
+        return result.colour, f"the defect has not caused this: {first_reason}"
     return "", first_reason
 
 

@@ -66,7 +66,9 @@ class Sweep:
     """The campaign of each run."""
     began: int = 0
     struck: int = 0
-    has_unexpected_run: bool = False
+    struck_in_last_run: bool = False
+    last_verdict: list[str] = field(default_factory=list)
+    """The lines about the invalid or unknown run that has ended the sweep, if one has."""
 
     @property
     def only_lacks_time(self) -> bool:
@@ -93,7 +95,7 @@ def sweep(project: Path, bound: Bound) -> Sweep:
             stack.enter_context(patch(target, replacement))
         exit_code = main(COMMAND)
     result.colour = COLOURS.get(exit_code, f"exit code {exit_code}")
-    result.output = text.getvalue()
+    result.output = "\n".join([text.getvalue().strip(), *result.last_verdict])
     if lines := records.getvalue().splitlines():
         reasons = json.loads(lines[-1])["reasons"]
         result.reasons = [reason["words"] for reason in reasons]
@@ -118,7 +120,8 @@ def _execute(result: Sweep, plan: Any, **options: Any) -> Any:
     run = execute(plan, **options, repeat=False)
     log = "\n".join(log_lines(run.history))
     result.began += BEGAN in log
-    result.struck += STRUCK in log
+    result.struck_in_last_run = STRUCK in log
+    result.struck += result.struck_in_last_run
     return run
 
 
@@ -137,8 +140,9 @@ class _Workers(Inline):
         campaign = call.args[0]
         self._result.campaigns.append(campaign.name)
         runs = call()
-        if any(not run.as_expected and not run.lacking for run in runs):
-            self._result.has_unexpected_run = True
+        for run in runs:
+            if not run.as_expected and not run.lacking:
+                self._result.last_verdict = run.lines or [run.validity]
         return [replace(run, wall_s=self._time_of(campaign)) for run in runs]
 
     def _time_of(self, campaign: Any) -> float:
@@ -149,7 +153,7 @@ class _Workers(Inline):
 
     def has_ended(self, work: Any) -> bool:
         ledger, bound = work.totals.ledger, self._bound
-        if self._result.has_unexpected_run or ledger.lost or ledger.errors:
+        if self._result.last_verdict or ledger.lost or ledger.errors:
             return True
         if self._runs_of_opening is None:
             if not opening_has_ended(work.campaigns):

@@ -55,6 +55,8 @@ def test_the_matrix_has_each_pair_of_values_and_a_sample_is_a_part_of_it():
         ("broken", Sweep("green"), "green"),
         ("broken", Sweep("unknown", ["opening-start had no run; that needs --for 2m"], struck=1), "green"),
         ("broken", Sweep("red"), "red"),
+        ("broken", Sweep("red", struck=1, last_verdict=["invalid"]), "red"),
+        ("broken", Sweep("red", struck=1, last_verdict=["invalid"], struck_in_last_run=True), ""),
         ("broken", Sweep("exit code 70", struck=1), "unknown"),
         ("correct", Sweep("green"), ""),
         ("correct", Sweep("red"), "red"),
