@@ -249,6 +249,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """Only a simulated program in any language has it."""
     punctual: bool = False
     """Whether the run judges latency.  The simulator then holds up no thread, and a real run notes our delays."""
+    enough_ns: Annotated[int, in_ns(limits.LOAD_S, limits.SECOND)] | None = None
+    """The load ends at this time, unless a budget for latency is missed and chance can explain that."""
     quick_set_up: bool = False
     """Whether a simulated program's slow disks are slow only during the load, and not in the set-up or afterwards."""
     quick_disks_after_load: bool = False
@@ -259,6 +261,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """Whether the seed draws the order in which a simulated program's directories are listed."""
     spares_disks: bool = False
     """Whether a power loss leaves the disk as a kill does.  Connections and clocks still lose their power."""
+    spares_only_native_files: bool = False
+    """Whether a simulated power loss reaches an asyncio program's other files, if native code writes some."""
     kill_loses: Literal["nothing", "node", "cluster"] = "nothing"
     """Whose data may be gone when a process ends: that of its node, or that of all nodes."""
     may_stop_under_skew: bool = False
