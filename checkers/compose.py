@@ -23,6 +23,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.load import OWN_LOAD, lasted
 from checkers.evidence.spans import Span
 from checkers.exposure import exposure
+from checkers.exposure.spared_files import spared_files, spared_words
 from checkers.history import FIRST_LINE, Complete, Header, History, ObjectEntry, gc_disabled
 from checkers.linear import leases
 from checkers.linear import runs as linearizable
@@ -225,7 +226,10 @@ def _left_out(evidence: Evidence) -> list[Note]:
     left_out = sorted(evidence.header.left_out.items())
     checkers = [not_tested(f"{name} was not checked: {why}", checker=name) for name, why in left_out]
     faults = {str(event.evidence["skipped"]) for _, event in evidence.faults if "skipped" in event.evidence}
-    return [*checkers, *sorted(faults)]
+    notes: list[Note] = [*checkers, *sorted(faults)]
+    if spared := spared_files(evidence):
+        notes.append(not_tested(spared_words(spared)))
+    return notes
 
 
 def read_options(

@@ -118,6 +118,15 @@ class Disk:
         """Return why this disk can neither lose unsynced writes nor fail; empty if it can."""
         return ""
 
+    def why_no_power_loss(self) -> str:
+        """Return why a power loss may not reach the node's data; empty if it does."""
+        why = self.uncontrolled()
+        return why and f"a kill instead of a power loss: {why}"
+
+    def spared_files(self) -> list[str]:
+        """Return the files that a power loss cannot reach, although it reaches the node's data."""
+        return []
+
     def written(self) -> bool:
         """Return whether the node has ever written to this disk."""
         return self._written

@@ -214,7 +214,7 @@ class SimulatedFaults(Lifecycle):
         spared = kill.disk in POWER_LOSSES and self._plan.spares_disks
         if kill.disk in POWER_LOSSES and not spared:
             self.lost_power.update(kill.nodes)
-            self._remarks[fault] = self._skipped("a kill instead of a power loss", kill.nodes)
+            self._remarks[fault] = self._limits_of_power_loss(kill.nodes)
         fate = "keep" if kill.disk in DAMAGES else kill.disk
         lost = {node: self._hosts[node].kill(fate, spares_disk=spared) for node in kill.nodes}
         if kill.disk in DAMAGES:

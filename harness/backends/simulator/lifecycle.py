@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
 
+from checkers.exposure.spared_files import SPARED_FILES
 from faults.fault import Proof
 from faults.kinds.disk import Disk
 from faults.kinds.join import Join
@@ -24,6 +25,8 @@ from harness.support.system import local_backend
 
 RESTART_NS = 500_000_000
 """A node that has ended after a failed write starts again after this time, or when its disk works again."""
+
+FILES_NAMED_MAX = 10
 
 
 class Lifecycle:
@@ -144,6 +147,13 @@ class Lifecycle:
             del self._hosts[node].disk.delays_ns[fault]
         syncs = [self._hosts[node].disk.delayed.pop(fault, 0) for node in slow.nodes]
         return _proof(syncs) | {"syncs": sum(syncs)} | self._skipped("no slow syncs", slow.nodes)
+
+    def _limits_of_power_loss(self, nodes: Iterable[int]) -> Proof:
+        disks = [self._hosts[node].disk for node in nodes]
+        if why := next(filter(None, (disk.why_no_power_loss() for disk in disks)), ""):
+            return {"skipped": f"{why}; this needs {local_backend()}"}
+        spared = sorted({name for disk in disks for name in disk.spared_files()})
+        return {SPARED_FILES: ", ".join(spared[:FILES_NAMED_MAX])} if spared else {}
 
     def _skipped(self, what: str, nodes: Iterable[int]) -> Proof:
         why = next(filter(None, (self._hosts[node].disk.uncontrolled() for node in nodes)), "")

@@ -99,6 +99,7 @@ class AsyncioHost(Host):
             strict=strict,
             sync_ns_max=sync_ns_max,
             listing_order=mesh.listing_order_of(self.number),
+            spares_only_native_files=mesh.spares_only_native_files,
         )
 
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
@@ -183,13 +184,12 @@ class AsyncioHost(Host):
 
     def has_started(self, life: AsyncioNode) -> None:
         """A node that starts during the run is ready when `start` has returned.  The first ones wait for `ready`."""
-        watch = self.disk.watch
-        if watch is None or not watch.awaits_ready or self._mesh.in_setup:
+        if not self.disk.awaits_ready or self._mesh.in_setup:
             return
 
         def tell_ready() -> None:
             if life.alive:
-                watch.ready()
+                self.disk.ready()
 
         self.simulator.at(life.now, tell_ready)  # the life may be ahead of the simulator
 
@@ -257,6 +257,7 @@ class AsyncioMesh(Mesh):
         threads.may_stall = not plan.punctual
         self.lan = Lan(strict=plan.machines.strict_sockets)
         self.strict_disks: bool = plan.machines.strict_disks
+        self.spares_only_native_files = plan.spares_only_native_files
         self.listing_order_of = partial(listing_order_of, plan)
         self.in_setup: bool = True
         self.expected_exceptions = subject.expected_exceptions
@@ -279,8 +280,7 @@ class AsyncioMesh(Mesh):
             for slots in self.busy_slots:
                 slots.begin(now)
         for host in hosts:
-            if host.disk.watch is not None:
-                host.disk.watch.ready()
+            host.disk.ready()
 
     def new_directory(self) -> Path:
         """The members come first, so each gets the directory that its peers expect."""

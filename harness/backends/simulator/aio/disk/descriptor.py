@@ -204,6 +204,7 @@ class Descriptor:
     def _changed(self, number: int, unsynced: Unsynced, change: Change) -> None:
         unsynced.forget_safe(self.disk.now())
         unsynced.add(change)
+        self.disk.native_files.note_own_write(unsynced)
         if self.disk.strict and change.is_journaled:
             self.disk.names.note_resize(unsynced)
         self.stamp(number, unsynced)

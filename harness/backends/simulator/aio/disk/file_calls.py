@@ -64,7 +64,9 @@ class Map(mmap.mmap):
         if descriptor := descriptors.get(fileno):
             descriptor.disk.handles.objects.add(self)
             if descriptor.on_disk and not memoryview(self).readonly and options.get("access") != mmap.ACCESS_COPY:
-                descriptor.disk.native = f"mmap writes {Path(descriptor.path).name} ({fence.place()})"
+                disk, name = descriptor.disk, Path(descriptor.path).name
+                disk.native = f"mmap writes {name} ({fence.place()})"
+                disk.native_files.note_map(name, disk.unsynced(descriptor.path, posix.fstat(fileno)))
 
 
 class Listing(Iterator[Any], AbstractContextManager[Any]):

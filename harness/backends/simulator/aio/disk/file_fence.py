@@ -191,6 +191,7 @@ def _note_native_code(node: AsyncioNode, event: str, arguments: tuple[Any, ...])
         symbol = arguments[1]
         if symbol in ("fsync", "fdatasync", "syncfs", "sync"):
             node.host.disk.native = f"native code syncs ({fence.place()})"
+            node.host.disk.native_files.may_sync_any = True
     else:  # an import, which has a file only if it loads an extension
         module, file = arguments[:2]
         if file and (is_theirs(file) or "dbm" in module):

@@ -2,8 +2,8 @@
 
 The directory always shows what the program would read.  Two undo logs say how the simulated disk differs from that: an
 `Unsynced` for the content of each file, and `Names` for the directory entries.  A kill leaves both alone, as it leaves
-a kernel's cache.  A power loss undoes first some changes of names, and then the writes.  If native code has written a
-file, the logs are incomplete, and a power loss undoes nothing.
+a kernel's cache.  A power loss undoes first some changes of names, and then the writes.  `native_files` says what it
+does if native code has written a file.
 
 A program that blocks in a sync runs ahead of the simulator's time.  A power loss undoes its later writes, but may
 keep a change of names.  So the disk loses power no earlier than the latest such change.  Other nodes cannot tell.
@@ -23,6 +23,7 @@ from harness.backends.damage import damage
 from harness.backends.disk_watch import DiskWatch
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.disk.handles import Handles
+from harness.backends.simulator.aio.disk.native_files import NativeFiles
 from harness.backends.simulator.disk import SYNC_NS_MAX, Disk, Lost
 from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.undo_logs.copies import CopiedRecords, copy_as_it_is, copy_both_ways
@@ -30,6 +31,7 @@ from harness.backends.simulator.undo_logs.file_names import Names, Naming
 from harness.backends.simulator.undo_logs.power_loss import Logs, lose_power, writable
 from harness.backends.simulator.undo_logs.unsynced import Unsynced
 from harness.backends.simulator.view import AS_IT_IS, DiskView
+from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.support import confined
 
@@ -47,6 +49,7 @@ class Files(Disk):
     """`root` has the data directory `path`, and the node's temporary directory.
 
     `Machines` explains `flush_setup`.  `strict` draws what `strict_disks` adds, and is None in a plan without it.
+    `Plan` explains `spares_only_native_files`.
     """
 
     def __init__(
@@ -59,6 +62,7 @@ class Files(Disk):
         strict: Random | None = None,
         sync_ns_max: int = SYNC_NS_MAX,
         listing_order: ListingOrder | None = None,
+        spares_only_native_files: bool = False,
     ) -> None:
         super().__init__(random, sync_ns_max=sync_ns_max)
         self.path = path
@@ -72,11 +76,33 @@ class Files(Disk):
         self.names = Names(strict or Random(0), self.inodes)
         self.native = ""
         """What writes to this disk without Python's file calls."""
+        self.native_files = NativeFiles()
+        self._spares_only_native_files = spares_only_native_files
         self._powered_until = 0
         self.step_at = 0
         """While a step on a file is reported, the program's time.  A power loss at that step comes at this time."""
         self.watch = DiskWatch(self.root, lambda: self.sync_all(0)) if flush_setup else None
         path.mkdir(parents=True)
+
+    @property
+    def awaits_ready(self) -> bool:
+        """Whether `ready` has work to do in this life of the node."""
+        return self._spares_only_native_files or (self.watch is not None and self.watch.awaits_ready)
+
+    def ready(self) -> None:
+        """Call this when the node has started."""
+        if self._spares_only_native_files and not self.native_files.is_serving:
+            self._backdate_native_files()
+            self.native_files.is_serving = True
+        if self.watch is not None:
+            self.watch.ready()
+
+    def _backdate_native_files(self) -> None:
+        """The kernel's clock is coarse.  A native write right after the start could leave the file's time as it is."""
+        for path, record in self._files():
+            if path.name in self.native_files.names:
+                record.modified -= SECOND
+                os.utime(path, ns=(record.modified, record.modified))
 
     def sync_all(self, done_at: int) -> None:
         self.names.sync(done_at)
@@ -101,6 +127,7 @@ class Files(Disk):
             self.inodes[status.st_ino] = Unsynced(status.st_mtime_ns)
             if status.st_size:
                 self.native = self.native or f"native code writes {Path(path).name}"
+                self.native_files.note_write(Path(path).name, self.inodes[status.st_ino])
         return self.inodes[status.st_ino]
 
     def _is_known(self, status: os.stat_result) -> bool:
@@ -117,17 +144,33 @@ class Files(Disk):
         self._files()  # this notices the writes of native code
         return self.native
 
+    def spared_files(self) -> list[str]:
+        is_uncontrolled = bool(self.uncontrolled())
+        if is_uncontrolled and self._spares_only_native_files and not self.native_files.leave_data_untested:
+            return sorted(self.native_files.names)
+        return []
+
+    def why_no_power_loss(self) -> str:
+        why = self.uncontrolled()
+        native = self.native_files
+        if not why or not self._spares_only_native_files or native.may_sync_any:
+            return super().why_no_power_loss()
+        if not native.leave_data_untested:
+            return ""
+        return f"a power loss cannot reach {', '.join(sorted(native.names)) or 'all files'}: {why}"
+
     def crash(self, fate: str) -> Lost:
         self.cwd = str(self.path)
         if self.watch is not None:
             self.watch.stopped(wiped=fate == "wipe")
             if fate in POWER_LOSSES:
                 self.watch.before_power_loss()
-        if fate == "wipe" or self.uncontrolled():
-            # In new files, no lock or descriptor of native code has an effect.
-            entries = [] if fate == "wipe" else self.copy()
-            self.handles.close()
-            self._fill(entries)
+        has_native_files = fate != "wipe" and bool(self.uncontrolled())
+        self.native_files.is_serving = False
+        if has_native_files and self._spares_only_native_files and not self.native_files.may_sync_any:
+            self._renew_files_with_logs()
+        elif fate == "wipe" or has_native_files:
+            self._renew_files([] if fate == "wipe" else self.copy())
             return Lost()
         self.handles.close()
         self._drop_failed_pages()
@@ -136,6 +179,18 @@ class Files(Disk):
         tear = self._random if fate == "torn" else None
         logs = Logs(self.path, self.names, self._files)
         return lose_power(logs, self._power_ends_at(), keeps_some_names=True, tear=tear)
+
+    def _renew_files(self, entries: list[Entry]) -> None:
+        """In new files, no lock or descriptor of native code has an effect."""
+        self.handles.close()
+        self._fill(entries)
+
+    def _renew_files_with_logs(self) -> None:
+        """The files that only Python has written keep their logs.  The names lose theirs, so they are durable."""
+        logs = {path: record.copy() for path, record in self._files() if record not in self.native_files.records}
+        self._renew_files(self.copy())
+        for path, record in logs.items():
+            self.inodes[path.stat().st_ino] = record
 
     def _drop_failed_pages(self) -> None:
         dropped = [unsynced for unsynced in self.inodes.values() if unsynced.end_program()]
@@ -206,12 +261,14 @@ class Files(Disk):
         assert isinstance(empty, Files)
         empty._fill(self.copy())
         empty.native = self.native
+        empty.native_files.may_sync_any = self.native_files.may_sync_any
         return empty
 
     def _fill(self, entries: list[Entry]) -> None:
         confined.remove(self.root)
         self.path.mkdir(parents=True)
         self.inodes.clear()
+        self.native_files.records.clear()
         self.names.clear()
         for name, mode, modified, content in entries:
             path = self.root / name

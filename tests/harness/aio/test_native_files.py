@@ -1,0 +1,80 @@
+"""A power loss spares the files that native code writes, and reaches the others."""
+
+import pytest
+from msgspec.structs import replace
+
+from harness.explain.untested import untested
+from harness.fit.fit import Where, plan_for
+from harness.plan.campaign import campaign_from
+from harness.run.execution import execute
+from harness.subjects.subject import read_subject
+
+PROGRAM = """
+import ctypes, json, os, sqlite3
+
+class Sets:
+    def add(self, key, value):
+        self.journal.write(json.dumps([key, value]) + "\\n")
+        self.journal.flush()
+        AT_ADD
+        self.added.append([key, value])
+
+    def read(self, key):
+        return [value for name, value in self.added if name == key]
+
+async def start(node):
+    sets = Sets()
+    sets.db = sqlite3.connect("notes.db", isolation_level=None)
+    sets.db.execute("pragma synchronous = off")
+    sets.db.execute("create table if not exists notes (x)")
+    sets.db.execute("insert into notes values (1)")
+    sets.journal = open("journal", "a+")
+    sets.journal.seek(0)
+    sets.added = [json.loads(line) for line in sets.journal]
+    return sets
+"""
+SYNC, NOTE = "os.fsync(self.journal)", "self.db.execute('insert into notes values (2)')"
+POWER_LOSS = {"fault": "kill", "disk": "lose-unsynced", "nodes": [0], "start_s": 0.5, "duration_s": 0.1}
+
+
+def verdict_of(folder, at_add, *, faults=(POWER_LOSS,), load_s=1, **of_plan):
+    (folder / "sets.py").write_text(PROGRAM.replace("AT_ADD", at_add))
+    (folder / "subject.toml").write_text('name = "sets"\nadapter = "sets.py"\ntypes = ["gset"]\nnodes = 1')
+    subject = read_subject(folder / "subject.toml")
+    tables = {
+        "cluster": {"nodes": 1},
+        "load": {"duration_s": load_s},
+        "workloads": [{"type": "gset", "rate": 40}],
+        "faults": [{**fault, "required": True} for fault in faults],
+    }
+    campaign = campaign_from({"name": "x", "shows": "x", **tables}, source="x")
+    plan = replace(plan_for(campaign, 0, Where("sim", subject), source="x"), **of_plan)
+    return execute(plan, subject=subject).verdict
+
+
+@pytest.mark.parametrize(
+    ("at_add", "validity"),
+    [
+        ("pass", "invalid"),
+        (SYNC, "valid"),
+        (NOTE, "invalid"),
+        (f"{SYNC}; {NOTE}", "unknown"),
+        ("ctypes.CDLL(None).fsync(self.journal.fileno())", "unknown"),
+    ],
+)
+def test_a_journal_beside_a_native_file_loses_what_is_not_synced(tmp_path, at_add, validity):
+    assert verdict_of(tmp_path, at_add).validity == validity
+
+
+def test_a_valid_run_names_the_spared_files(tmp_path):
+    assert any("could not reach notes.db" in line for line in untested(verdict_of(tmp_path, SYNC)))
+
+
+def test_a_kill_does_not_sync_the_journal(tmp_path):
+    kill = {**POWER_LOSS, "disk": "keep"}
+    right_after = {**POWER_LOSS, "start_s": 0.6001, "duration_s": 0.39}
+    assert verdict_of(tmp_path, "pass", faults=[kill, right_after]).validity == "invalid"
+
+
+def test_an_older_plan_spares_the_whole_disk(tmp_path):
+    assert verdict_of(tmp_path, "pass", spares_only_native_files=False).validity == "unknown"
