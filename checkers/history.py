@@ -241,6 +241,8 @@ class ObjectEntry(msgspec.Struct, frozen=True, omit_defaults=True):
     converges: bool = True
     checker: str = ""
     imported: bool = False
+    refusable: tuple[str, ...] = ()
+    """The actions that a healthy node may refuse, if a user's workload names them."""
 
     @property
     def has_code(self) -> bool:

@@ -1,18 +1,19 @@
 """Latency: percentiles of the clients' waits stay within their budgets.
 
     `slow-answers`   a percentile of the latency is above its budget
-    `slow-recovery`  after a fault or a burst, latency stayed above its budget for longer than `recovers_within_s`
+    `slow-recovery`  after a fault or a burst, latency stayed above its budget for longer than `recovers_within_s`, or
+                     the rate of served requests did not return
 
-A request without an ok answer counts as slow if its client waited longer than the budget.  Quicker ones do not count,
-so a node cannot meet a budget by refusing.  Only time that was surely the subject's can break a budget (`waits`).  The
+A request that was not served misses the budget, however quickly it ended.  A rightful refusal counts as an answer
+(`served`).  Only time that was surely the subject's can break a budget (`waits`).  The
 figures come from HDR histograms.  The decision counts the exact waits, because a bucket's edge could lie on the other
 side of a budget.
 
-Unknown: too few requests for the percentile; the result depends on requests whose clients gave up within the budget, on
-the time in the clients' queues, or on times in which the harness stood still or the machine had no idle processor; the
-harness could not keep the rate; no fault was followed by enough load to show a recovery.  Complexity: O(n log n) for n
-requests.  Cannot see: whether the time was spent in the node or in its client library; in the simulator, the time of
-computing.
+Unknown: too few requests for the percentile; the result depends on refusals that may be rightful, on requests whose
+clients gave up within the budget, on the time in the clients' queues, or on times in which the harness stood still or
+the machine had no idle processor; the harness could not keep the rate; no fault was followed by enough load to show a
+recovery.  Complexity: O(n log n) for n requests.  Cannot see: whether the time was spent in the node or in its client
+library; in the simulator, the time of computing.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from math import sqrt
 from typing import Any, NamedTuple
 
 from checkers.checker import Checker, Options
@@ -27,7 +29,9 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.histograms import histogram_of
 from checkers.evidence.spans import Span
 from checkers.service.latency_budget import LatencyBudget as LatencyBudget
-from checkers.service.latency_budget import Seconds
+from checkers.service.latency_budget import Seconds, is_beyond_chance
+from checkers.service.requests import MORE_LOAD, load_as_run
+from checkers.service.unserved_words import commonest_error, not_served_words
 from checkers.service.waits import Wait, all_waits, calm_times, window_of
 from checkers.traits import Property, Traits
 from checkers.verdict import Anomaly, CheckResult, Doubt, Note, Remark, not_tested, percentiles_ms, result
@@ -42,6 +46,10 @@ NORMAL_REQUESTS_MIN = 20
 """So many requests must follow the last slow ones, to show that latency is normal again."""
 STARVED_SHARE_MAX = 0.25
 """If latency never became normal again, a machine that was full for less than this share does not explain that."""
+RATE_SHARE_MIN = 0.9
+"""After its time to recover, a subject must serve this share of what it served before the first fault."""
+BY_CHANCE = "by_chance"
+"""The figure of a budget that is missed, but not clearly.  More requests would tell."""
 SLOW_NETWORK_MS = 5.0
 ONLY_WAITS = "the simulator measures only waits, and not computing, so real nodes may be slower"
 
@@ -74,8 +82,11 @@ def check(evidence: Evidence, options: LatencyOptions) -> CheckResult:
     waits = sorted(all_waits(evidence), key=_due)
     findings: list[Finding] = [] if options.budgets else ["there is no budget to judge"]
     kept, figures = [], []
+    enough_ns = load_as_run(evidence).enough_ns
     for budget in options.budgets:
-        parts = _judge(evidence, options, budget, waits)
+        # The run has ended its load by these requests alone.  Later ones could still be in flight at that time.
+        decided = [wait for wait in waits if enough_ns is None or _due(wait) + budget.max_ns < enough_ns]
+        parts = _judge(evidence, options, budget, decided)
         findings += [part.finding for part in parts]
         kept += [part.words for part in parts if part.finding is None]
         figures.append({name: figure for part in parts for name, figure in part.figures.items()})
@@ -108,6 +119,8 @@ def _judge(evidence: Evidence, options: LatencyOptions, budget: LatencyBudget, w
     if was_never_normal and percentile.finding is not None:
         return [percentile]
     recovery = _recovery(evidence, budget, covered, quiet_times[1:])
+    if not isinstance(recovery.finding, Anomaly):
+        recovery = _lost_rate(evidence, budget, covered, before_faults, quiet_times[1:]) or recovery
     if isinstance(recovery.finding, Anomaly | Doubt) and budget.window == "calm":  # these requests break the percentile
         return [recovery._replace(figures=percentile.figures | recovery.figures)]
     return [percentile, recovery]
@@ -115,12 +128,8 @@ def _judge(evidence: Evidence, options: LatencyOptions, budget: LatencyBudget, w
 
 def _percentile(evidence: Evidence, budget: LatencyBudget, chosen: list[Wait], *, only_clearly: bool) -> _Judged:
     waits = list(filter(budget.counts, chosen))
-    given_up = sum(
-        wait.ending == "unanswered" and wait.event is not None and not budget.counts(wait) for wait in chosen
-    )
-    ms = histogram(waits).get_value_at_percentile(budget.percentile) / 1e6
-    words = f"{budget.name} is {ms:.1f} ms in {len(waits)} requests, the budget is {budget.max_ms:g} ms"
-    figures = {"budget": budget.name, "ms": ms, "requests": len(waits), "max_ms": budget.max_ms}
+    given_up = sum(wait.service is None and wait.event is not None and not budget.counts(wait) for wait in chosen)
+    words, figures = _measured(budget, waits)
 
     def misses(slow: int) -> bool:
         is_missed = budget.is_clearly_missed if only_clearly else budget.is_missed
@@ -128,11 +137,18 @@ def _percentile(evidence: Evidence, budget: LatencyBudget, chosen: list[Wait], *
 
     slow = list(filter(budget.is_slow, waits))
     maybe_slow = list(filter(budget.may_be_slow, waits))
+    by_chance = budget.is_missed(len(slow), len(waits)) and not budget.is_clearly_missed(len(slow), len(waits))
+    if by_chance:
+        figures[BY_CHANCE] = True
     finding: Finding
     if misses(len(slow)):
         excuses = _excuses(evidence, budget, slow)
         if misses(len(slow) - len(excuses)):
-            finding = Anomaly(SLOW_ANSWERS, words, _slowest(slow), {"budget": budget.name, "slow": len(slow)})
+            data: dict[str, Any] = {"budget": budget.name, "slow": len(slow)}
+            if by_chance:
+                data[BY_CHANCE] = True
+                words += _about_chance(evidence, len(slow))
+            finding = Anomaly(SLOW_ANSWERS, words, _slowest(slow), data)
         else:
             finding = excuses[0].about(words)
     elif misses(len(maybe_slow)):
@@ -146,6 +162,55 @@ def _percentile(evidence: Evidence, budget: LatencyBudget, chosen: list[Wait], *
         if budget.is_missed(len(slow), len(waits)):
             words += f"; chance can explain {counted(len(slow), 'slow request')}"
     return _Judged(finding, words, figures)
+
+
+def _measured(budget: LatencyBudget, waits: list[Wait]) -> tuple[str, dict[str, Any]]:
+    """Requests that were not served are the slowest.  If the percentile is one of them, `ms` is that of the rest."""
+    unserved = [wait for wait in waits if wait.is_unserved]
+    timed = [wait for wait in waits if not wait.is_unserved]
+    is_unserved = len(unserved) > budget.tail * len(waits)
+    among_timed = budget.percentile if is_unserved else budget.percentile * len(waits) / max(len(timed), 1)
+    ms = histogram(timed).get_value_at_percentile(min(among_timed, 100)) / 1e6
+    figures: dict[str, Any] = {"budget": budget.name, "ms": ms, "requests": len(waits), "max_ms": budget.max_ms}
+    measured = "has no answer" if is_unserved else f"is {ms:.1f} ms"
+    words = f"{budget.name} {measured} in {len(waits)} requests, the budget is {budget.max_ms:g} ms"
+    if unserved:
+        figures["unserved"] = len(unserved)
+    return words + not_served_words(waits), figures
+
+
+def _about_chance(evidence: Evidence, slow: int) -> str:
+    if any(evidence.told(MORE_LOAD)):
+        return "; the miss is narrow, and has stayed in a longer load"
+    return f"; chance can explain {counted(slow, 'slow request')}, and a longer load would tell"
+
+
+def _lost_rate(
+    evidence: Evidence, budget: LatencyBudget, waits: list[Wait], before_faults: list[Wait], after_faults: list[Span]
+) -> _Judged | None:
+    """A budget for the median allows half of the requests to fail.  A fault must still not cost so many for good."""
+    assert budget.recovers_within_s is not None
+    served_before = sum(wait.is_served for wait in before_faults)
+    if served_before < NORMAL_REQUESTS_MIN:
+        return None
+    usual_share = served_before / len(before_faults)
+    # The lower bound allows for the error of a share that few requests have shown.
+    least_share = RATE_SHARE_MIN * usual_share - 3 * sqrt(usual_share * (1 - usual_share) / len(before_faults))
+    for span in after_faults:
+        recovered_ns = span.begin + int(budget.recovers_within_s * 1e9)
+        after = [wait for wait in waits if recovered_ns <= _due(wait) and wait.span.end < span.end]
+        lost = [wait for wait in after if not wait.is_served and budget.is_slow(wait)]
+        if not is_beyond_chance(len(lost), len(after), 1 - least_share):
+            continue
+        words = (
+            f"the rate did not return after {_cause(evidence, span)}: {1 - len(lost) / len(after):.0%} of the requests "
+            f"were served after the limit of {budget.recovers_within_s:g} s, and {usual_share:.0%} before the faults"
+        ) + not_served_words(after)
+        if excuse := evidence.starvation(Span(recovered_ns, _due(after[-1])), share=STARVED_SHARE_MAX):
+            return _Judged(excuse.about(words), words, {})
+        data = {"budget": budget.name, "slow": len(lost)}
+        return _Judged(Anomaly(SLOW_RECOVERY, words, _slowest(lost), data), words, {})
+    return None
 
 
 def _recovery(evidence: Evidence, budget: LatencyBudget, waits: list[Wait], after_faults: list[Span]) -> _Judged:
@@ -165,6 +230,7 @@ def _recovery(evidence: Evidence, budget: LatencyBudget, waits: list[Wait], afte
         if lasted_ns > limit_ns:
             then = f"for {lasted_ns / 1e9:.1f} s" if is_normal_again else f"for all {lasted_ns / 1e9:.1f} s of load"
             words = f"{budget.measure} stayed above {budget.max_ms:g} ms {then} after {_cause(evidence, span)}; {limit}"
+            words += not_served_words(slow_beginning)
             slow_time = Span(span.begin, span.begin + lasted_ns)
             if excuse := _excuse_for_recovery(evidence, slow_time, limit_ns, has_ended=is_normal_again):
                 undecided = undecided or excuse.about(words)
@@ -213,14 +279,24 @@ def _slowest(slow: list[Wait]) -> list[int]:
 
 
 def _excuses(evidence: Evidence, budget: LatencyBudget, slow: list[Wait]) -> list[Doubt]:
-    """Return a doubt for each wait that would have been quick without the time in which no processor was idle."""
-    doubts = (evidence.starvation(wait.span, share=1 - budget.max_ns / wait.least_ns) for wait in slow)
+    """Return a doubt for each wait that would have been quick without the time in which no processor was idle.
+
+    A full machine also fills a node's queues, so it excuses a request that was not served in that time.
+    """
+    doubts = []
+    for wait in slow:
+        share = 0.5 if wait.is_unserved else 1 - budget.max_ns / wait.least_ns
+        doubts.append(evidence.starvation(Span(wait.span.begin, max(wait.span.end, wait.span.begin + 1)), share=share))
     return list(filter(None, doubts))
 
 
 def _why_undecided(budget: LatencyBudget, waits: Iterable[Wait], words: str) -> Doubt | str:
-    """Explain the waits that were longer than the budget, although the subject may have been quick."""
+    """Explain the waits that may have missed the budget, although the subject may have done right."""
     doubtful = [wait for wait in waits if budget.may_be_slow(wait) and not budget.is_slow(wait)]
+    refused = [wait for wait in doubtful if wait.is_doubtful]
+    if 2 * len(refused) > len(doubtful):
+        advice = Counter(wait.service.advice for wait in refused if wait.service).most_common(1)[0][0]
+        return f"{words}; but {counted(len(refused), 'request')} failed with {commonest_error(refused)}, and {advice}"
     queued = [wait for wait in doubtful if wait.queued_ns > wait.stood_still_ns]
     if 2 * len(queued) < len(doubtful):
         return Doubt("outside", f"the harness itself stood still during {len(doubtful)} slow requests").about(words)

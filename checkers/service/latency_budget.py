@@ -10,15 +10,14 @@ from typing import Annotated, Literal
 from msgspec import Meta
 
 from checkers.checker import Budget, Options
+from checkers.service.served import CHANCE as CHANCE
 from checkers.service.waits import Wait
 
 Seconds = Annotated[float, Meta(ge=0, le=3600)]
-CHANCE = 1e-6
-"""A budget is *clearly* missed if a subject that keeps it has so many slow requests with at most this chance."""
 
 
 class LatencyBudget(Options, frozen=True, kw_only=True):
-    """`percentile` percent of the requests take at most `max_ms`.  Without `action`, all actions count together.
+    """`percentile` percent of the requests are served within `max_ms`.  Without `action`, all actions count together.
 
     Requests that are due in the first `warm_up_s` of the load do not count.  With `recovers_within_s`, latency must be
     normal again so long after each fault, and this time counts as faulted.
@@ -56,29 +55,22 @@ class LatencyBudget(Options, frozen=True, kw_only=True):
         return self.action in (wait.action, "") and wait.span.begin >= self.warm_up_s * 1e9
 
     def counts(self, wait: Wait) -> bool:
-        """A request without an ok answer can be slow, but never quick.  So no node meets a budget by refusing."""
-        return wait.ending == "ok" or self.may_be_slow(wait)
+        """Whether the request has kept the budget, or may have missed it."""
+        return wait.is_served or self.may_be_slow(wait)
 
     def is_slow(self, wait: Wait) -> bool:
-        return wait.least_ns > self.max_ns
+        """A request that was not served is slower than any budget.  So no node keeps a budget by refusing."""
+        return wait.is_unserved or wait.least_ns > self.max_ns
 
     def may_be_slow(self, wait: Wait) -> bool:
-        return wait.ns > self.max_ns
+        return wait.is_unserved or wait.is_doubtful or wait.ns > self.max_ns
 
     def is_missed(self, slow: int, requests: int) -> bool:
         return slow > self.tail * max(self.requests_needed, requests)
 
     def is_clearly_missed(self, slow: int, requests: int) -> bool:
-        """Whether chance cannot explain so many slow requests, by the Chernoff bound for a binomial distribution."""
-        if not self.is_missed(slow, requests):
-            return False
-        if not self.tail:
-            return True
-        share, tail = slow / requests, float(self.tail)
-        divergence = share * log(share / tail)
-        if share < 1:
-            divergence += (1 - share) * log((1 - share) / (1 - tail))
-        return requests * divergence > -log(CHANCE)
+        """Whether chance cannot explain so many slow requests."""
+        return self.is_missed(slow, requests) and is_beyond_chance(slow, requests, float(self.tail))
 
     def slow_beginning(self, waits: Sequence[Wait], is_slow: Callable[[Wait], bool]) -> Sequence[Wait]:
         """Return the waits, in their order, up to the one after which latency is normal.
@@ -95,3 +87,23 @@ class LatencyBudget(Options, frozen=True, kw_only=True):
             if excess > greatest:
                 greatest, length = excess, number
         return waits[:length]
+
+
+def is_beyond_chance(count: int, tries: int, usual_share: float) -> bool:
+    """Whether so many of the tries are rarer than CHANCE, by the Chernoff bound for a binomial distribution."""
+    if count <= usual_share * tries:
+        return False
+    if not usual_share:
+        return True
+    share = count / tries
+    divergence = share * log(share / usual_share)
+    if share < 1:
+        divergence += (1 - share) * log((1 - share) / (1 - usual_share))
+    return tries * divergence > -log(CHANCE)
+
+
+def why_no_percentile(percentile: object) -> str:
+    """Return why a file cannot mean this percentile, or "".  A stored plan may still have it."""
+    if not isinstance(percentile, int | float) or not 0 < percentile <= 1:
+        return ""
+    return f"is in percent, so {percentile:g} would allow nearly all requests to be slow; write {100 * percentile:g}"

@@ -11,6 +11,9 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import ENDS_LOAD, Header, Level
 
+MORE_LOAD = "more-load"
+"""The event of a run whose load goes on after the plan's `enough_ns`."""
+
 
 class Planned(msgspec.Struct, frozen=True, gc=False):
     id: int
@@ -31,6 +34,7 @@ class PlannedLoad(msgspec.Struct, frozen=True):
     load_ns: int
     operation_timeout_ns: int
     operations: list[Planned]
+    enough_ns: int | None = None
 
 
 class Requests(NamedTuple):
@@ -44,7 +48,7 @@ class Requests(NamedTuple):
     @classmethod
     def of(cls, evidence: Evidence, load: PlannedLoad | None = None) -> Requests:
         """`never_begun` has the requests that were due a whole time-out before the end of the load."""
-        load = load or planned_load(evidence.header)
+        load = load or load_as_run(evidence)
         patience_ns = load.operation_timeout_ns
         twinned = evidence.nodes_under("twins")
         ended = _one_a_request(op for op in evidence.operations if op.node not in twinned)
@@ -70,6 +74,16 @@ def planned_load(header: Header) -> PlannedLoad:
         return msgspec.convert(header.plan, PlannedLoad)
     except msgspec.ValidationError:
         return PlannedLoad(0, 0, [])
+
+
+def load_as_run(evidence: Evidence) -> PlannedLoad:
+    """The planned load, without the part that the run did not need.  Only then does it have an `enough_ns`."""
+    load = planned_load(evidence.header)
+    end_ns = load.enough_ns
+    if end_ns is None or end_ns >= load.load_ns or any(evidence.told(MORE_LOAD)):
+        return PlannedLoad(load.load_ns, load.operation_timeout_ns, load.operations)
+    operations = [planned for planned in load.operations if planned.at_ns < end_ns]
+    return PlannedLoad(end_ns, load.operation_timeout_ns, operations, end_ns)
 
 
 def never_begun(evidence: Evidence, load: PlannedLoad, *, due_by_ns: int) -> list[Planned]:

@@ -26,11 +26,13 @@ from operator import attrgetter
 from statistics import median_low
 from typing import Literal, NamedTuple
 
+from checkers import client_errors
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER, Span, without
 from checkers.service.lateness import TIME_OUTS
-from checkers.service.requests import PlannedLoad, Requests, never_begun, planned_load
+from checkers.service.requests import PlannedLoad, Requests, load_as_run, never_begun
+from checkers.service.served import SERVED, Service, services_of
 
 Ending = Literal["ok", "failed", "unanswered"]
 Window = Literal["calm", "faulted"]
@@ -50,6 +52,22 @@ class Wait(NamedTuple):
     stood_still_ns: int = 0
     """The part of `ns` in which the harness stood still, and perhaps the whole machine."""
     omitted: bool = False
+    service: Service | None = None
+    """None if only its time can tell, because the harness has stopped waiting or has never sent it."""
+    error: str = ""
+
+    @property
+    def is_served(self) -> bool:
+        return self.service == SERVED
+
+    @property
+    def is_unserved(self) -> bool:
+        """Whether it ended without the answer that was due, however quickly."""
+        return self.service is not None and self.service.kind == "missed"
+
+    @property
+    def is_doubtful(self) -> bool:
+        return self.service is not None and self.service.kind == "doubtful"
 
     @property
     def ns(self) -> int:
@@ -91,10 +109,14 @@ def waits_of(evidence: Evidence, requests: Requests) -> Iterator[Wait]:
 
 def all_waits(evidence: Evidence) -> list[Wait]:
     """Return the waits of the requests that were sent, that never began, and that a closed load has omitted."""
-    load = planned_load(evidence.header)
+    load = load_as_run(evidence)
     requests = Requests.of(evidence, load)
     clients = _Clients(evidence, requests)
     sent = {op.invoke.op: clients.wait_of(op) for op in (*requests.ended, *requests.flying)}
+    services = services_of(evidence, requests.ended)
+    for op in requests.ended:
+        if not op.ok and op.complete.error != client_errors.TIME_OUT:
+            sent[op.invoke.op] = sent[op.invoke.op]._replace(service=services[op.number])
     return [*sent.values(), *_never_begun(evidence, load, clients), *_omitted(load, clients, sent)]
 
 
@@ -182,6 +204,8 @@ class _Clients:
             own_delay_ns=end - due - most_ns,
             queued_ns=most_ns - least_ns,
             stood_still_ns=self.standstills.within(Span(due, end)),
+            service=SERVED if op.ok else None,
+            error=op.complete.error or "",
         )
 
     def _free_before(self, op: Operation, client: str) -> int:

@@ -27,6 +27,7 @@ from checkers.history import (
 )
 from checkers.names import names_for
 from checkers.service.commands import exit_words, templates_of
+from checkers.service.requests import MORE_LOAD
 from checkers.service.waits import STOOD_STILL
 from checkers.types import TYPES
 from checkers.values.decisions import DECIDED, FAILED, MISSING
@@ -244,6 +245,8 @@ class EventWords:
             cause = "; the run alone needs them all" if data.get("own") else ""
             busy = duration(data["for_ns"] / 1e9)
             return f"may be late: the harness saw no idle processor on its machine for {busy}{cause}"
+        if name == MORE_LOAD:
+            return "gets more load, as all nodes do: a budget is missed so far, but chance can explain that"
         if name == STOOD_STILL:
             return f"may seem late: the harness itself stood still for {duration(data['for_ns'] / 1e9)}"
         if name == LIED:

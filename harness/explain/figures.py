@@ -68,6 +68,8 @@ def _kept_latency(figures: dict[str, Any]) -> str:
     words = f"{figures['budget']} is {duration(figures['ms'] / 1000)}"
     if "max_ms" in figures:
         words += f" of {duration(figures['max_ms'] / 1000)}"
+    if "unserved" in figures:
+        words += f", with {counted(figures['unserved'], 'request')} not served"
     if "recovery_s" in figures:
         words += f", and normal again {duration(figures['recovery_s'])} after the faults"
     return words

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from checkers.compose import traits_of
 from checkers.names import NodeNames, roles_by_node
 from checkers.service.crashes import TASK_FAILED
+from checkers.service.requests import MORE_LOAD
 from checkers.verdict import Verdict
 from checkers.words import clip, counted, duration, short
 from faults.kinds.custom import Custom
@@ -85,6 +86,7 @@ def schedule_lines(
     names = _names(plan) if run is None else run.names
     sent = []
     if run is not None:
+        plan = _without_unneeded_load(plan, run)
         maelstrom = run.maelstrom
         if maelstrom and messages and are_all_shown(messages):
             sent = message_steps(messages, begin_ns=run.begin_ns)
@@ -92,6 +94,12 @@ def schedule_lines(
             starts = [run.operations[line].start_ns for line in cited if line in run.operations]
             sent = lost_steps(messages, begin_ns=run.begin_ns, since_ns=min(starts, default=0))
     return [names.in_text(line) for line in _lines_with_numbers(without_questions(plan), run, cited, maelstrom, sent)]
+
+
+def _without_unneeded_load(plan: Plan, run: EventWords) -> Plan:
+    if plan.enough_ns is None or any(run.evidence.told(MORE_LOAD)):
+        return plan
+    return replace(plan, operations=tuple(op for op in plan.operations if op.at_ns < plan.enough_ns))
 
 
 def _names(plan: Plan) -> NodeNames:

@@ -2,7 +2,9 @@
 
 The bundled campaigns with such a check also get their load from the file.  Their runs have these parts:
 
-    warm-up | calm | the campaign's faults | the time to recover | calm again
+    warm-up | calm | the campaign's faults | the time to recover | calm again | more calm load, if needed
+
+The last part runs only if a budget is missed so far, and chance can explain that (`harness.run.more_load`).
 
 A budget that says no `recovers_within_s` gets a time in which any correct subject recovers, so that only latency that
 stays high breaks it.  A burst or a fault leaves a backlog.  A subject that can serve a quarter more than its rate works
@@ -17,20 +19,25 @@ import msgspec
 from msgspec.structs import replace
 
 from checkers.service import latency
-from checkers.service.latency_budget import LatencyBudget
+from checkers.service.latency_budget import LatencyBudget, why_no_percentile
 from faults.kinds.burst import BurstSpec
 from harness.fit.fitting import ROUNDS_TO_RECOVER
 from harness.fit.types import as_type
 from harness.plan.burst_load import NO_BURST, can_burst
 from harness.plan.campaign import Campaign, CheckSpec, WorkloadSpec
+from harness.plan.limits import OPERATIONS_MAX, SECOND
 from harness.plan.load import can_have_spare_clients
+from harness.plan.plan import Plan
 from harness.subjects.latency import TIMEOUT_FACTOR, LatencyClaim
 from harness.subjects.subject import Subject
+from harness.support.errors import require
 
 WARM_UP_S_MIN = 1.0
 CALM_S_MIN, CALM_S_AIM = 3.0, 10.0
 REQUESTS_MIN, REQUESTS_AIM = 2, 10
 """In multiples of what a percentile needs at least.  A run without faults has the aim, if CALM_S_AIM allows it."""
+MORE_REQUESTS, MORE_S_MAX = 30, 60.0
+"""A miss that chance can explain gets so many further multiples, as far as this time allows."""
 SECONDS_PER_BACKLOG = 4
 CLIENTS_MAX = 200
 CLIENT_BUSY_SHARE = 0.25
@@ -39,6 +46,15 @@ CLIENT_BUSY_SHARE = 0.25
 
 def asks_for_budgets(campaign: Campaign) -> bool:
     return any(map(_lacks_budgets, campaign.checks))
+
+
+def check_percentiles(campaign: Campaign, source: str) -> None:
+    """Refuse a quantile in place of a percentile.  Raises BadInput.  The compiler names other wrong options."""
+    for number, check in enumerate(campaign.checks):
+        budgets = check.options.get("budgets") if check.name == latency.NAME else None
+        for index, budget in enumerate(budgets if isinstance(budgets, list | tuple) else ()):
+            problem = why_no_percentile(budget.get("percentile")) if isinstance(budget, dict) else ""
+            require(not problem, source, f"checks[{number}].options.budgets[{index}].percentile", problem)
 
 
 def why_no_budgets(campaign: Campaign, subject: Subject) -> str:
@@ -67,6 +83,7 @@ def with_claimed_load(campaign: Campaign, subject: Subject, *, restart_s: float)
     warm_up_s = max(WARM_UP_S_MIN, *(budget.warm_up_s for budget in claim.budgets))
     needed_s = claim.seconds_for_percentiles(len(subject.types))
     calm_s = max(CALM_S_MIN, REQUESTS_MIN * needed_s)
+    in_flight_s = max(budget.max_ms for budget in claim.budgets) / 1000  # the requests of this last time do not count
     budgets = tuple(replace(budget, warm_up_s=warm_up_s) for budget in claim.budgets)
     if campaign.faults:
         to_settle_s = max(ROUNDS_TO_RECOVER * round_s, subject.deadline_s, SECONDS_PER_BACKLOG * _backlog_s(campaign))
@@ -75,10 +92,11 @@ def with_claimed_load(campaign: Campaign, subject: Subject, *, restart_s: float)
         budgets = tuple(
             replace(budget, recovers_within_s=limit_s) for budget, limit_s in zip(budgets, limits_s, strict=True)
         )
-        campaign = _with_faults_between(campaign, before_s=warm_up_s, after_s=max(limits_s) + calm_s)
+        campaign = _with_faults_between(campaign, before_s=warm_up_s, after_s=max(limits_s) + calm_s + in_flight_s)
     else:
         calm_s = max(calm_s, min(REQUESTS_AIM * needed_s, CALM_S_AIM))
-        campaign = replace(campaign, load=replace(campaign.load, duration_s=warm_up_s + calm_s))
+        campaign = replace(campaign, load=replace(campaign.load, duration_s=warm_up_s + calm_s + in_flight_s))
+    campaign = _with_faults_between(campaign, before_s=0, after_s=_more_s(claim, len(subject.types)))
     timeout_ms = max(campaign.load.operation_timeout_ms, *(TIMEOUT_FACTOR * budget.max_ms for budget in budgets))
     return replace(
         with_budgets(campaign, budgets, claimed=True),
@@ -87,6 +105,19 @@ def with_claimed_load(campaign: Campaign, subject: Subject, *, restart_s: float)
         workloads=_workloads(campaign, subject, claim),
         fit=replace(campaign.fit, keep_types=subject.types, round_s=round_s),  # so that no later step changes the load
     )
+
+
+def with_early_end(plan: Plan, subject: Subject) -> Plan:
+    """Let the plan of `with_claimed_load` do without its last part."""
+    assert subject.latency is not None
+    more_ns = int(_more_s(subject.latency, len(subject.types)) * SECOND)
+    return replace(plan, enough_ns=plan.load_ns - more_ns)
+
+
+def _more_s(claim: LatencyClaim, types: int) -> float:
+    needed_s = claim.seconds_for_percentiles(types)
+    wanted_s = max(min(MORE_REQUESTS * needed_s, MORE_S_MAX), CALM_S_MIN, REQUESTS_MIN * needed_s)
+    return min(wanted_s, OPERATIONS_MAX / 10 / claim.rate)
 
 
 def _lacks_budgets(check: CheckSpec) -> bool:
@@ -122,6 +153,8 @@ def _workloads(campaign: Campaign, subject: Subject, claim: LatencyClaim) -> tup
         spec = replace(as_type(written, name, workload, load_s=campaign.load_s), rate=rate)
         if workload.linearizable and not workload.nameless and workload.turn is None:
             spec = replace(spec, objects=written.objects)
+        if claim.route:
+            spec = replace(spec, route=claim.route)
         stand_in = replace(spec, type=subject.stand_ins.get(name, name))
         if not can_have_spare_clients(stand_in) and workload.turn is None:
             clients = max(ceil(busy_clients / CLIENT_BUSY_SHARE), campaign.cluster.nodes)

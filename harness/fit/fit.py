@@ -33,7 +33,14 @@ from harness.fit.abilities import probe, skipped_faults, without_skipped
 from harness.fit.absent_actions import without_absent_actions
 from harness.fit.affordable import slowdown_of_commands, with_affordable_load
 from harness.fit.ambush import with_fitted_ambush
-from harness.fit.budgets import asks_for_budgets, why_no_budgets, with_budgets, with_claimed_load
+from harness.fit.budgets import (
+    asks_for_budgets,
+    check_percentiles,
+    why_no_budgets,
+    with_budgets,
+    with_claimed_load,
+    with_early_end,
+)
 from harness.fit.byzantine_quorums import onto_rounded, rounded_layout, why_no_quorum_stays, why_too_few_nodes
 from harness.fit.chain import with_drawn_chain
 from harness.fit.changed_keys import with_noted_keys
@@ -75,7 +82,7 @@ from harness.fit.single_node import is_trial, judged_by_data
 from harness.fit.unclaimed import is_unclaimed, without_unclaimed
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport
 from harness.plan.claim import wiped_by
-from harness.plan.compiler import compile_campaign, with_link_limit
+from harness.plan.compiler import compile_campaign, judges_latency, with_link_limit
 from harness.plan.limits import MILLISECOND
 from harness.plan.members import CHECK
 from harness.plan.plan import Damage, Plan, byzantine_seats, link_limit, strategy_seats
@@ -106,6 +113,8 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
 
     If the campaign fits itself, the plan's `fitted` lists the changes.  `obstacles.py` says whether the plan can run.
     """
+    if judges_latency(campaign.checks):
+        check_percentiles(_drawn(campaign, seed, source), source)
     if asks_for_budgets(campaign):
         return _plan_with_budgets(campaign, seed, where, source, outline)
     if campaign.is_bundled and (plan := _plan_with_claimed_faults(campaign, seed, where, source, outline)):
@@ -129,7 +138,8 @@ def _plan_with_budgets(campaign: Campaign, seed: int, where: Where, source: str,
     if reason := why_no_budgets(drawn, subject):
         return replace(_plan_for(replace(drawn, faults=()), seed, where, source, outline), unsuited=reason)
     sized = with_claimed_load(drawn, subject, restart_s=where.restart_s)
-    return _plan_for(sized, seed, replace(where, restart_s=0.0), source, outline)  # slower faults would need more time
+    plan = _plan_for(sized, seed, replace(where, restart_s=0.0), source, outline)  # slower faults would need more time
+    return with_early_end(plan, subject)
 
 
 def _plan_with_claimed_faults(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan | None:
@@ -209,6 +219,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     plan = without_slow_disks(plan, subject)
     if not subject.claims_durability:
         plan = with_spared_disks(plan, subject, can_lose_power=_can_do("kill-lose-unsynced", plan, where))
+    plan = replace(plan, spares_only_native_files=subject.kind.event_loops and has_virtual_time(where.backend))
     plan = with_data_in_memory(plan, subject)
     plan = with_invariants(plan, subject)
     plan = with_decisions(plan, subject)

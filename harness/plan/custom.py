@@ -102,7 +102,8 @@ def object_of(name: str, workload_name: str) -> ObjectEntry:
     if not is_reference(workload_name):
         return entry
     imported = any(value != getattr(PLAIN, key) for key, value in asdict(workload).items() if key not in _IN_PLANS)
-    return replace(entry, checker=workload.checker if isinstance(workload.checker, str) else "", imported=imported)
+    checker = workload.checker if isinstance(workload.checker, str) else ""
+    return replace(entry, checker=checker, imported=imported, refusable=tuple(workload.refusable))
 
 
 def checkers_named(names: Iterable[str], source: str = "") -> dict[str, Checker]:

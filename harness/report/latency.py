@@ -14,14 +14,15 @@ from checkers.history import SubjectEntry
 from checkers.words import duration
 from harness.backends.registry import has_virtual_time
 from harness.report.html import Markup, table, tag
-from harness.run.latencies import WINDOWS, small_histogram, waits_by_window
+from harness.run.latencies import HIGHEST_US, WINDOWS, small_histogram, waits_by_window
 
 PERCENTILES = {"p50": 2, "p99": 100, "p99.9": 1000, "max": 1}
 """Each with the number of requests that it needs."""
 ROWS_SHOWN = 12
 METHOD = (
     "Faulted requests overlap a fault, or the time that a budget allows for the recovery. "
-    "A request without an answer counts with the time that its client waited. A dash stands for too few requests."
+    "A request that failed is slower than all others, unless it was rightly refused. "
+    "One that timed out counts with the time that its client waited. A dash stands for too few requests."
 )
 ONLY_WAITS = "The simulator measures only waits. In runs without a budget, it also delays loops and threads on purpose."
 
@@ -126,7 +127,11 @@ def _table(heads: Sequence[str], rows: Sequence[Sequence[str]], *, numbers: int 
 def _cells(*windows: Percentiles) -> Iterator[str]:
     for found in windows:
         yield tag("strong", f"{found.requests:,}")
-        yield from (duration(found.ms[name] / 1000) if name in found.ms else "-" for name in PERCENTILES)
+        yield from (_time(found.ms[name]) if name in found.ms else "-" for name in PERCENTILES)
+
+
+def _time(ms: float) -> str:
+    return "not served" if ms * 1000 >= HIGHEST_US else duration(ms / 1000)
 
 
 def _method(*, simulated: bool) -> Markup:

@@ -48,10 +48,11 @@ def latency_plot(evidence: Evidence, anomaly: Anomaly) -> Markup | None:
     end_ns = max((wait.span.begin for wait in waits), default=0) + 1
     step_ns = max(min(SECOND, end_ns // STEPS_MIN), end_ns // STEPS_MAX, 1)
     of_steps: dict[int, list[float]] = defaultdict(list)
-    for wait in waits:
-        of_steps[wait.span.begin // step_ns * step_ns].append(wait.least_ns / 1e6)
     values = [max(ms, LOWEST_MS) for ms in (budget.max_ms, *(wait.least_ns / 1e6 for wait in waits))]
     axes = _Axes(end_ns, floor(log10(min(values))), floor(log10(max(values))) + 1)
+    for wait in waits:
+        ms = 10.0**axes.highest_power if wait.is_unserved else wait.least_ns / 1e6
+        of_steps[wait.span.begin // step_ns * step_ns].append(ms)
     plot = tag(
         "svg",
         *_bands(calm_times(evidence, recovery_ns=options.recovery_ns(budget)), axes, "recovering"),
@@ -65,7 +66,10 @@ def latency_plot(evidence: Evidence, anomaly: Anomaly) -> Markup | None:
         role="img",
         aria_label=f"{budget.measure} over the time of the load",
     )
-    return joined(plot, _legend(budget, step_ns, has_faults=bool(evidence.faults)))
+    legend = _legend(budget, step_ns, has_faults=bool(evidence.faults))
+    if any(wait.is_unserved for wait in waits):
+        return joined(plot, legend, tag("p", "Requests that were not served lie on the upper edge.", class_="soft"))
+    return joined(plot, legend)
 
 
 def _bands(calm: list[Span], axes: _Axes, name: str) -> Iterator[Markup]:

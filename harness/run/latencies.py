@@ -18,6 +18,7 @@ from checkers.service import latency
 from checkers.service.waits import Wait, Window, in_windows
 
 HIGHEST_US, DIGITS = 3_600_000_000, 2
+"""The highest value stands for a request that was not served."""
 WINDOWS: tuple[Window, ...] = ("calm", "faulted")
 
 
@@ -30,8 +31,8 @@ def options_of(evidence: Evidence) -> latency.LatencyOptions:
 def waits_by_window(evidence: Evidence) -> dict[Window, list[Wait]]:
     """The windows leave out the warm-up of the run's budgets, and their time to recover is faulted.
 
-    A quick refusal would make a node look fast.  So a request without an ok answer counts only if it took longer than
-    the median answer.
+    A request that was not served counts as in a budget.  If its client gave up, or its refusal may be rightful, it
+    counts only if it took longer than the median answer.
     """
     options = options_of(evidence)
     warm_up_ns = max((budget.warm_up_s for budget in options.budgets), default=0) * 1e9
@@ -40,7 +41,8 @@ def waits_by_window(evidence: Evidence) -> dict[Window, list[Wait]]:
     median_ns = median_low([wait.least_ns for _, wait in waits if wait.ending == "ok"] or [0])
     found: dict[Window, list[Wait]] = {}
     for window, wait in waits:
-        if wait.span.begin >= warm_up_ns and (wait.ending == "ok" or wait.least_ns > median_ns):
+        counts = wait.is_served or wait.is_unserved or wait.least_ns > median_ns
+        if wait.span.begin >= warm_up_ns and counts:
             found.setdefault(window, []).append(wait)
     return found
 
@@ -49,7 +51,7 @@ def small_histogram(waits: Iterable[Wait] = ()) -> Any:
     from hdrh.histogram import HdrHistogram
 
     histogram = HdrHistogram(1, HIGHEST_US, DIGITS)
-    for us, count in Counter(wait.least_ns // 1000 for wait in waits).items():
+    for us, count in Counter(HIGHEST_US if wait.is_unserved else wait.least_ns // 1000 for wait in waits).items():
         histogram.record_value(min(us, HIGHEST_US), count)
     return histogram
 

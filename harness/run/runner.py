@@ -5,20 +5,23 @@ Safety is judged during the whole run, liveness only after the heal.  TigerBeetl
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
 from typing import Any
 
+from checkers.service.requests import MORE_LOAD
 from checkers.values.decisions import DECIDED
 from harness.backends.backend import Backend
 from harness.backends.registry import has_virtual_time
 from harness.plan.limits import SECOND
 from harness.plan.observation import observation_named
-from harness.plan.plan import Plan
+from harness.plan.plan import Plan, PlannedOperation
 from harness.run.clients import Clients
 from harness.run.decisions import Decisions
 from harness.run.final_command import run_final_command
 from harness.run.health import await_health
 from harness.run.leader import Following
+from harness.run.more_load import needs_more_load
 from harness.run.nemesis import FaultObstacles, Faults
 from harness.run.observer import Observer
 from harness.run.recorder import Recorder
@@ -107,10 +110,28 @@ class Runner:
 
     async def _planned_load(self) -> None:
         self.faults.schedule()
-        self.clients.schedule(self.plan.operations, real_time=not has_virtual_time(self.backend.name))
-        self._show_progress()
-        self.backend.call_at(self.plan.load_ns, self.faults.load_is_over.set)
+        enough_ns = self.plan.enough_ns
+        if enough_ns is None or enough_ns >= self.plan.load_ns:
+            self._schedule(self.plan.operations)
+            self._show_progress()
+            self.backend.call_at(self.plan.load_ns, self.faults.load_is_over.set)
+        else:
+            self._schedule([op for op in self.plan.operations if op.at_ns < enough_ns])
+            self._show_progress()
+            self.backend.call_at(enough_ns, partial(self._end_load_or_go_on, enough_ns))
         await self.faults.load_is_over
+
+    def _schedule(self, operations: Iterable[PlannedOperation]) -> None:
+        self.clients.schedule(operations, real_time=not has_virtual_time(self.backend.name))
+
+    def _end_load_or_go_on(self, enough_ns: int) -> None:
+        now = self.backend.now()
+        if not needs_more_load(self.recorder.history, now):
+            self.faults.load_is_over.set()
+            return
+        self.recorder.node(0, MORE_LOAD, now, now, 0, {})
+        self._schedule([op for op in self.plan.operations if op.at_ns >= enough_ns])
+        self.backend.call_at(self.plan.load_ns, self.faults.load_is_over.set)
 
     def _last_events(self) -> Future[None]:
         recorded: Future[None] = Future()

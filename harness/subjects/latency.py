@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Literal
 
 import msgspec
 from msgspec import Meta
 
-from checkers.service.latency_budget import LatencyBudget
+from checkers.service.latency_budget import LatencyBudget, why_no_percentile
 from harness.plan import limits
 from harness.support.errors import require
 
@@ -19,10 +19,14 @@ TIMEOUT_FACTOR = 4
 
 
 class LatencyClaim(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
-    """`rate` is the number of requests per second, of all clients and types together."""
+    """`rate` is the number of requests per second, of all clients and types together.
+
+    With `route`, the clients send to the leader, because the other nodes refuse.
+    """
 
     budgets: Annotated[tuple[LatencyBudget, ...], Meta(min_length=1)]
     rate: Annotated[float, Meta(ge=1, le=10_000)] = 100.0
+    route: Literal["leader"] | None = None
 
     def seconds_for_percentiles(self, types: int) -> float:
         """Return how long the load must last, so that each percentile has the least number of requests."""
@@ -32,12 +36,15 @@ class LatencyClaim(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_o
         share = RARE_ACTION_SHARE / types if budget.action else 1
         return budget.requests_needed / share / self.rate
 
-    def check(self, source: str, types: int) -> None:
+    def check(self, source: str, types: int, *, offers_leader: bool = True) -> None:
         """Raises BadInput."""
         require(types > 0, source, "latency", "needs types, whose requests it is about")
+        require(offers_leader or not self.route, source, "latency.route", 'needs "leader" in offers')
         longest_ms = (limits.OPERATION_TIMEOUT_MS.le or 0) / TIMEOUT_FACTOR
         for index, budget in enumerate(self.budgets):
             place = f"latency.budgets[{index}]"
+            problem = why_no_percentile(budget.percentile)
+            require(not problem, source, f"{place}.percentile", problem)
             problem = "a budget under faults depends on which faults these are, so it belongs into a campaign"
             require(budget.window == "calm", source, f"{place}.window", problem)
             require(0 < budget.max_ms <= longest_ms, source, f"{place}.max_ms", f"is not in 0 .. {longest_ms:g}")

@@ -341,7 +341,7 @@ def read_subject(path: Path | None) -> Subject:
     if subject.latency:
         problem = "is about the requests of an adapter's client, and a test command may send any number of them"
         require(not subject.test_commands, path.name, "latency", problem)
-        subject.latency.check(path.name, len(subject.types))
+        subject.latency.check(path.name, len(subject.types), offers_leader="leader" in subject.offers)
     if subject.maelstrom:
         return subject
     if subject.adapter:

@@ -36,9 +36,11 @@ def judged(book, recovery_s=0, **budget):
         ([(9, 1, "ok"), (2, 99, "ok")], "invalid"),
         ([(9, 1, "ok")], "unknown"),
         ([(10, 1, "ok"), (2, 99, "info")], "invalid"),
-        ([(10, 1, "ok"), (2, 20, "info")], "unknown"),
+        ([(10, 1, "ok"), (2, 20, "info")], "invalid"),
+        ([(10, 1, "ok"), (1, 1, "fail")], "valid"),
+        ([(10, 1, "ok"), (2, 1, "fail")], "invalid"),
         ([(99, 1, "fail"), (2, 99, "ok")], "invalid"),
-        ([(99, 1, "fail")], "unknown"),
+        ([(99, 1, "fail")], "invalid"),
     ],
 )
 def test_only_ok_answers_count_as_quick(groups, validity):

@@ -53,7 +53,7 @@ def test_the_load_has_the_rate_of_the_file_and_outlasts_the_recovery(tmp_path, n
     assert all(fault.start.at_ns > 4e9 for fault in plan.faults)
     faults_end_ns = max((fault.start.at_ns + fault.duration_ns for fault in plan.faults), default=4e9)
     calm_from_ns = faults_end_ns + (budgets_of(plan)[0]["recovers_within_s"] or 0) * 1e9
-    assert sum(op.at_ns > calm_from_ns for op in plan.operations) >= 180
+    assert sum(calm_from_ns < op.at_ns < plan.enough_ns for op in plan.operations) >= 180
 
 
 @pytest.mark.parametrize("type", [name for name in BUNDLED if name != "drivers"])
@@ -78,6 +78,8 @@ def test_a_check_without_budgets_has_those_of_the_file(tmp_path):
         ("budgets = [{ max_ms = 0 }]", "latency.budgets[0].max_ms"),
         ("budgets = [{ max_ms = 5, window = 'faulted' }]", "latency.budgets[0].window"),
         ("budgets = [{ max_ms = 5, percentile = 99.9999 }]", "latency.budgets[0].percentile"),
+        ("budgets = [{ max_ms = 5, percentile = 0.99 }]", "latency.budgets[0].percentile"),
+        ("route = 'leader'\nbudgets = [{ max_ms = 5 }]", "latency.route"),
         ("rate = 0\nbudgets = [{ max_ms = 5 }]", "latency.rate"),
     ],
 )

@@ -11,7 +11,8 @@ async def start(node):
 
 
 class Service:
-    def __init__(self, wait_ms=2, computes_ms=0, in_threads=False):
+    def __init__(self, wait_ms=2, computes_ms=0, in_threads=False, slow_every=0, slow_until=10**9):
+        self.requests, self.slow_every, self.slow_until = 0, slow_every, slow_until
         self.wait_s, self.rounds, self.in_threads = wait_ms / 1000, int(computes_ms * 5000), in_threads
         self.sets = {}
         self.lock = threading.Lock()
@@ -23,6 +24,9 @@ class Service:
                 pass
 
     async def work(self):
+        self.requests += 1
+        if self.slow_every and self.requests % self.slow_every == 0 and self.requests < self.slow_until:
+            await asyncio.sleep(0.1)
         if self.rounds:
             hashlib.pbkdf2_hmac("sha256", b"word", b"salt", self.rounds)
         await (asyncio.to_thread(self.wait_in_thread) if self.in_threads else asyncio.sleep(self.wait_s))
