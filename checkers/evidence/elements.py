@@ -16,6 +16,8 @@ class Elements:
         self.removes: dict[Element, list[Operation]] = {}
         self.failed_adds: dict[Element, list[Operation]] = {}
         self.failed_removes: dict[Element, list[Operation]] = {}
+        self.by_liars: dict[Element, int] = {}
+        """What Byzantine nodes may have added in their own names, with the number of the first such event."""
 
     def take(self, operation: Operation) -> None:
         """Add an operation, finished or not.  Reads are ignored."""
@@ -30,6 +32,8 @@ class Elements:
 
     def added_before(self, element: Element, index: int) -> bool:
         """Whether an add of the element was invoked before event number `index`, with any outcome."""
+        if self.by_liars.get(element, index) < index:
+            return True
         return _begun(index, self.adds.get(element, ()), self.failed_adds.get(element, ()))
 
     def remove_asked_before(self, element: Element, index: int) -> bool:

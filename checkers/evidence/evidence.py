@@ -29,6 +29,7 @@ from checkers.effects import Effects
 from checkers.evidence.commits import Commits
 from checkers.evidence.elements import Elements
 from checkers.evidence.excuses import Excuses
+from checkers.evidence.liars_writes import SIGNED, take_liars_writes
 from checkers.evidence.load import NO_PROCESSOR as NO_PROCESSOR
 from checkers.evidence.load import Starved, doubt
 from checkers.evidence.operations import Operation
@@ -436,6 +437,7 @@ class Evidence:
             for operations in self.on(name):
                 for operation in operations:
                     elements.take(operation)
+        take_liars_writes(((event.number, event.data) for event in self.told(SIGNED)), found)
         return found
 
 

@@ -116,6 +116,8 @@ def crossings(evidence: Evidence, *, clients_dial: bool = False) -> list[Shown]:
             for element in as_set_read(one.complete.value).add:
                 shown = Shown(name, element, one.node, t, one.number)
                 sources = writes.of.get((name, element), [])
+                if name in evidence.writes and element in evidence.writes[name].by_liars:
+                    continue
                 if sources and not any(ways.lead(source.node, one.node, source.t, t) for source in sources):
                     elements.append(shown)
         elif name in numbers:

@@ -13,7 +13,8 @@ This checker is never invalid.  It is unknown if one of these is true:
       (`disk-idle`), and a fault may wait for a write to one.  That is only a note, and counts as no effect.
     - A node ran without a fault that was in force, required or not. The evidence `fault_lost` says how.
     - A Byzantine node could reach no correct node while its required fault lasted (`evidence.reach`).
-    - A hook with which the subject lets its nodes lie has failed (`lies`).
+    - A hook with which the subject lets its nodes lie has failed, or peers do not accept what it signs (`lies`).
+    - A started node has other hooks than its adapter's source shows.
     - Under required twins, an instance got no write.
     - A value reached a node although faults blocked every way (`crossing`).
     - A second run of a simulated program differed, so the simulator does not control all that the program does.

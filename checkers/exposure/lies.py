@@ -10,6 +10,8 @@ BELIEVED = "lie-repeated"
 """A message of the correct node `by` has a hash or a value that the lie `lie` has made up."""
 HOOK_FAILED = "hook-failed"
 """One of the subject's hooks has failed with `error`, and no node lies from then on."""
+HOOK_UNCONFIRMED = "hook-unconfirmed"
+"""A started node has other hooks than planning has read from the adapter's source.  `error` says what to write."""
 
 
 def lies_told(evidence: Evidence, fault: str) -> int:
@@ -17,5 +19,12 @@ def lies_told(evidence: Evidence, fault: str) -> int:
     return len({event.data.get("lie") for event in evidence.told(LIED) if event.data.get("fault") == fault})
 
 
+def hook_errors(evidence: Evidence) -> list[str]:
+    return [str(event.data.get("error")) for event in evidence.told(HOOK_FAILED)]
+
+
 def failed_hooks(evidence: Evidence) -> list[str]:
-    return [f"a hook of node {event.node} failed: {event.data.get('error')}" for event in evidence.told(HOOK_FAILED)]
+    """Each node of an adapter reports the same unconfirmed hook, and one line is enough."""
+    failed = [f"a hook of node {event.node} failed: {event.data.get('error')}" for event in evidence.told(HOOK_FAILED)]
+    unconfirmed = dict.fromkeys(str(event.data.get("error")) for event in evidence.told(HOOK_UNCONFIRMED))
+    return [*failed, *unconfirmed]

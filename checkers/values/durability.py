@@ -160,6 +160,8 @@ def _held_elsewhere(evidence: Evidence, found: _Object, element: Element) -> boo
 
 
 def _resurrected(evidence: Evidence, found: _Object, element: Element, removes: list[Operation]) -> list[Anomaly]:
+    if element in found.writes.by_liars:  # a Byzantine member may have added it again
+        return []
     adds = found.writes.adds.get(element, [])
     for remove in removes:
         if not remove.ok or evidence.wipes.kept_until(remove.node) <= remove.complete.t:

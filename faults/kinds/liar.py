@@ -36,7 +36,7 @@ class Liar(NodesFault, frozen=True, tag="liar", omit_defaults=True):
     only_volleys: bool = False
     """It tells no other lies, because an ambush needs its true votes."""
     rehearsal: bool = False
-    """The nodes stay correct.  They only decode each message, sign it again and encode it, as `check-subject` needs."""
+    """The nodes stay correct.  They only decode each message, sign it again and encode it, until the run ends."""
 
     def __post_init__(self) -> None:
         super().__post_init__()

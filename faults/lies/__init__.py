@@ -20,9 +20,10 @@ which field names an author.  A wrong guess makes a lie easy to refuse, and neve
     memory.py    the messages that the Byzantine nodes have seen
     names.py     which node a part of a message names as its author
     hooks.py     the calls of `sign` and `digest`
-    rehearsal.py signs true messages again, for `check-subject`
+    rehearsal.py signs true messages again, to show that peers accept what the hooks sign
+    own_writes.py what a liar has signed in its own name
     words.py     says what a lie has told
     trees.py     paths in a message
 
-Nothing here does I/O.  `harness.backends.simulator.lies` joins it to the nodes.
+Nothing here does I/O.  `harness.backends.simulator.liars` joins it to the nodes.
 """

@@ -26,6 +26,14 @@ class Question(NamedTuple):
     part: dict[Any, Tree]
 
 
+class Signature(NamedTuple):
+    """`sign` of `node` has made `signed` of `part`, and the two differ."""
+
+    node: int
+    part: dict[Any, Tree]
+    signed: dict[Any, Tree]
+
+
 Work = Generator[Question, Any, T]
 """Yields each question that must wait, and is sent its answer."""
 
@@ -45,9 +53,20 @@ class Hooks:
         self._at_once = at_once
         self._answers: dict[str, Any] = {}
         self._is_hashed: dict[frozenset[Any], bool] = {}
+        self._signatures: list[Signature] = []
 
     def sign(self, node: int, part: Tree) -> Tree:
-        return self._ask(Question(node, "sign", part)) if isinstance(part, dict) else part
+        if not isinstance(part, dict):
+            return part
+        signed = self._ask(Question(node, "sign", part))
+        if signed != part:
+            self._signatures.append(Signature(node, part, signed))
+        return signed
+
+    def take_signatures(self) -> list[Signature]:
+        """Return the signatures since the last call."""
+        signatures, self._signatures = self._signatures, []
+        return signatures
 
     def digest(self, node: int, part: Tree) -> Any:
         return self._ask(Question(node, "digest", part))

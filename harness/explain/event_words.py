@@ -12,8 +12,9 @@ import msgspec
 from checkers.client_errors import TIME_OUT
 from checkers.evidence.emptied_files import FILES_EMPTIED
 from checkers.evidence.evidence import Evidence
+from checkers.evidence.liars_writes import SIGNED
 from checkers.evidence.operations import Operation
-from checkers.exposure.lies import BELIEVED, HOOK_FAILED, LIED
+from checkers.exposure.lies import BELIEVED, HOOK_FAILED, HOOK_UNCONFIRMED, LIED
 from checkers.history import (
     FIRST_LINE,
     QUIET,
@@ -253,7 +254,9 @@ class EventWords:
             return f"{data['verb']} node {data['peer']} {data['rest']}"
         if name == BELIEVED:
             return f"hears node {data['by']} repeat its lie"
-        if name == HOOK_FAILED:
+        if name == SIGNED:
+            return f"signs in its own name: {clip(', '.join(map(str, data['values'])), 160)}"
+        if name in (HOOK_FAILED, HOOK_UNCONFIRMED):
             return f"has an error in a hook: {clip(data['error'], 400)}"
         if name == "storm":
             return f"is in a storm of {data['of']}, which ends the run"

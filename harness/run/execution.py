@@ -15,7 +15,8 @@ import msgspec
 from checkers.checker import Checker
 from checkers.compose import check
 from checkers.evidence.evidence import Evidence
-from checkers.history import History, HistoryWriter
+from checkers.exposure.lies import HOOK_FAILED, LIED
+from checkers.history import History, HistoryWriter, NodeEvent
 from checkers.names import names_in
 from checkers.surrogates import storable
 from checkers.verdict import Verdict
@@ -30,7 +31,7 @@ from harness.fit.obstacles import fault_obstacles
 from harness.plan.campaign import Expect
 from harness.plan.custom import checkers_named, fault_of, workload_of
 from harness.plan.observation import observation_named
-from harness.plan.plan import Plan
+from harness.plan.plan import Plan, liar_seats
 from harness.run.failed_start import record_failed_start, seed_that_starts
 from harness.run.forked import run_plan
 from harness.run.header import header_for
@@ -38,6 +39,7 @@ from harness.run.histograms import latency_log
 from harness.run.log import log_lines
 from harness.run.nemesis import FaultObstacles
 from harness.run.recorder import HistoryFull, Recorder
+from harness.run.rehearsal import why_lies_do_not_count
 from harness.run.repeat import SAMPLE, SparesDiffer, blame_spares, check_spares, difference_of_second_run
 from harness.run.store import RETRY_WORDS, Retried, RetryReason, RunDirectory
 from harness.subjects.subject import REFERENCE, Subject
@@ -240,6 +242,8 @@ def _execute(
             if repeat and not is_broken and _needs_second_run(cluster, subject, verdict, sampled=sampled):
                 _record_second_run(cluster, recorder, obstacles_to, was_repeated=was_repeated)
                 verdict = check(recorder.history, custom=custom)
+        if verdict.validity == "valid" and _record_useless_lies(plan, subject, cluster.now(), recorder):
+            verdict = check(recorder.history, custom=custom)
     except HistoryFull as error:
         raise BadInput(plan.campaign, "", str(error)) from None
     except HostError as error:
@@ -298,6 +302,21 @@ def _record_second_run(
         data["may_differ"] = True
     recorder.node(0, "repeated", cluster.now(), cluster.now(), 0, data)
     recorder.flush()
+
+
+def _record_useless_lies(plan: Plan, subject: Subject, now: int, recorder: Recorder) -> bool:
+    """Record it as an error in a hook if nodes have lied, and peers accept nothing that the hooks sign."""
+    events = recorder.history.events if liar_seats(plan.faults) else ()
+    liar = next((event.node for event in events if type(event) is NodeEvent and event.name == LIED), None)
+    if liar is None:
+        return False
+    with doing("trying the hooks"):
+        problem = why_lies_do_not_count(plan, subject, partial(execute, subject=subject, repeat=False))
+    if problem is None:
+        return False
+    recorder.node(liar, HOOK_FAILED, now, now, 0, {"error": problem})
+    recorder.flush()
+    return True
 
 
 def import_code(plan: Plan, subject: Subject) -> dict[str, Checker]:

@@ -62,7 +62,9 @@ class AsyncioControl(AdapterControl):
         start = self._starts.get(instance)
         if start is None or not start.done() or start.result().outcome != "ok" or instance not in self._clients:
             return False
-        self._clients[instance].methods = start.result().value
+        if not self._clients[instance].methods:
+            self._clients[instance].methods = start.result().value
+            self._confirm_hooks(instance)
         return True
 
     async def _why_not_ready(self, instance: int) -> str | None:

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from checkers.exposure.lies import HOOK_UNCONFIRMED
 from faults.kinds.skew import Skew
 from harness.backends import adapter_calls
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S, ATTEMPT_SECONDS, HARNESS, NOT_RUNNING
@@ -34,6 +35,7 @@ from harness.subjects.adapter.adapter import JOIN, READY, RECOVER, RECOVER_SECON
 from harness.subjects.adapter.cluster import host_names
 from harness.subjects.adapter.log import PRINT, Log
 from harness.subjects.adapter.recipe import Recipe
+from harness.subjects.hooks import AssumedHooks
 from harness.subjects.start_turns import StartTurns
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError, NotReady
@@ -233,6 +235,12 @@ class AdapterControl(NodeControl):
                 self._place(instance), log, arguments=self._client_arguments
             )
             await client.open(self._machines.subjects[instance].adapter_file, self._host(instance))
+            self._confirm_hooks(instance)
+
+    def _confirm_hooks(self, instance: int) -> None:
+        assumed = AssumedHooks(self._machines.subjects[instance], self._machines.plan)
+        if error := assumed.difference(self._methods(instance)):
+            self._note(instance % self._nodes, HOOK_UNCONFIRMED, time.monotonic_ns(), {"error": error})
 
     async def _await_setup(self, node: int) -> None:
         """A restart does not wait until the node is ready, so this task looks for the end of the set-up."""

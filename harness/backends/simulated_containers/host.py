@@ -85,7 +85,7 @@ class ContainerHost(ServerHost):
         self.node = cast(SansIO, service)
         self.adopt(service)
         if self._clients is None and self._mesh.has_client(self.number):
-            self._clients = ClientProcess(self._machine, self._subject.adapter_file, self._mesh.plan)
+            self._clients = ClientProcess(self._machine, self._subject, self._mesh.plan, self.tell)
         if not self._mesh.is_in_set_up:
             service.start()
         self.tell("started", {})

@@ -16,13 +16,16 @@ from typing import Any
 
 import msgspec
 
+from checkers.evidence.liars_writes import SIGNED
 from checkers.exposure.lies import BELIEVED, HOOK_FAILED, LIED
 from checkers.surrogates import storable
+from checkers.types import type_named
 from faults.fault import Proof
 from faults.kinds.liar import Liar
 from faults.kinds.lie import Lie
 from faults.lies.hooks import Hooks, Question, TooCostly, Work
 from faults.lies.memory import Memory, Message
+from faults.lies.own_writes import own_statement
 from faults.lies.rehearsal import Rehearsal
 from faults.lies.speaker import Speaker
 from faults.lies.story import Told
@@ -62,6 +65,8 @@ class SimulatedLiars:
         self._messages: Counter[str] = Counter()
         self._recorded: set[str] = set()  # by the story's name, as the next
         self._believed: set[str] = set()
+        self._sets = {entry.name for entry in plan.objects if type_named(entry.type).shows == "elements"}
+        self._statements: set[str] = set()
 
     def tap(self, number_of: Callable[[bytes], int | None]) -> None:
         """Call this before the nodes start."""
@@ -83,7 +88,8 @@ class SimulatedLiars:
         self._heal_at = self._loop.now + self._load_ns
 
     def _is_over(self) -> bool:
-        return self._has_failed or self._loop.now > self._heal_at
+        """A rehearsal outlasts the heal.  Otherwise the true messages would make up for all that peers have refused."""
+        return self._has_failed or (self._loop.now > self._heal_at and self._rehearsal is None)
 
     def begin(self, fault: str, lies: Lie | Liar) -> None:
         if isinstance(lies, Liar) and lies.rehearsal:
@@ -97,7 +103,6 @@ class SimulatedLiars:
             speaker.end(fault)
         proof: Proof = {"bites": self._lies.pop(fault, 0), "lied": self._messages.pop(fault, 0)}
         if rehearsal := self._rehearsal:
-            self._rehearsal = None
             findings = msgspec.json.encode(storable(rehearsal.findings), order="sorted").decode()
             proof = {"bites": self._frames[True], "undecoded": self._frames[False], "findings": findings}
         if self._frames[False] and not self._frames[True] and not self._has_failed:
@@ -179,6 +184,7 @@ class SimulatedLiars:
         return frames
 
     def _tell(self, node: int, lies: list[tuple[Told, bytes]]) -> None:
+        self._record_own_statements()
         for told, frame in lies:
             if self._hosts[node].node is None:  # a trigger has killed it
                 return
@@ -206,6 +212,15 @@ class SimulatedLiars:
             if story.is_drawn:
                 data |= {"planned": msgspec.to_builtins(story.lie), "waited_ns": self._loop.now - story.waits_since}
         self._hosts[node].tell(LIED, data)
+
+    def _record_own_statements(self) -> None:
+        """Only a part that names a set can be an add."""
+        for signature in self._hooks.take_signatures():
+            statement = None if self._rehearsal else own_statement(signature, self._memory.names)
+            if statement is None or self._sets.isdisjoint(statement.values) or repr(statement) in self._statements:
+                continue
+            self._statements.add(repr(statement))
+            self._hosts[signature.node].tell(SIGNED, statement._asdict())
 
     def _record_belief(self, node: int) -> None:
         for story in self._speakers[node].believed():

@@ -41,6 +41,7 @@ from harness.plan.plan import Plan, PlannedOperation
 from harness.run.clients import ANSWERED_FALSE
 from harness.run.execution import Result, execute, until_decided
 from harness.run.log import read_log
+from harness.run.rehearsal import with_rehearsal
 from harness.run.store import HISTORY, RunDirectory
 from harness.run.store import NODES as NODES_FOLDER
 from harness.shrink.smallest import knhk
@@ -147,7 +148,7 @@ class _Check:
         if not has_virtual_time(self._where.backend):
             tell("hooks", [Note("not tried: nodes lie only in the simulator; use --backend sim")])
             return None
-        run = self._execute(hooks.with_rehearsal(calm.plan))
+        run = self._execute(with_rehearsal(calm.plan))
         self.logs = run.path
         if tell("hooks", hooks.findings(run, calm), hooks.QUESTION):
             return None

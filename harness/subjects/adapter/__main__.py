@@ -18,6 +18,7 @@ from harness.subjects.adapter import TIMED, UNWATCHED, VIRTUAL
 from harness.subjects.adapter.adapter import JOIN, RECOVER, WrongAdapter, load_adapter, recover
 from harness.subjects.adapter.channel import Channel, answer_calls, as_json
 from harness.subjects.adapter.clients import Clients
+from harness.subjects.adapter.own_hooks import report_of
 from harness.support.named import root_of
 from knhk_hidden import give_way
 
@@ -48,7 +49,7 @@ async def serve(channel: Channel) -> None:
     if VIRTUAL in sys.argv:
         gc.disable()
     calls = count(1)
-    channel.send(number, "ok", as_json([*dir(clients.kind), JOIN], ""))
+    channel.send(number, "ok", as_json([*dir(clients.kind), JOIN, *report_of(clients.kind)], ""))
 
     async def invoke(name: str, action: str, arguments: list[Any], timeout_s: float, key_type: str) -> tuple[str, Any]:
         if VIRTUAL in sys.argv and next(calls) % CALLS_A_COLLECTION == 0:

@@ -22,6 +22,7 @@ from harness.subjects.adapter.channel import Channel, answer_calls, as_json
 from harness.subjects.adapter.environment import set_environment
 from harness.subjects.adapter.exceptions import Exceptions, mark_tasks, traceback_of
 from harness.subjects.adapter.log import PRINT, capture
+from harness.subjects.adapter.own_hooks import report_of
 from harness.subjects.adapter.program import Program
 from harness.support.named import describe, root_of
 from knhk_hidden import give_way
@@ -114,7 +115,7 @@ async def serve(loop: ReportingLoop) -> None:
         (number,) = await channel.receive()
         await program.start(adapter, host)
         methods = [name for name in ("setup", "ready", "leave", "clock") if program.has(name)]
-        channel.send(number, "ok", as_json([*methods, JOIN], ""))
+        channel.send(number, "ok", as_json([*methods, JOIN, *report_of(program.actions)], ""))
     except WrongAdapter as error:
         channel.send(number, "wrong", str(error) if str(error).startswith(file.name) else f"{file.name}: {error}")
 

@@ -55,7 +55,7 @@ def test_the_swarms_give_half_of_their_time_to_byzantine_nodes(home):
         ("Node", "class", EXIT_VALID, "ok      hooks"),
         ("wrong_hooks:BinaryWithHooks", "class", EXIT_VALID, "ok      hooks"),
         pytest.param("Node", "maelstrom", EXIT_VALID, "ok      hooks", marks=MAELSTROM.marks),
-        ("wrong_hooks:SignsNothing", "class", EXIT_VALID, "sign has mended no signature"),
+        ("wrong_hooks:SignsNothing", "class", EXIT_BAD_INPUT, "sign does not renew the signature"),
         ("wrong_hooks:WithoutSign", "class", EXIT_VALID, "give the class the methods sign and digest"),
         ("wrong_hooks:OtherKey", "class", EXIT_BAD_INPUT, "peers do not accept them"),
         ("wrong_hooks:OtherHash", "class", EXIT_BAD_INPUT, 'digest gives a hash for "block", but no message has'),

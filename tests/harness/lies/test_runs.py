@@ -163,6 +163,8 @@ def test_two_of_seven_nodes_lie_with_both_keys(home):
         (["wrong_hooks:Raises"], "raised KeyError: 'no such field' (wrong_hooks.py:"),
         (["wrong_hooks:ReturnsNothing"], "returned null, and not a dictionary"),
         (["wrong_hooks:Hangs"], "the hook sign"),
+        (["wrong_hooks:OtherKey"], "and peers do not accept them"),
+        (["wrong_hooks:SignsNothing"], "sign does not renew the signature"),
         (["wrong_hooks:Binary"], "give the subject the hooks decode and encode"),
         pytest.param(["Node", "maelstrom", "refuses"], "failed: error 10", marks=MAELSTROM.marks),
         pytest.param(["Node", "maelstrom", "ignores"], "got no answer within 2 s", marks=MAELSTROM.marks),

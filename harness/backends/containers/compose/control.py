@@ -125,6 +125,7 @@ class ComposeControl(AdapterControl):
             place = place._replace(binds={str(RESOLV_CONF): str(home / RESOLV_CONF.name), **place.binds})
         client = self._clients[node] = ClientProcess(place, home / CLIENT_LOG, arguments=self._client_arguments)
         await client.open(self._machines.subjects[node].adapter_file, self._host(node))
+        self._confirm_hooks(node)
 
     async def _why_not_ready(self, instance: int) -> str | None:
         if not self._services.started[instance].up_for_s():

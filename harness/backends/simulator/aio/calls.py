@@ -7,19 +7,23 @@ import json
 from typing import Any, NoReturn
 
 from checkers import client_errors
+from checkers.exposure.lies import HOOK_UNCONFIRMED
 from checkers.surrogates import storable
 from harness.backends.backend import Answer, Op
 from harness.backends.simulator.aio import deadlocks, fence
 from harness.backends.simulator.aio.hashes import number_instances
 from harness.backends.simulator.aio.node import AsyncioNode
 from harness.backends.simulator.aio.own_errors import end_run_if_ours
+from harness.plan.plan import Plan
 from harness.subjects.adapter.adapter import JOIN, WrongAdapter, arguments_of, first_to_prepare, load_adapter
 from harness.subjects.adapter.channel import as_json
 from harness.subjects.adapter.environment import set_environment
 from harness.subjects.adapter.exceptions import traceback_of
 from harness.subjects.adapter.flags import Flags
+from harness.subjects.adapter.own_hooks import report_of
 from harness.subjects.adapter.program import Program, blocks
 from harness.subjects.adapter.results import checked, has_result
+from harness.subjects.hooks import AssumedHooks
 from harness.subjects.start_turns import StartTurns
 from harness.subjects.subject import Subject
 from harness.support.named import describe
@@ -31,7 +35,7 @@ ATTEMPT_EVERY_S = 0.1
 class Calls:
     """With `patient`, requests wait until `start` has returned.  Otherwise they fail meanwhile."""
 
-    def __init__(self, life: AsyncioNode, subject: Subject, turns: StartTurns, *, patient: bool) -> None:
+    def __init__(self, life: AsyncioNode, subject: Subject, turns: StartTurns, plan: Plan, *, patient: bool) -> None:
         life.kept.append(self)
         self.life = life
         self.problem: str | None = client_errors.NOT_STARTED
@@ -39,6 +43,7 @@ class Calls:
         self._traceback: list[str] = []
         self._subject = subject
         self._turns = turns
+        self._assumed_hooks = AssumedHooks(subject, plan)
         self._patient = patient
         self._program = Program(end_run_if_ours)
         self._flags = Flags()
@@ -86,6 +91,8 @@ class Calls:
             life.crash(self.problem)
         else:
             self.problem = None
+            if error_in_hooks := self._assumed_hooks.difference(report_of(self.own_object)):
+                life.host.log.tell(HOOK_UNCONFIRMED, life.now, {"error": error_in_hooks})
             life.host.has_started(life)
             self._started.set()
             if self._subject.start_in_turn:

@@ -262,6 +262,7 @@ class AsyncioMesh(Mesh):
         self.in_setup: bool = True
         self.expected_exceptions = subject.expected_exceptions
         self._turns = StartTurns(subject, first_nodes(plan))
+        self._plan = plan
         self._directory = directory
         self._disks = count()
         payload_bytes_max = link_limit(plan.faults)
@@ -298,7 +299,7 @@ class AsyncioMesh(Mesh):
         host.life = AsyncioNode(host, place, random, self._agents)
         if host.make_tap is not None:
             host.life.stack.tap = host.make_tap(host.life)
-        return Calls(host.life, subject, self._turns, patient=foreign)
+        return Calls(host.life, subject, self._turns, self._plan, patient=foreign)
 
     def stranger(self, number: int) -> tuple[bytes, MakeNode]:
         return self.agents[number], partial(self.make_node, number, foreign=True)

@@ -7,11 +7,11 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from itertools import count
-from pathlib import Path
 from typing import Any, NoReturn
 
 import msgspec
 
+from checkers.exposure.lies import HOOK_UNCONFIRMED
 from checkers.surrogates import decode_json
 from harness.backends.adapter_calls import GRACE_SECONDS, NO_ANSWER, START_SECONDS, Call
 from harness.backends.backend import Answer
@@ -22,6 +22,8 @@ from harness.plan.plan import Plan
 from harness.subjects.adapter import UNWATCHED, VIRTUAL
 from harness.subjects.adapter.adapter import WrongAdapter
 from harness.subjects.adapter.channel import framed, take_messages
+from harness.subjects.hooks import AssumedHooks
+from harness.subjects.subject import Subject
 from harness.support.errors import NotReady, RunBroken
 from harness.support.places import ROOT
 
@@ -32,10 +34,13 @@ ENVIRONMENT = {"PYTHONHASHSEED": "0"}
 class ClientProcess:
     """`methods` has the names of the client's attributes, and is None until the adapter is imported."""
 
-    def __init__(self, machine: Machine, adapter: Path, plan: Plan) -> None:
+    def __init__(
+        self, machine: Machine, subject: Subject, plan: Plan, tell: Callable[[str, dict[str, Any]], None]
+    ) -> None:
         self.methods: Sequence[str] | None = None
         self._machine = machine
-        self._adapter = adapter
+        self._adapter = subject.adapter_file
+        self._assumed_hooks, self._tell = AssumedHooks(subject, plan), tell
         self._numbers = count()
         self._waiting: dict[int, Callable[[Answer], None]] = {}
         self._unsent = bytearray()
@@ -50,12 +55,14 @@ class ClientProcess:
                 machine, command, ENVIRONMENT, ROOT, on_exit=self._ended, channel=theirs.fileno()
             )
         self.program.wires.watch(self._socket.fileno(), self._exchange_bytes)
-        self._ask((adapter, machine.place), START_SECONDS, self._opened)
+        self._ask((self._adapter, machine.place), START_SECONDS, self._opened)
 
     def _opened(self, answer: Answer) -> None:
         if answer.outcome != "ok":
             self._ended(str(answer.error))
         self.methods = answer.value
+        if error := self._assumed_hooks.difference(answer.value):
+            self._tell(HOOK_UNCONFIRMED, {"error": error})
 
     def _ended(self, how: str) -> NoReturn:
         name = self._machine.place.name

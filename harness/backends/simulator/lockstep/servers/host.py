@@ -144,7 +144,7 @@ class ServerHost(LockstepHost):
         self.adopt(server)
         self._loop.at(self._loop.now + self._random.randrange(START_NS_MAX), self._start_in_turn, server)
         if has_client and self._clients is None:
-            self._clients = ClientProcess(self._machine, self._subject.adapter_file, self._mesh.plan)
+            self._clients = ClientProcess(self._machine, self._subject, self._mesh.plan, self.tell)
         if self._subject.start_in_turn:
             self._join_soon(server)
         self.tell("started", {})
