@@ -21,14 +21,18 @@ LINKS_SHOWN = 3
 
 def condition_lines(plan: Plan, backend: str, late_nodes: Collection[int] = ()) -> list[str]:
     """Return a line for each unusual condition of a run of `plan`.  The loops of `late_nodes` have woken late in it."""
-    conditions, stalls = [], []
+    conditions: list[str] = []
+    under_load: list[str] = []
     if has_virtual_time(backend):  # real disks take their own time
-        conditions += _slow_disks(plan)
-        stalls = _stalls(plan)
+        if plan.quick_disks_after_load:
+            under_load += _slow_disks(plan)
+        else:
+            conditions += _slow_disks(plan)
+        under_load += _stalls(plan)
     if late_nodes:
         late = f"sometimes wakes up to {duration(LATE_NS / 1e9)} late, and takes what has come meanwhile in one turn"
         conditions.append(f"the event loop of {nodes(late_nodes)} {late}")
-    return [*_as_lines(conditions), *(f"    throughout the load: {stall}" for stall in stalls), *network_lines(plan)]
+    return [*_as_lines(conditions), *(f"    throughout the load: {text}" for text in under_load), *network_lines(plan)]
 
 
 def network_lines(plan: Plan) -> list[str]:
