@@ -59,7 +59,7 @@ class Run(NamedTuple):
     """Whether the nodes must become equal."""
     discovery: bool = False
     bundled: bool = False
-    """Whether some workload has a write that the harness can send by itself, as each bundled one has."""
+    """Whether the harness can send a write of some workload by itself.  It cannot for test commands."""
     any_byzantine: bool = False
     """Like `byzantine`, but also if only twins or links make a node Byzantine, and no roster demands proofs."""
 

@@ -16,9 +16,10 @@ Unknown: `recover` failed, or the machine had no idle processor for half of the 
 excuse nodes that are `evidence.stuck`.  If no node answers a final read, only outside load can excuse that.
 Also unknown: the requests only timed out, on a network that loses a tenth of its frames or more even after the heal.
 Also unknown: a fifth of the requests still ends in errors, a deadline after the nodes began to serve again.
+Or an action of a user's workload is only refused, and the workload neither calls it `refusable` nor has an example.
 
-Complexity: O(1) an operation.  Cannot see: writes of a workload without `example`; a node to which the load sent no
-such request; whether new writes spread, if the plan is older than `recovery.reads_new_writes`.
+Complexity: O(1) an operation.  Cannot see: a node to which the load sent no such request; a single node that takes no
+writes of a workload without `example`; whether new writes spread, in a plan older than `recovery.reads_new_writes`.
 """
 
 from __future__ import annotations
@@ -80,6 +81,9 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         busy = evidence.starvation(finding.waited)
         if busy and _explains(busy, finding, evidence):
             unknown.append(busy.about(finding.anomaly.message))
+        elif _may_be_rightly_refused(finding, evidence):
+            advice = "if a healthy node may refuse this action, list it in the workload's `refusable`"
+            unknown.append(f"{finding.anomaly.message}; {advice}")
         elif _loss_explains(finding, evidence):
             loss = f"the network still lost {evidence.header.network.loss:.0%} of its frames"
             unknown.append(f"{finding.anomaly.message}; but {loss}. Make that loss a fault, which ends at the heal")
@@ -92,6 +96,16 @@ def _explains(busy: Doubt, finding: _Finding, evidence: Evidence) -> bool:
     if finding.is_total and busy.load == "own":
         return False
     return not evidence.are_stuck(finding.requests, {op.node for op in finding.requests})
+
+
+def _may_be_rightly_refused(finding: _Finding, evidence: Evidence) -> bool:
+    """Only the actions in the `example` of a user's workload are known to be possible at any time."""
+    last = finding.requests[-1]
+    if not repeated_load.series_of(last) or is_error(last):
+        return False
+    workload = next((entry.workload for entry in evidence.header.objects if entry.name == last.object), "")
+    spare = evidence.header.plan["recovery"].get("spare_operations", {}).get(workload, ())
+    return ":" in workload and any(action == last.action for action, _, _ in spare)
 
 
 def _loss_explains(finding: _Finding, evidence: Evidence) -> bool:
@@ -147,7 +161,7 @@ def _unserved_load(evidence: Evidence) -> Iterator[_Finding]:
     waited = Span(evidence.healed or 0, last.end_ns)
     message = (
         f"{last.object}: no {repeated_load.in_words(last)} succeeded on any node in the "
-        f"{(waited.end - waited.begin) / 1e9:.1f} s after the heal, although the nodes serve other requests, and no "
+        f"{(waited.end - waited.begin) / 1e9:.1f} s after the heal, although the load had such successes, and no "
         f"other client was active; clients got {frequent_errors(failed)}"
     )
     last_tries = {op.node: op.number for op in failed}

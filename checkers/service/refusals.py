@@ -7,7 +7,7 @@ from checkers.history import ObjectEntry
 _CONTENDED = {
     "register": ("cas",),
     "lock": ("acquire", "release"),
-    "lease": ("acquire", "write", "release"),
+    "lease": ("acquire", "fenced-write", "release"),
     "log": ("delete", "compact"),
     "bank": ("transfer",),
     "list-append": ("txn",),

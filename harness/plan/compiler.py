@@ -58,9 +58,10 @@ from harness.plan.plan import (
 )
 from harness.plan.requests import in_requests, plan_large_request, with_a_write
 from harness.plan.size import check_size
+from harness.plan.spare_operations import spare_operations
 from harness.plan.work import work_budget
 from harness.plan.workloads import BUNDLED, WORKLOADS
-from harness.plan.workloads.workload import ELEMENT_BYTES_MAX
+from harness.plan.workloads.workload import ELEMENT_BYTES_MAX, Draft
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, portable, search_in
 
@@ -162,7 +163,7 @@ def compile_campaign(
         adapter=adapter,
         machines=replace(SWARM_MACHINES if campaign.is_swarm else MACHINES, late_loops=not punctual),
         punctual=punctual,
-        recovery=_recovery(cluster, takes),
+        recovery=_recovery(cluster, takes, {} if outline else spare_operations(campaign.workloads, seed)),
         quick_set_up=cluster.disk_sync_ns_max > Cluster().disk_sync_ms_max * MILLISECOND,
         drawn_listings=True,
         work=work_budget(cluster.nodes, swarm=campaign.is_swarm),
@@ -179,7 +180,7 @@ def judges_latency(checks: Sequence[CheckSpec]) -> bool:
     return any(check.name == latency.NAME for check in checks)
 
 
-def _recovery(cluster: PlannedCluster, takes: Collection[Takes]) -> Recovery:
+def _recovery(cluster: PlannedCluster, takes: Collection[Takes], spare: dict[str, tuple[Draft, ...]]) -> Recovery:
     is_small = cluster.nodes <= SMALL_CLUSTER_NODES_MAX
     return Recovery(
         new_objects="objects" in takes,
@@ -187,6 +188,7 @@ def _recovery(cluster: PlannedCluster, takes: Collection[Takes]) -> Recovery:
         awaits_writes=True,
         reads_new_writes=True,
         repeats_load=True,
+        spare_operations=spare,
         idle_writers_max=UNSET if is_small else IDLE_WRITERS_MAX,
     )
 
@@ -461,7 +463,7 @@ def checks_of(
         observe=frozenset(campaign.cluster.observe),
         converges=any(entry.compared for entry in objects),
         discovery=bool(campaign.cluster.seeds),
-        bundled=any(entry.has_code and workload_of(entry).example[0] for entry in objects),
+        bundled=any(is_reference(entry.workload) or workload_of(entry).example[0] for entry in objects),
     )
     asked = tuple(CheckEntry(check.name, check.options) for check in campaign.checks)
     wanted = {entry.workload: workload_named(entry.workload).checker for entry in objects if entry.workload}

@@ -121,7 +121,7 @@ class _Load:
         levels = self._stream("levels", client)
         moves = self._stream("moves", client)
         places = self._stream("objects", client)
-        drafts = _drafts(workload, spec, random, self._values(client))
+        drafts = drafts_of(workload, spec, random, self._values(client))
         keys = SessionKeys([entry.name for entry in self.objects], client, self.clients, places)
         route = self._route()
         home = client % len(self.nodes)
@@ -251,7 +251,7 @@ def _level(spec: WorkloadSpec, action: str, random: Random) -> Level:
     return "stable" if draw < spec.stable else "local"
 
 
-def _drafts(workload: Workload, spec: WorkloadSpec, random: Random, values: Iterator[Element]) -> Iterator[Draft]:
+def drafts_of(workload: Workload, spec: WorkloadSpec, random: Random, values: Iterator[Element]) -> Iterator[Draft]:
     """Yield the operations of one client.  Raises BadInput."""
     try:
         for draft in workload.operations(spec, random, values):

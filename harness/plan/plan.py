@@ -183,6 +183,8 @@ class Recovery(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """How many of the nodes that took no such write during the load get a new one.  Without a number, all do."""
     repeats_load: bool = False
     """Whether the recovery and each failover end with each action of the load, on the keys that the load has used."""
+    spare_operations: dict[str, tuple[tuple[str, Any, float | None], ...]] = {}
+    """For that, the (action, value, seen) of the actions that a workload's `example` lacks, by the workload's name."""
 
 
 class Quiet(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -288,7 +290,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     commands: Commands | None = None
     """The first and the final test command, if the load consists of test commands."""
     absent_actions: tuple[str, ...] = ()
-    """The optional actions that were left out of the load, because the subject's adapter lacks them."""
+    """The optional actions that were left out of the load, because the subject lacks them."""
     subject_deadline_ns: Annotated[int, in_ns(limits.DEADLINE_S, limits.SECOND)] | None = None
     """The `deadline_s` of the subject's file when the plan was made.  Older plans and the reference mesh lack it."""
     subject_keys: SubjectKeys | None = None

@@ -74,16 +74,17 @@ class Recovery:
             await self._await_new_writes()
         if not await self._succeed([(entry, step) for entry in firsts for step in self._others(entry)]):
             return False
-        return not (self._plan.recovery and self._plan.recovery.repeats_load) or await self._repeat_load(objects)
+        return not (self._plan.recovery and self._plan.recovery.repeats_load) or await self._repeat_load()
 
-    async def _repeat_load(self, objects: list[ObjectEntry]) -> bool:
+    async def _repeat_load(self) -> bool:
         """A crashed node may have had the only copy of a key.  `crashes` reports that run."""
         evidence = Evidence(self._recorder.history)
         serving = {op.node for op in evidence.recovery if op.ok and op.writes}
-        if not serving or evidence.crashes:
+        takes_no_write = not serving and any(op.writes for op in evidence.recovery)
+        if takes_no_write or evidence.crashes:
             return True
         load = RepeatedLoad(self._plan, self._backend, self._send, self._values, self._observer.core, serving)
-        series = load.series_of(evidence, objects)
+        series = load.series_of(evidence, self._plan.objects)
         if not await self._each_is_served(load, series):
             return False
         errors = map(is_error, repeated_load.on_serving_nodes(self._requests()))

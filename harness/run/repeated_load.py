@@ -10,7 +10,8 @@ node need not have each key.  `checkers.service.repeated_load` judges the answer
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections import deque
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from itertools import count
 from typing import Any, NamedTuple
 
@@ -21,8 +22,10 @@ from checkers.service.absent_nodes import TRIES_MIN
 from harness.backends.backend import Answer, Backend, Op
 from harness.plan.custom import workload_of
 from harness.plan.plan import Plan
+from harness.plan.workloads import BY_TYPE
 from harness.plan.workloads.workload import NEW_NUMBER, Draft
 from harness.run.tasks import sleep
+from harness.support.named import is_reference
 
 OBJECTS_MAX = 16
 """Of each type.  Those whose last writes have failed come first."""
@@ -34,11 +37,15 @@ Send = Callable[[int, int, Op], Awaitable[Answer]]
 
 
 class Series(NamedTuple):
-    """`request` is None if the new write is all.  With `follows_write`, a new write to the same object comes first."""
+    """`request` is None if the new write is all.  With `follows_write`, a new write to the same object comes first.
+
+    The request of a `spare` series only names the action.  Each try takes the plan's next spare operation for it.
+    """
 
     entry: ObjectEntry
     request: Draft | None
     follows_write: bool
+    spare: bool = False
 
 
 class RepeatedLoad:
@@ -50,6 +57,10 @@ class RepeatedLoad:
         self._plan, self._backend, self._send, self._values = plan, backend, send, values
         self._nodes, self._serving = nodes, serving
         self._numbers = count()
+        self._spare: dict[str, dict[str, deque[Draft]]] = {}  # by workload and action
+        for name, drafts in plan.recovery.spare_operations.items() if plan.recovery else ():
+            for draft in drafts:
+                self._spare.setdefault(name, {}).setdefault(draft[0], deque()).append(draft)
         self._known: dict[str, Any] = {}
         self._maybe_held: set[str] = set()  # the locks that a client may still hold, and that new ones stand in for
         self._in_doubt: set[str] = set()  # the locks that an earlier try may have left held
@@ -64,16 +75,18 @@ class RepeatedLoad:
             if _may_be_held(entry, load):
                 self._maybe_held.add(entry.name)
         series: list[Series] = []
-        for sent_to in by_workload.values():
-            served = {op.action: op for sent in sent_to.values() for op in sent if op.ok}
+        for name, sent_to in by_workload.items():
+            served = {op.action for sent in sent_to.values() for op in sent if op.ok}
             by_suspicion = sorted(sent_to, key=lambda entry: -_last_failures(entry, sent_to[entry]))
             for entry in by_suspicion[:OBJECTS_MAX]:
-                series += _series_on(entry, sent_to[entry], served)
+                series += _series_on(entry, sent_to[entry], served, spare=self._spare.get(name, {}))
         return series
 
     async def is_served(self, series: Series, *, within_ns: int, pause_ns: int) -> bool:
         """Try one node after the other, until one has served or the time is over."""
         number, until = next(self._numbers), self._backend.now() + within_ns
+        if self._has_no_new_value(series):
+            return True
         for rounds in count(1):
             for node in self._in_order(series, number):
                 if await self._try(series, number, node):
@@ -86,12 +99,18 @@ class RepeatedLoad:
             await sleep(self._backend, pause_ns)
         return False
 
+    def _has_no_new_value(self, series: Series) -> bool:
+        """The last spare write of an action is kept for further tries of the series that has come to it."""
+        if not series.spare or series.request is None or series.request[0] in workload_of(series.entry).reads:
+            return False
+        return len(self._spare[series.entry.workload][series.request[0]]) == 1
+
     def _in_order(self, series: Series, number: int) -> list[int]:
         """Return the nodes that may get the series.  There is none if only a lock that may be held is left."""
         entry, workload = series.entry, workload_of(series.entry)
         if entry.name in self._maybe_held and not (self._plan.recovery and self._plan.recovery.new_objects):
             return []
-        is_read = not series.follows_write and series.request is not None and workload.is_read(*series.request[:2])
+        is_read = series.request is not None and series.request[0] in workload.reads
         nodes = [node for node in self._nodes if is_read or workload.may_write(node, entry.name)]
         serving = [node for node in nodes if node in self._serving]
         first = number % len(serving) if serving else 0
@@ -100,8 +119,7 @@ class RepeatedLoad:
     async def _try(self, series: Series, number: int, node: int) -> bool:
         entry, workload = series.entry, workload_of(series.entry)
         if not series.follows_write:
-            assert series.request is not None
-            return await self._request(entry, entry.name, series.request, number, node) == "ok"
+            return await self._main_request(series, entry.name, number, node)
         value = next(self._values)
         name = f"{entry.name}-{value}" if entry.name in self._maybe_held else entry.name
         action, written = workload.new_write(value)
@@ -114,24 +132,31 @@ class RepeatedLoad:
             return False
         if series.request is None:
             return True
-        after_write = workload.after(written)
-        action, value, seen = series.request
-        request = (action, after_write[action], None) if action in after_write else (action, value, seen)
-        outcome = given_back = await self._persist(entry, name, request, number, node)
-        if workload.turn:
-            release = workload.turn[1]
-            if action != release:
-                given_back = await self._persist(entry, name, (release, after_write[release], None), number, node)
-            if given_back != "ok":
-                self._in_doubt.add(entry.name)
-        return outcome == "ok"
+        action, after_write = series.request[0], workload.after(written)
+        if not series.spare:
+            series = series._replace(request=(action, after_write[action], None))
+        is_served = is_given_back = await self._main_request(series, name, number, node)
+        if workload.turn and (release := workload.turn[1]) != action and release in after_write:
+            giving_back = Series(entry, (release, after_write[release], None), follows_write=True)
+            is_given_back = await self._main_request(giving_back, name, number, node)
+        if workload.turn and not is_given_back:
+            self._in_doubt.add(entry.name)
+        return is_served
 
-    async def _persist(self, entry: ObjectEntry, name: str, request: Draft, number: int, node: int) -> str:
-        for _ in range(SENDS_MAX):
-            outcome = await self._request(entry, name, request, number, node)
+    async def _main_request(self, series: Series, name: str, number: int, node: int) -> bool:
+        """Only its author knows when a user's action is refused.  So it is served if the workload allows that."""
+        assert series.request is not None
+        entry, action = series.entry, series.request[0]
+        requests = self._spare[entry.workload][action] if series.spare else deque([series.request])
+        for _ in range(SENDS_MAX if series.follows_write else 1):
+            outcome = await self._request(entry, name, requests[0], number, node)
+            if outcome != "fail" and len(requests) > 1:
+                requests.popleft()
             if outcome != "info":
                 break
-        return outcome
+        refusable = BY_TYPE.get(entry.type, workload_of(entry)).refusable
+        may_refuse = series.spare and is_reference(entry.workload) and action in refusable
+        return outcome == "ok" or (outcome == "fail" and may_refuse)
 
     async def _request(self, entry: ObjectEntry, name: str, request: Draft, number: int, node: int) -> str:
         """Return the outcome.  It is "ok" if a client of the load would send nothing with what this one knows."""
@@ -149,34 +174,33 @@ class RepeatedLoad:
         return answer.outcome
 
 
-def _series_on(entry: ObjectEntry, sent: Sequence[Operation], served: dict[str, Operation]) -> Iterator[Series]:
-    """`served` has the last ok operation of each action on any object of this type.  The reads come first."""
+def _series_on(
+    entry: ObjectEntry, sent: Sequence[Operation], served: set[str], *, spare: Iterable[str]
+) -> Iterator[Series]:
+    """`served` has the actions that have succeeded on any object of this type, and `spare` those of the plan."""
     workload = workload_of(entry)
+    others = [action for action in spare if action in served]
+    if not (entry.has_code and workload.example[0]):
+        yield from (Series(entry, (action, None, None), follows_write=False, spare=True) for action in others)
+        return
+    for op in entry.finals:
+        if op.reads and op.action in served:
+            yield Series(entry, (op.action, op.value, None), follows_write=False)
+    for action in others:
+        if action in workload.reads:  # before the writes, which may need what a read has shown
+            yield Series(entry, (action, None, None), follows_write=False, spare=True)
     write, written = workload.a_write
-    final_reads = {op.action: op.value for op in entry.finals if op.reads}
-    after_write = workload.after(written)
-    # Nothing says what the other actions of a user's workload need, or when they may be refused.
-    others = [] if entry.imported else sorted(served.keys() - {write, *final_reads, *after_write})
-    reads = [action for action in others if action in workload.reads]
-    for action, value in final_reads.items():
-        if action in served:
-            yield Series(entry, (action, value, None), follows_write=False)
-    for action in reads:
-        yield Series(entry, _as_draft(served[action]), follows_write=False)
     if write not in served:
         return
-    writes: list[Draft | None] = [_as_draft(served[action]) for action in others if action not in reads]
-    writes += [(action, None, None) for action in after_write if action in served or workload.turn]
-    yield from (Series(entry, request, follows_write=True) for request in writes or [None])
+    writes = [
+        Series(entry, (action, None, None), follows_write=True, spare=action in others)
+        for action in (*others, *workload.after(written))
+        if action not in workload.reads and (action in served or workload.turn)
+    ]
+    yield from writes or [Series(entry, None, follows_write=True)]
     if workload.covering_writes:
         covering = workload.covering_writes([(op.value, op.ok) for op in sent if op.action == write])
         yield from (Series(entry, (write, value, None), follows_write=False) for value in covering)
-
-
-def _as_draft(op: Operation) -> Draft:
-    """If the client has chosen the value by what it knew, it chooses again."""
-    seen = op.invoke.symbol.get("seen") if isinstance(op.invoke.symbol, dict) else None
-    return op.action, op.value if seen is None else NEW_NUMBER, seen
 
 
 def _with_new_numbers(value: Any, numbers: Iterator[int]) -> Any:

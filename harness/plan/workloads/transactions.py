@@ -110,7 +110,7 @@ def _covering_writes(write: str, transactions: Sequence[tuple[Any, bool]]) -> It
     failures: Counter[int] = Counter()
     last_served: dict[int, Any] = {}
     for steps, has_succeeded in transactions:
-        for key in _written_keys(steps):
+        for key in written_keys(steps):
             if has_succeeded:
                 del failures[key]
                 last_served.pop(key, None)  # so the key moves to the end
@@ -126,7 +126,7 @@ def _covering_writes(write: str, transactions: Sequence[tuple[Any, bool]]) -> It
             yield [[function, key, None if function == READ else NEW_NUMBER] for function, key, _ in steps]
 
 
-def _written_keys(steps: Any) -> list[int]:
+def written_keys(steps: Any) -> list[int]:
     """A script may send any JSON."""
     steps = [step for step in steps if isinstance(step, list) and len(step) == 3] if isinstance(steps, list) else []
     return [key for function, key, _ in steps if function != READ and isinstance(key, int)]

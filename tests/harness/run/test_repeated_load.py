@@ -44,7 +44,8 @@ def test_a_correct_store_serves_each_action_on_each_object(tmp_path, type, actio
     repeated = [op for op in outcome.evidence.recovery if series_of(op)]
     assert outcome.verdict.validity == "valid" and all(op.ok for op in repeated)
     assert {op.action for op in repeated} == actions
-    assert all(any(op.object.startswith(entry.name) for op in repeated) for entry in outcome.plan.objects)
+    used = {op.object for op in outcome.evidence.operations if op.invoke.by_client}
+    assert len(used) > 1 and used == {op.object.partition("-9000")[0] for op in repeated}
 
 
 @pytest.mark.parametrize(
@@ -112,3 +113,33 @@ def test_the_others_must_serve_each_action_while_a_node_is_away(tmp_path, condit
     away = {"fault": "failover", "nodes": [2], "by": "partition", "start_s": 1.5}
     outcome = test_recovery.run(tmp_path, refuses(condition), faults=[away], seconds=3)
     assert [anomaly.name for anomaly in result_of(outcome, "failover").anomalies] == anomalies
+
+
+OWN_WORKLOAD = """
+import knhk
+
+def operations(shares, random, values):
+    for value in values:
+        yield "write", value
+
+PLAIN = knhk.Workload(type="notes", operations=operations)
+REFUSABLE = knhk.Workload(type="notes", operations=operations, refusable=["write"])
+"""
+
+
+@pytest.mark.parametrize(
+    ("workload", "admit", "validity"),
+    [
+        ("PLAIN", "pass", "valid"),
+        ("PLAIN", f"assert not {LATER}", "invalid"),
+        ("PLAIN", refuses(LATER), "unknown"),
+        ("REFUSABLE", refuses(LATER), "valid"),
+    ],
+)
+def test_a_users_workload_needs_no_example(tmp_path, monkeypatch, workload, admit, validity):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "own_notes.py").write_text(OWN_WORKLOAD)
+    outcome = run(tmp_path, admit, type=f"own_notes:{workload}")
+    assert result_of(outcome, "recovery").validity == validity
+    load = {op.value for op in outcome.evidence.operations}
+    assert outcome.evidence.recovery and load.isdisjoint(op.value for op in outcome.evidence.recovery)
