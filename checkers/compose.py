@@ -359,7 +359,7 @@ def _never_sent(evidence: Evidence) -> list[Remark]:
     missing = {name: [action for action in type_named(name).writes if action not in sent[name]] for name in sent}
     notes = [actions_not_tested(f"{name}: never sent", actions) for name, actions in missing.items() if actions]
     if absent := evidence.header.plan.get("absent_actions"):
-        notes.append(actions_not_tested("the adapter has no such method", absent))
+        notes.append(actions_not_tested("the subject has no such action", absent))
     return notes
 
 

@@ -47,9 +47,14 @@ def error_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[str]
 
 def frequent_errors(operations: Sequence[Operation]) -> str:
     """The two most frequent errors with their counts, such as `"read-only" (12 times)`."""
+    most_frequent = list(errors_by_kind(operations).values())[:2]
+    return " and ".join(f'"{clip(example, 120)}" ({counted(count, "time")})' for example, count in most_frequent)
+
+
+def errors_by_kind(operations: Sequence[Operation]) -> dict[str, tuple[str, int]]:
+    """Return an example and the count for each kind of error, the most frequent first."""
     examples = {_kind(op): _error(op) or "no answer" for op in operations}
-    counts = Counter(map(_kind, operations)).most_common(2)
-    return " and ".join(f'"{clip(examples[kind], 120)}" ({counted(count, "time")})' for kind, count in counts)
+    return {kind: (examples[kind], count) for kind, count in Counter(map(_kind, operations)).most_common()}
 
 
 def commonest_error(operations: Sequence[Operation]) -> str:

@@ -156,15 +156,10 @@ def with_claims(plan: Plan, subject: Subject) -> Plan:
     for key, checker in CLAIMS.items():
         if claimed := getattr(subject, key):
             plan = _with_defaults(plan, checker, **{key: claimed})
-    if claims_fresh_reads(subject):
+    if subject.claims_fresh_reads:
         plan = _with_defaults(plan, "set_full", fresh_reads=True)
         plan = _with_defaults(plan, "counter", fresh_reads=True)
     return plan
-
-
-def claims_fresh_reads(subject: Subject) -> bool:
-    """Only this word says so.  The other names of that model, and its being the default, are about transactions."""
-    return subject.consistency.strip().removeprefix(":").lower() == "linearizable"
 
 
 def with_spared_disks(plan: Plan, subject: Subject, *, can_lose_power: bool) -> Plan:
@@ -255,7 +250,7 @@ def with_services(plan: Plan) -> Plan:
 
 def with_stale_reads(plan: Plan, subject: Subject) -> Plan:
     """Let reads go back in time, as when a server replays its log or a client turns to another replica."""
-    if claims_fresh_reads(subject):
+    if subject.claims_fresh_reads:
         return plan
     relaxed = _with_defaults(plan, "set_full", stale_reads=True)
     relaxed = _with_defaults(relaxed, "counter", stale_reads=True)

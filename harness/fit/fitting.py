@@ -34,6 +34,7 @@ from faults.streams import stream
 from faults.swarm import DEFAULT_KINDS, NEEDS
 from faults.swarm_resets import ResetKind
 from faults.upkeep import Upkeep
+from harness.fit.byzantine_quorums import size_for
 from harness.fit.failover import possible_failover
 from harness.fit.good_network import GOOD, as_faults, must_end_at_heal
 from harness.fit.guarantee import guarantee, has_users_sentence
@@ -258,7 +259,8 @@ class Fitting:
 
     def _fit_failover(self, seed: int) -> None:
         """Without a leader, the nodes take turns, so that a few seeds in a row have each node away."""
-        node = seed % self.campaign.cluster.nodes
+        roles = self._subject.layout
+        node = seed % (len(roles[0].nodes) if roles else size_for(self._subject, self.campaign.cluster.nodes))
         faults = tuple(
             possible_failover(spec, self._subject, self._capabilities, node=node)
             if isinstance(spec, FailoverSpec)

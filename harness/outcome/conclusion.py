@@ -15,7 +15,8 @@ Otherwise it is **unknown** if
       even if the file's roles forbid its fault.
 
 Otherwise it has **passed**.  A claim is tested if some valid run has its evidence, which `harness.subjects.claims`
-names.
+names.  The guarantee of a type also needs a success of each action that the valid runs have sent.  A failover needs a
+run without the leader, or else one without each node.
 
 A run that shows only accepted bugs fails nothing, and is evidence for no claim.  A claim that such a run breaks is
 shown as broken, and does not count.
@@ -30,7 +31,8 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-from checkers.words import counted
+from checkers.words import counted, nodes
+from harness.outcome.actions import why_untested
 from harness.outcome.ledger import CampaignTally, ClaimEvidence, ExpectedClaim, Ledger, Result
 from harness.outcome.rules import rule_named
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
@@ -183,6 +185,8 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
         detail = f"accepted in {', '.join(evidence.accepted)}"
         return ClaimRow(name, "broken", sum(evidence.accepted.values()), detail, claim.says, counts=False)
     if evidence.held:
+        if lacking := why_untested(ledger.actions, claim.types) or _why_more_nodes(evidence, ledger):
+            return ClaimRow(name, "not tested", 0, lacking, claim.says, counts)
         return ClaimRow(name, "held", evidence.held, "", claim.says, counts)
     if claim.later_runs:
         return ClaimRow(name, "not tested", 0, _why_default_is_untested(claim, ledger), claim.says, counts=False)
@@ -200,6 +204,13 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
     else:
         detail = _why_no_evidence(claim, possible)
     return ClaimRow(name, "not tested", 0, detail, claim.says, counts)
+
+
+def _why_more_nodes(evidence: ClaimEvidence, ledger: Ledger) -> str:
+    if not evidence.nodes_left:
+        return ""
+    words = f"no leader is known, and no valid run was without {nodes(evidence.nodes_left)}"
+    return f"{words}; that needs {ledger.more_time or 'a longer --for'}"
 
 
 def _why_default_is_untested(claim: ExpectedClaim, ledger: Ledger) -> str:

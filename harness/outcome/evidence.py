@@ -17,11 +17,12 @@ from checkers.service import failover, latency
 from checkers.traits import Property
 from checkers.verdict import Anomaly, CheckResult
 from faults.kinds import kind_of
+from faults.kinds.failover import Failover
 from faults.planned import PlannedFault
 from harness.backends.registry import has_virtual_time
 from harness.explain.summary import hits_on_subject
 from harness.fit.fit import fault_kinds
-from harness.plan.plan import Plan
+from harness.plan.plan import Plan, fault_nodes
 from harness.run.execution import Result
 from harness.subjects.claims import FAILOVER, RECOVERY, Claim, Needs
 
@@ -113,6 +114,14 @@ def tested_claims(claims: Sequence[Claim], result: Result, facts: Facts) -> list
     if _has_failed_over(result) is not True:
         return [name for name in tested if name != FAILOVER]
     return tested
+
+
+def node_away(plan: Plan) -> tuple[int, int] | None:
+    """Return the node that a failover keeps away, and among how many.  None if there is none, or it is the leader."""
+    failovers = [planned for planned in plan.faults if isinstance(planned.fault, Failover)]
+    if not failovers or any(planned.leader is True for planned in failovers):
+        return None
+    return fault_nodes(failovers[0])[0], plan.electable
 
 
 def impossible_claims(claims: Sequence[Claim], result: Result) -> dict[str, str]:

@@ -12,9 +12,11 @@ from typing import Literal, TypeVar
 
 import msgspec
 
+from harness.outcome.actions import ActionCounts, add_actions
 from harness.outcome.outcome import Judged, LeftOut, Lost, Outcome
 from harness.outcome.rules import RuleName
 from harness.outcome.seed_result import SeedResult
+from harness.subjects.claims import FAILOVER
 
 K = TypeVar("K")
 Result = Literal["passed", "unknown", "failed"]
@@ -122,6 +124,7 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
     says: str
     optional: bool = False
     faults: tuple[str, ...] = ()
+    types: tuple[str, ...] = ()
     runs: list[str] = []
     """Its campaigns in the opening of this search."""
     obstacle: str = ""
@@ -157,9 +160,28 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
     """Why the backend cannot test the claim, as its short run has shown."""
     words: str = ""
     """What stands in place of runs, for a claim that property tests judge."""
+    nodes_away: dict[int, list[int]] = {}
+    """For a failover without a known leader: the nodes that have been away, by the size of their cluster."""
+    held_in_part: int = 0
+    """Those of the `held` runs that have tested only one such node."""
+
+    @property
+    def nodes_left(self) -> list[int]:
+        """The nodes that must still be away in a run, in the cluster that lacks the fewest."""
+        if self.held > self.held_in_part:
+            return []
+        left = ([node for node in range(size) if node not in away] for size, away in self.nodes_away.items())
+        return min(left, key=len, default=[])
+
+    def add_node_away(self, node: int, size: int) -> None:
+        self.nodes_away[size] = sorted({*self.nodes_away.get(size, ()), node})
 
     def merge(self, other: ClaimEvidence) -> None:
         self.held += other.held
+        self.held_in_part += other.held_in_part
+        for size, nodes in other.nodes_away.items():
+            for node in nodes:
+                self.add_node_away(node, size)
         self.broken += other.broken
         self.first_broken = self.first_broken or other.first_broken
         self.broken_in = self.broken_in or other.broken_in
@@ -181,6 +203,8 @@ class Ledger(msgspec.Struct, kw_only=True):
     claims: dict[str, ExpectedClaim] = {}
     """The claims that the summary lists.  It has none if the user has named the campaigns."""
     evidence: dict[str, ClaimEvidence] = {}
+    actions: ActionCounts = {}
+    """The requests of the load in all valid runs."""
     must_test_claims: bool = False
     """That is so in a nightly run, and in a timed sweep that names no campaign."""
     more_time: str = ""
@@ -212,8 +236,7 @@ class Ledger(msgspec.Struct, kw_only=True):
         match outcome:
             case Judged(campaign, run):
                 tally.add_run(run)
-                for name in run.claims_tested:
-                    self.evidence_for(name).held += 1
+                self._add_evidence(run)
                 for name, reason in run.claims_impossible.items():
                     self.evidence_for(name).impossible = reason
                 if run.accepted:
@@ -226,6 +249,16 @@ class Ledger(msgspec.Struct, kw_only=True):
             case Lost(_, _, _, detail):
                 tally.lost += 1
                 self.lost.append(detail)
+
+    def _add_evidence(self, run: SeedResult) -> None:
+        if run.validity == "valid":
+            add_actions(self.actions, run.actions)
+        for name in run.claims_tested:
+            evidence = self.evidence_for(name)
+            evidence.held += 1
+            if name == FAILOVER and run.node_away is not None:
+                evidence.held_in_part += 1
+                evidence.add_node_away(*run.node_away)
 
     def expect_accepted(self, file: str, *, bug: str, reason: str) -> None:
         self.accepted.setdefault(file, AcceptedBug(bug=bug, reason=reason))
@@ -258,6 +291,7 @@ class Ledger(msgspec.Struct, kw_only=True):
         self.expect_claims(other.claims)
         for name, evidence in other.evidence.items():
             self.evidence_for(name).merge(evidence)
+        add_actions(self.actions, other.actions)
         self.must_test_claims |= other.must_test_claims
         self.more_time = self.more_time or other.more_time
         self.checks += other.checks

@@ -5,6 +5,8 @@ from __future__ import annotations
 import msgspec
 
 from checkers.verdict import Validity
+from harness.outcome.actions import ActionCounts
+from harness.outcome.oddities import Oddities
 from harness.outcome.rules import RuleName, rule_named
 from harness.run.store import RETRY_WORDS, RetryReason
 
@@ -73,6 +75,8 @@ class SeedResult(msgspec.Struct, frozen=True):
     """Whether the nodes did not start."""
     refusal: str | None = None
     """What the program did that the backend cannot follow."""
+    spared_files: list[str] = []
+    """The files that its power losses could not reach."""
     snapshot_sent: bool = False
     """Whether a node that lagged was sent a snapshot."""
     latencies: dict[str, str] = {}
@@ -89,6 +93,10 @@ class SeedResult(msgspec.Struct, frozen=True):
     claims_broken: list[str] = []
     claims_impossible: dict[str, str] = {}
     """Why the backend cannot test these claims, as this run has shown."""
+    actions: ActionCounts = {}
+    node_away: tuple[int, int] | None = None
+    """The node that its failover kept away, and among how many nodes.  None if that was the leader."""
+    oddities: Oddities = msgspec.field(default_factory=Oddities)
     sentence: str = ""
     """What the checker says about `main_anomaly`."""
     has_crash_place: bool = False

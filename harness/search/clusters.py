@@ -42,7 +42,8 @@ def _size_of_first_plan(progress: CampaignProgress) -> _RunSize:
         plan = plan_for(progress.campaign, 0, progress.where, source=progress.campaign.name)
     except BadInput:  # its run will report this
         return _RunSize(1, START_AND_STOP_S)
-    return _RunSize(plan.cluster.nodes, plan.load_ns / SECOND + START_AND_STOP_S, plan.punctual)
+    load_ns = plan.enough_ns or plan.load_ns
+    return _RunSize(plan.cluster.nodes, load_ns / SECOND + START_AND_STOP_S, plan.punctual)
 
 
 class ClusterLoop(Loop):

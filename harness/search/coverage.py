@@ -14,11 +14,13 @@ from typing import NamedTuple
 import msgspec
 
 from checkers.exposure.snapshots import NO_SNAPSHOT
+from checkers.exposure.spared_files import spared_words
 from checkers.service.assertions import add_sometimes, never_satisfied
 from harness.backends.support import Support
 from harness.explain.program_log import first_tracebacks
 from harness.fit.fit import Where
 from harness.fit.obstacles import fault_support
+from harness.outcome.oddities import Oddities
 from harness.outcome.seed_result import SeedResult
 from harness.plan.reading import append_line
 from harness.run.store import RETRY_WORDS, RetryReason
@@ -94,6 +96,9 @@ class Coverage(msgspec.Struct):
     """The runs in which a node lagged, and those of them in which it was sent a snapshot."""
     kinds_planned: set[str] = set()
     """The kinds of faults that some run had, with or without an effect."""
+    oddities: Oddities = msgspec.field(default_factory=Oddities)
+    spared_files: set[str] = set()
+    """The files that power losses could not reach."""
     named: bool = False
     """Whether the user has named the campaigns."""
 
@@ -105,7 +110,9 @@ class Coverage(msgspec.Struct):
         self.retries += [earlier.reason for earlier in result.retried]
         self._add_exceptions(result.exceptions)
         add_sometimes(self.sometimes, result.sometimes)
+        self.oddities.merge(result.oddities)
         self.kinds_planned.update(result.kinds_planned)
+        self.spared_files.update(result.spared_files)
         if result.fitted:
             self.fitted.add(campaign)
         if result.peer_messages == 0:
@@ -135,11 +142,13 @@ class Coverage(msgspec.Struct):
         self.silent_runs += other.silent_runs
         self.lag_runs += other.lag_runs
         self.snapshot_runs += other.snapshot_runs
+        self.spared_files |= other.spared_files
         self.fitted |= other.fitted
         self.skipped = other.skipped | self.skipped
         self.retries += other.retries
         self._add_exceptions(other.exceptions)
         add_sometimes(self.sometimes, other.sometimes)
+        self.oddities.merge(other.oddities)
         self._count_actions(other.actions)
         self._allow(other.impossible)
 
@@ -159,6 +168,8 @@ class Coverage(msgspec.Struct):
         statements = [self._tested(), self._effective_faults()]
         if self.silent_runs and self.silent_runs == self.all_runs():
             statements.append(Statement(NO_PEER_MESSAGES))
+        if self.spared_files:
+            statements.append(Statement(spared_words(sorted(self.spared_files))))
         if self.snapshot_runs:
             share = f"{self.snapshot_runs} of {_count(self.lag_runs, 'run')}"
             statements.append(Statement(f"a lagging node showed a sign of a snapshot in {share} with a lag"))
@@ -168,6 +179,7 @@ class Coverage(msgspec.Struct):
             statements.append(Statement("faults not tested", f"{_fault_words(only_unknown)}: {ONLY_UNKNOWN}"))
         if actions := self._actions_without_success():
             statements.append(Statement("actions not tested", f"{', '.join(actions)}: none succeeded"))
+        statements += [Statement(topic, words) for topic, words in self.oddities.findings()]
         if not_started := self._skipped_by_reason().get(NOT_STARTED):
             statements.append(Statement(NOT_STARTED, some_of(not_started)))
         if self._shows_skips:

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from checkers.cost.traffic import PEER_MESSAGES
 from checkers.exposure.snapshots import snapshot_was_sent
+from checkers.exposure.spared_files import spared_files
 from checkers.history import FaultEvent, History
 from checkers.service.assertions import sometimes_of
 from checkers.verdict import Verdict
@@ -33,7 +34,9 @@ from harness.fit import single_node
 from harness.fit.fit import Where, fault_kinds, plan_for
 from harness.fit.obstacles import plan_obstacles
 from harness.fit.service_stops import why_service_may_stop
-from harness.outcome.evidence import broken_claims, facts_of_run, impossible_claims, tested_claims
+from harness.outcome.actions import count_actions
+from harness.outcome.evidence import broken_claims, facts_of_run, impossible_claims, node_away, tested_claims
+from harness.outcome.oddities import oddities_of
 from harness.outcome.rules import Attempt, rule_for
 from harness.outcome.seed_result import SeedResult as SeedResult
 from harness.outcome.seed_result import Try as Try
@@ -147,6 +150,8 @@ def _with_claims(result: SeedResult, outcome: Result, where: Where) -> SeedResul
         claims_tested=tested_claims(claims, outcome, facts),
         claims_broken=broken_claims(claims, outcome, facts),
         claims_impossible=impossible_claims(claims, outcome),
+        actions=count_actions(outcome.evidence),
+        node_away=node_away(outcome.plan),
     )
 
 
@@ -335,6 +340,8 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         untested_actions=untested_actions(verdict),
         sometimes=sometimes_of(verdict),
         peer_messages=_peer_messages(verdict),
+        oddities=oddities_of(outcome.evidence, verdict),
+        spared_files=spared_files(outcome.evidence),
         snapshot_sent=snapshot_was_sent(outcome.evidence),
         refusal=_refusal(outcome),
         exceptions={found.cause: traceback_lines(found, run=in_this_run) for found in exceptions_of(outcome.history)},

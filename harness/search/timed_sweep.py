@@ -26,7 +26,7 @@ from msgspec.structs import replace
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.fit import Where
 from harness.fit.obstacles import campaign_obstacles, runnable_campaigns
-from harness.outcome.ledger import Ledger
+from harness.outcome.ledger import ClaimEvidence, Ledger
 from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import large
 from harness.plan.campaign import Campaign, read_campaign
@@ -43,7 +43,7 @@ from harness.search.stored_failures import stores_of_nights
 from harness.search.triage import Triage, store_and_shrink
 from harness.search.turns import in_opening, next_campaign, opening_has_ended, unfinished_opening
 from harness.search.work import CampaignProgress, Until, Work
-from harness.subjects.claims import claims_of
+from harness.subjects.claims import FAILOVER, claims_of
 from harness.support.output import say
 from harness.workers.room import processors
 
@@ -291,7 +291,11 @@ class _NewSeeds(Work):
     def _note_missing_evidence(self) -> None:
         """A claim whose short run has failed needs no further seed of it."""
         ledger = self.totals.ledger
+        failover = ledger.evidence.get(FAILOVER, ClaimEvidence())
+        lacks_nodes = FAILOVER in ledger.claims and bool(failover.nodes_left) and not failover.broken
         open_claims = [claim for name, claim in ledger.claims.items() if name not in ledger.evidence]
+        if lacks_nodes:
+            open_claims.append(ledger.claims[FAILOVER])
         may_still_show = {progress.campaign.name for progress in self.campaigns if progress.batches_running}
         owing = {
             run
@@ -303,6 +307,8 @@ class _NewSeeds(Work):
             has_not_passed = progress.last_run is not None and not progress.last_run.as_expected
             has_faults = bool(progress.campaign.faults)
             progress.owes_evidence = progress.campaign.name in owing and has_faults and not has_not_passed
+            if lacks_nodes and progress.campaign.name in ledger.claims[FAILOVER].runs:
+                progress.owed_nodes = max(failover.nodes_away)
 
     def take(self, progress: CampaignProgress, run: SeedResult) -> None:
         for earlier in run.retried:

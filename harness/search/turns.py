@@ -6,9 +6,10 @@ draw other faults for each seed, and search deep.  All *other* campaigns have fi
 The rule has three steps:
 
 1. The opening comes first: each of its campaigns begins once, the one without faults before the others.  A campaign
-   gets up to OPENING_SEEDS seeds while its claim has no evidence, because a drawn fault may miss.  A campaign whose
-   fault the swarms seldom draw gets a few more, as long as they are cheap.  The one about starts gets many: all other
-   campaigns begin with the same seed, and so start alike.
+   gets up to OPENING_SEEDS seeds while its claim has no evidence, because a drawn fault may miss.  A failover
+   without a known leader gets so many for each node.  A campaign whose fault the swarms seldom draw gets a few more,
+   as long as they are cheap.  The one about starts gets many: all other campaigns begin with the same seed, and so
+   start alike.
 2. Then depth and breadth take turns: the swarms get SWARM_SHARE of the time, and the other campaigns the rest.  From
    now on, a campaign of the opening is a campaign like any other.  For consensus in the simulator, the share is larger.
 3. On each side, every campaign runs once, the cheap ones first.  After that, the next campaign is the one that will
@@ -114,7 +115,8 @@ def _awaits_a_run(progress: CampaignProgress) -> bool:
     has_passed = progress.last_run is not None and progress.last_run.as_expected
     if has_passed and progress.seeds_begun < more.seeds and progress.spent_s < more.within_s:
         return True
-    return progress.owes_evidence and not progress.batches_running and progress.seeds_begun < OPENING_SEEDS
+    seeds_max = OPENING_SEEDS * max(1, progress.owed_nodes)
+    return progress.owes_evidence and not progress.batches_running and progress.seeds_begun < seeds_max
 
 
 def _more_seeds(progress: CampaignProgress) -> MoreSeeds:

@@ -45,6 +45,8 @@ class CampaignProgress:
     """Whether the user has asked for this campaign by its name."""
     opens: bool = False
     """Whether it belongs to the opening of a timed sweep."""
+    owed_nodes: int = 0
+    """If its claim needs a run for each node: how many nodes these are."""
     owes_evidence: bool = False
     """Whether it is a short run of a claim that no run has tested yet."""
     stored_runs: int = 0

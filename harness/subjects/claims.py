@@ -13,6 +13,8 @@ from collections.abc import Callable, Iterator
 from functools import lru_cache
 from typing import NamedTuple, get_args
 
+from checkers.types import type_named
+from checkers.values import counter, set_full
 from faults.kinds.failover import NODES_MIN
 from faults.roles import exposed, size_of
 from harness.plan.custom import workload_named
@@ -84,6 +86,8 @@ GUARANTEE = Claim(
     ("opening-race", "opening-latency", "opening-partition", "lease"),
 )
 """Each checker that no other claim names judges this one."""
+CAS = Claim("cas", "a register has compare-and-set", ())
+"""It is a part of the register's guarantee, and has a row only if the file gives it up."""
 START_RUN = "opening-start"
 COMMON_RUNS = (*GUARANTEE.runs, "opening-power-loss", "opening-single-node", "opening-leader")
 FAILOVER = "failover"
@@ -426,7 +430,7 @@ def claims_of(subject: Subject) -> tuple[Claim, ...]:
 
 def given_up_claims(subject: Subject) -> list[Claim]:
     """Return the claims that the file names in `unclaimed`."""
-    by_name = {row.claim.name: row.claim for row in TABLE}
+    by_name = {claim.name: claim for claim in (CAS, *(row.claim for row in TABLE))}
     return [by_name[name] for name in dict.fromkeys(subject.unclaimed)]
 
 
@@ -468,9 +472,13 @@ def _guarantee_of(type: str, subject: Subject) -> str:
     workload = subject.workloads[type]
     if workload.claim:
         return "guarantee"
-    if workload.linearizable:
+    if workload.linearizable or _is_read_fresh(type, subject):
         return "linearizability"
     return "convergence" if workload.writes or workload.owned else "guarantee"
+
+
+def _is_read_fresh(type: str, subject: Subject) -> bool:
+    return subject.claims_fresh_reads and not {set_full.NAME, counter.NAME}.isdisjoint(type_named(type).judged_by)
 
 
 def demand_on(type: str, subject: Subject) -> str:
@@ -483,7 +491,7 @@ def demand_on(type: str, subject: Subject) -> str:
     workload = workload_named(type)
     if workload.claim:
         return workload.claim
-    if workload.linearizable:
+    if workload.linearizable or _is_read_fresh(type, subject):
         return f"each {type} is linearizable"
     if workload.owned:
         return "all nodes learn the last write of each key's owner"

@@ -65,7 +65,7 @@ from harness.support.places import ROOT
 Tolerated = Literal[
     "strangers", "small-frames", "lost-disks", "leaves", "byzantine", "rejoins", "duplicates", "skew", "kills"
 ]  # fmt: skip
-Unclaimed = Literal["skew", "disk-errors", "single-node", "memory", "leaves", "lost-disks"]
+Unclaimed = Literal["skew", "disk-errors", "single-node", "memory", "leaves", "lost-disks", "cas"]
 """The claims that a file can make without a word, and that no other key gives up."""
 CONFIG = "{config}"
 NODE_PROCESS = "harness.subjects.sans_io.node_process"
@@ -236,6 +236,11 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
         if "skew" in self.unclaimed:
             return False
         return "skew" in self.tolerates or "clock" in self.offers or self.kind.hosted
+
+    @property
+    def claims_fresh_reads(self) -> bool:
+        """Whether its sets and counters are linearizable.  The other names of that model are about transactions."""
+        return self.consistency.strip().removeprefix(":").lower() == "linearizable"
 
     def may_get(self, capability: str) -> bool:
         """Whether the subject's protocol, or its `tolerates`, lets it expect the faults of this capability."""

@@ -6,8 +6,10 @@ from random import Random
 import pytest
 
 import knhk
+from checkers.calls import Call
 from checkers.linear.models import MODELS
 from checkers.linear.search import Search
+from checkers.ties import precedes
 from tests.checkers.jepsen.coarse_histories import KINDS, history, in_another_order, is_linearizable
 
 OPTIONS = {"bank": {"total": 0, "negative_balances": True}}
@@ -178,3 +180,10 @@ def test_a_file_without_times_keeps_the_order_of_its_lines_with_a_note():
     events = call(0, None, None, "write", 1) + call(1, None, None, "read")
     found = knhk.check(events, "register", by_time=True)
     assert found.validity == "invalid" and "line 1: the event has no `time`" in found.notes[-1]
+
+
+@pytest.mark.parametrize(("process", "is_ordered"), [("a", True), ("b", False)])
+def test_only_calls_of_one_process_are_ordered_at_equal_times(process, is_ordered):
+    first = Call("write", 1, None, 0, 5, process="a", turn=1)
+    second = Call("read", None, None, 5, 9, process=process, turn=2)
+    assert precedes(first, second) == is_ordered

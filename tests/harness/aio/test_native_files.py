@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from harness.cli.parser import main
 from harness.explain.untested import untested
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
@@ -68,6 +69,13 @@ def test_a_journal_beside_a_native_file_loses_what_is_not_synced(tmp_path, at_ad
 
 def test_a_valid_run_names_the_spared_files(tmp_path):
     assert any("could not reach notes.db" in line for line in untested(verdict_of(tmp_path, SYNC)))
+
+
+def test_a_sweep_names_the_spared_files(tmp_path, capsys):
+    verdict_of(tmp_path, SYNC)
+    files = ["--subject", str(tmp_path / "subject.toml"), "--store", str(tmp_path / "store")]
+    assert main(["sweep", "opening-power-loss", "--seeds", "0", "--jobs", "1", *files]) == 0
+    assert "could not reach notes.db" in capsys.readouterr().out
 
 
 def test_a_kill_does_not_sync_the_journal(tmp_path):
