@@ -29,7 +29,8 @@ def without_absent_actions(plan: Plan, subject: Subject) -> Plan:
 
 def _absent(subject: Subject) -> dict[str, str]:
     """Return the reason by action."""
-    reasons = {action: not_claimed(subject, action) for action in OPTIONAL_ACTIONS if action in subject.unclaimed}
+    given_up: set[str] = set(OPTIONAL_ACTIONS).intersection(subject.unclaimed)
+    reasons = {action: not_claimed(subject, action) for action in given_up}
     if subject.kind.has_adapter:
         loaded = [subject.on_node(role.nodes[0]) for role in subject.layout if role.load] or [subject]
         in_each = (absent_actions(own.adapter_file, is_asyncio=own.kind.in_python) for own in loaded)
