@@ -74,7 +74,7 @@ def advice_in(output: str, advised: dict[str, str]) -> dict[str, str]:
     """Return the keys of the subject's file that the output asks to change, with their new values."""
     changes = {}
     for key, default in RAISED.items():
-        if re.search(rf"\b(raise|longer|higher|larger) `?{key}\b", output, re.IGNORECASE):
+        if re.search(rf"\b(raise|longer|higher|larger) `?{key}\b|after \S+ s \({key}\)", output, re.IGNORECASE):
             changes[key] = str(2 * float(advised.get(key, default)))
     for key, value in re.findall(rf"\b({'|'.join(RAISED)}|is_asyncio) = (\d+(?:\.\d+)?|true)", output):
         if advised.get(key) != value:
