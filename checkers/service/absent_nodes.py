@@ -7,6 +7,8 @@ nodes of the same role show what such a node must do after the heal:
                     the load has sent it such requests.  One other node is not enough, because that may be a leader.
     never started   Another node serves.  Then a node that has restarted must at least refuse a request.  This is not
                     asked if the silence of a follower seems to be usual for the subject.
+    fell silent     Two nodes of its role answer a request, before the first fault or now, so followers answer, too.
+                    Then this node must at least refuse it, and not raise an exception or hang.
 
 Cannot see: a node that never served in a role of two nodes; a node whose role gets no final reads; a server that never
 starts, if its adapter reports a refused connection as `Refused`.
@@ -22,6 +24,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.serving import Serving, is_refusal
 from checkers.evidence.spans import FOREVER
+from checkers.service.errors import is_error
 
 TRIES_MIN = 3
 """The harness sends a request that fails at least so often before it gives up."""
@@ -54,6 +57,23 @@ def never_started(evidence: Evidence) -> Iterator[list[Operation]]:
         is_silence_usual = not silent.intersection(role).issubset(restarts) or not _followers_refuse(evidence, role)
         if is_still_starting or not (has_answered or is_silence_usual):
             yield requests
+
+
+def fell_silent(evidence: Evidence, action: str, tries: Sequence[Operation]) -> set[int]:
+    """Return the core nodes on which each of these tries has ended in an error, although followers answer."""
+    answering = {op.node for op in tries if not is_error(op)}
+    silent = {op.node for op in tries}.intersection(evidence.header.core) - answering
+    if not silent or not answering:
+        return set()
+    first_fault = next((number for number, _ in evidence.faults), FOREVER)
+    load = [op for op in evidence.operations if op.action == action and op.invoke.by_client]
+    answered_before = {op.node for op in load if op.completed_at < first_fault and not is_error(op)}
+
+    def followers_answer(node: int) -> bool:
+        role = _same_role(evidence, node)
+        return len(role & answering) >= 2 or len(role & answered_before) >= 2
+
+    return set(filter(followers_answer, silent.intersection(op.node for op in load)))
 
 
 def have_had_their_time(evidence: Evidence, requests: Sequence[Operation], nodes: Collection[int]) -> bool:

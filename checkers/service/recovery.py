@@ -3,7 +3,7 @@
     `not-recovered`   by the deadline, a core node that had acknowledged writes takes none, or one that had answered
                       reads answers none.  If only the leader served (`evidence.serving`), one node is enough.
                       Or a node never serves although others of its role do, or a follower does not come back from a
-                      restart (`absent_nodes`).
+                      restart, or has stopped answering (`absent_nodes`).
                       Or no node answers a read, although writes were acknowledged, and no read failed before a fault.
                       Or a core node that answers reads lacks a new write after a deadline (`new_writes`).
                       Or no node serves an action on one of the keys that the load has used (`repeated_load`).
@@ -35,7 +35,7 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.serving import Serving
 from checkers.evidence.spans import Span
 from checkers.service import repeated_load
-from checkers.service.absent_nodes import have_had_their_time, never_served, never_started
+from checkers.service.absent_nodes import fell_silent, have_had_their_time, never_served, never_started
 from checkers.service.errors import frequent_errors, is_error
 from checkers.service.lateness import TIME_OUTS
 from checkers.service.new_writes import is_read, lags
@@ -126,6 +126,7 @@ def _unserved(evidence: Evidence) -> Iterator[_Finding]:
     crashed = {crash.node for crash in evidence.crashes} & evidence.correct  # a Byzantine crash excuses no other node
     core, since_the_heal = evidence.header.core, Span(evidence.healed or 0, evidence.end)
     named = set(crashed)  # the nodes that have an anomaly already
+    asks_each_node = (evidence.header.plan.get("recovery") or {}).get("repeats_load")  # older plans did not wait
     for (type, action, name), tries in _tries(evidence).items():
         serving = evidence.serving(type, action)
         if any(op.final for op in tries):  # a read may have succeeded only while we waited for equal nodes
@@ -145,6 +146,10 @@ def _unserved(evidence: Evidence) -> Iterator[_Finding]:
             others = nodes({op.node for op in tries if op.ok})
             yield _absence(evidence, failed, f"no {action} succeeded on {nodes(absent)}", f"it did on {others}")
             named |= absent
+        if asks_each_node and not name and (silent := fell_silent(evidence, action, tries) - named):
+            failed = [op for op in tries if op.node in silent]
+            yield _absence(evidence, failed, f"{nodes(silent)} answered no {action}", "other nodes do")
+            named |= silent
     for requests in never_started(evidence):
         if (node := requests[0].node) not in named:
             what = f"node {node} has not come back from its restart: it answered nothing"

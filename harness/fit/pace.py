@@ -33,6 +33,11 @@ def factor_for(campaign: Campaign, round_s: float) -> float:
     return max(1.0, factor)
 
 
+def slower_round_s(campaign: Campaign, round_s: float) -> float:
+    """Return the subject's round with which the campaign would take twice as long as it does with `round_s`."""
+    return min(2 * campaign.fit.round_s * factor_for(campaign, round_s), limits.ROUND_S.le or round_s)
+
+
 def for_restarts(campaign: Campaign, round_s: float, restart_s: float) -> Campaign | None:
     """Slow down a swarm that is fitted to `round_s`, if a restart takes longer than a round.  Otherwise return None.
 

@@ -13,6 +13,7 @@ from harness.fit.role_outages import mostly_lacks_a_role
 from harness.fit.single_node import is_trial
 from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
+from harness.subjects.claims import START_RUN
 from harness.subjects.subject import Subject
 
 Extent = Literal["clients wait", "requests fail", "no return"]
@@ -34,6 +35,7 @@ NO_QUORUM = ServiceStop("too few operations succeeded under its faults", "reques
 ROLE_AWAY = ServiceStop(
     "too few operations succeeded, and its faults take a whole role away for most of the load", "requests fail"
 )
+SLOW_START = ServiceStop("too few operations succeeded while a node started again", "requests fail")
 SLOW_ANSWERS = ServiceStop(
     "most of its load never began, because clients waited for answers under its faults", "clients wait"
 )
@@ -52,6 +54,8 @@ def why_service_may_stop(plan: Plan, subject: Subject, *, campaign: Campaign) ->
         return NO_QUORUM
     if mostly_lacks_a_role(plan):
         return ROLE_AWAY
+    if campaign.name == START_RUN and not promises_answers:  # its short load may be over before the node is back
+        return SLOW_START
     if plan.faults and not promises_answers:
         return SLOW_ANSWERS
     return None

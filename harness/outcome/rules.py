@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Literal, NamedTuple, get_args
 
-from checkers.service import crashes
+from checkers.service import crashes, recovery
 from checkers.service.errors import frequent_errors
 from checkers.verdict import CheckResult
 from harness.fit import single_node
@@ -127,6 +127,8 @@ def _is_idle(attempt: Attempt, extent: Extent) -> bool:
         return False
     if extent == "no return":
         return True
+    if recovery.NAME in doubts:  # no fault is left to explain that
+        return False
     if extent == "clients wait" and not progress.get("clients_waited"):
         return False
     if extent == "requests fail":
@@ -134,6 +136,10 @@ def _is_idle(attempt: Attempt, extent: Extent) -> bool:
             return True  # without any acknowledged write, the checkers of values are unknown, too
         doubts.pop("convergence", None)  # its doubt may follow from the others
     return bool(doubts) and all(name == "progress" or found.get("too_few_answers") for name, found in doubts.items())
+
+
+def lacks_only_answers(attempt: Attempt) -> bool:
+    return _is_idle(attempt, "requests fail")
 
 
 def _fault_impossible(attempt: Attempt) -> str | None:

@@ -62,8 +62,8 @@ class RepeatedLoad:
             for draft in drafts:
                 self._spare.setdefault(name, {}).setdefault(draft[0], deque()).append(draft)
         self._known: dict[str, Any] = {}
-        self._maybe_held: set[str] = set()  # the locks that a client may still hold, and that new ones stand in for
-        self._in_doubt: set[str] = set()  # the locks that an earlier try may have left held
+        self._maybe_held: set[str] = set()  # the locks that a client, or an earlier try, may still hold
+        self._replaced: set[str] = set()  # those of them that were refused, and that new locks stand in for
 
     def series_of(self, load: Evidence, objects: Sequence[ObjectEntry]) -> list[Series]:
         """Return the series that repeat what the load has done to these objects."""
@@ -106,9 +106,9 @@ class RepeatedLoad:
         return len(self._spare[series.entry.workload][series.request[0]]) == 1
 
     def _in_order(self, series: Series, number: int) -> list[int]:
-        """Return the nodes that may get the series.  There is none if only a lock that may be held is left."""
+        """Return the nodes that may get the series.  There is none if no new lock can replace one that is held."""
         entry, workload = series.entry, workload_of(series.entry)
-        if entry.name in self._maybe_held and not (self._plan.recovery and self._plan.recovery.new_objects):
+        if entry.name in self._replaced and not (self._plan.recovery and self._plan.recovery.new_objects):
             return []
         is_read = series.request is not None and series.request[0] in workload.reads
         nodes = [node for node in self._nodes if is_read or workload.may_write(node, entry.name)]
@@ -121,14 +121,14 @@ class RepeatedLoad:
         if not series.follows_write:
             return await self._main_request(series, entry.name, number, node)
         value = next(self._values)
-        name = f"{entry.name}-{value}" if entry.name in self._maybe_held else entry.name
+        name = f"{entry.name}-{value}" if entry.name in self._replaced else entry.name
         action, written = workload.new_write(value)
         outcome = await self._request(entry, name, (action, written, None), number, node)
         if outcome != "ok":
             if workload.turn and outcome == "info":
-                self._in_doubt.add(entry.name)
-            elif entry.name in self._in_doubt:
                 self._maybe_held.add(entry.name)
+            elif entry.name in self._maybe_held:
+                self._replaced.add(entry.name)
             return False
         if series.request is None:
             return True
@@ -140,7 +140,7 @@ class RepeatedLoad:
             giving_back = Series(entry, (release, after_write[release], None), follows_write=True)
             is_given_back = await self._main_request(giving_back, name, number, node)
         if workload.turn and not is_given_back:
-            self._in_doubt.add(entry.name)
+            self._maybe_held.add(entry.name)
         return is_served
 
     async def _main_request(self, series: Series, name: str, number: int, node: int) -> bool:

@@ -33,11 +33,12 @@ from harness.explain.untested import untested, untested_actions
 from harness.fit import single_node
 from harness.fit.fit import Where, fault_kinds, plan_for
 from harness.fit.obstacles import plan_obstacles
+from harness.fit.pace import slower_round_s
 from harness.fit.service_stops import why_service_may_stop
 from harness.outcome.actions import count_actions
 from harness.outcome.evidence import broken_claims, facts_of_run, impossible_claims, node_away, tested_claims
 from harness.outcome.oddities import oddities_of
-from harness.outcome.rules import Attempt, rule_for
+from harness.outcome.rules import Attempt, lacks_only_answers, rule_for
 from harness.outcome.seed_result import SeedResult as SeedResult
 from harness.outcome.seed_result import Try as Try
 from harness.outcome.seed_result import left_out
@@ -113,7 +114,8 @@ def run_seed(
     cost_s = processor_time() - begun_s
     retry = retry_reason(outcome) if shared else None
 
-    if found := rule_for(Attempt(campaign, where.subject, outcome, may_stop)):
+    attempt = Attempt(campaign, where.subject, outcome, may_stop)
+    if found := rule_for(attempt):
         rule, detail = found
         if tries.kept is not None:
             mark_skipped(Path(tries.kept), detail)
@@ -123,6 +125,8 @@ def run_seed(
     if not stores_each_try and not outcome.as_expected:
         tries.store_afterwards(outcome)
     result = _with_claims(seed_result(outcome, tries.kept, tries.repeated), outcome, where)
+    if advice := _advice_on_pace(attempt):
+        result = replace(result, lines=_with_advice(result.lines, advice), summary=_with_advice(result.summary, advice))
     if is_alone_on_trial:  # it had no peers, which says nothing about the subject's messages
         result = replace(result, peer_messages=None)
     elif not simulated:
@@ -135,6 +139,22 @@ def run_seed(
     if count and store is not None and result.as_expected and result.kept is None:
         unstored = unstored or count_result(store, campaign.name, where, result)
     return replace(result, unstored=unstored, in_doubt=shared and needs_try_alone(outcome), retry=retry)
+
+
+def _advice_on_pace(attempt: Attempt) -> str:
+    """A run that lacks only answers may be too short for the subject.  Only a fitted campaign follows `round_s`."""
+    campaign, subject, outcome = attempt.campaign, attempt.subject, attempt.result
+    if outcome.as_expected or outcome.verdict.validity != "unknown" or not lacks_only_answers(attempt):
+        return ""
+    if subject.file is None or not campaign.fit.enabled:
+        return ""
+    round_s = slower_round_s(campaign, subject.round_s or subject.kind.round_s)
+    return f"if the system is that slow by design, give it longer runs: round_s = {round_s:g} in {subject.file.name}"
+
+
+def _with_advice(lines: list[str], advice: str) -> list[str]:
+    """The directory of the run stays the last line."""
+    return [*lines[:-1], advice, lines[-1]] if lines[-1].startswith("run: ") else [*lines, advice]
 
 
 def _cost_of_operation(outcome: Result, cost_s: float) -> float | None:

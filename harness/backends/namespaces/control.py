@@ -291,7 +291,7 @@ class AdapterControl(NodeControl):
             if problem is None:
                 return
             if time.monotonic() > until and not self._may_need_longer(node):
-                said = f"node {node} is not ready after {seconds:g} s (start_s): {problem}"
+                said = f"node {node} is not ready after {seconds:g} s (raise start_s to wait longer): {problem}"
                 raise NotReady(said, self._machines.processes[node].log_tail())
             await asyncio.sleep(ATTEMPT_EVERY_S)
 

@@ -68,7 +68,10 @@ def test_time_and_randomness_are_those_of_the_node_and_the_seed(scenes, tmp_path
         ("subprocess.run(['true'])", "adapter.py:3 starts a subprocess"),
         ("await asyncio.create_subprocess_exec('true')", "adapter.py:3 starts a subprocess"),
         ("1 / 0", r"node 0 ended while starting: start raised ZeroDivisionError.*\(adapter.py:3\)"),
-        ("await asyncio.Event().wait()", r"not ready after 30 s \(start_s\): start has not returned"),
+        (
+            "await asyncio.Event().wait()",
+            r"not ready after 30 s \(raise start_s.*\): start has not returned",
+        ),
         ("return", "start returned None"),
     ],
 )

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from harness.fit.fit import Where, plan_for
+from harness.fit.service_stops import NO_QUORUM
 from harness.outcome.actions import ActionCount
 from harness.outcome.conclusion import conclude
 from harness.outcome.evidence import node_away
@@ -17,6 +18,7 @@ from harness.search.seed import run_seed
 from harness.subjects.claims import claims_of
 from harness.subjects.subject import read_subject
 from tests.harness.outcome.outcomes import ledger_with, run
+from tests.harness.outcome.test_rules import NO_WRITE, found, rule_of
 from tests.harness.search.test_swarms import campaign
 
 KEYED_STORE = Path(__file__).parents[1] / "run" / "keyed_store.py"
@@ -126,3 +128,16 @@ def test_only_the_word_linearizable_claims_fresh_reads(tmp_path, model, claim):
     (options,) = [check.options for check in checks if check.name == "set_full"]
     assert claims_of(where.subject)[0].name == f"{claim} of gset"
     assert options.get("fresh_reads", False) == (model == "linearizable")
+
+
+def test_no_stop_of_the_service_explains_errors_after_the_heal():
+    assert rule_of([NO_WRITE], NO_QUORUM) == "too-few-answers"
+    assert rule_of([NO_WRITE, found("recovery")], NO_QUORUM) is None
+
+
+def test_a_run_that_is_too_short_for_a_slow_system_names_the_round_that_mends_it(tmp_path):
+    slow = "if self.now < 5 and self.node.number == 0: raise Refused('busy')"
+    result = run_seed(campaign("opening-race"), 0, store(tmp_path, slow), None)
+    assert result.validity == "unknown" and "round_s = 10 in subject.toml" in result.summary[-1]
+    advised = store(tmp_path, slow, keys="nodes = 1\nround_s = 10")
+    assert run_seed(campaign("opening-race"), 0, advised, None).as_expected

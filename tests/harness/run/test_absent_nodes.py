@@ -73,6 +73,12 @@ def test_a_follower_that_never_comes_back_is_invalid(tmp_path, admit, start):
     assert blamed(run(tmp_path, admit, start=start, fault=LATE_KILL).verdict) == {("not-recovered", 2)}
 
 
+@pytest.mark.parametrize("error", [HANG, "raise OSError('stuck')"], ids=["hangs", "raises"])
+def test_a_follower_that_stops_answering_writes_is_invalid(tmp_path, error):
+    admit = f"if node.number == 2 and self.now > 1 and action != 'read': {error}\n        {ONLY_THE_LEADER}"
+    assert blamed(run(tmp_path, admit, fault=LATE_KILL | {"fault": "pause"}).verdict) == {("not-recovered", 2)}
+
+
 @needs_namespaces
 @pytest.mark.parametrize(("start", "expected"), [(f"if restarted: {HANG}", {("not-recovered", 2)}), ("pass", set())])
 def test_a_real_follower_must_come_back(tmp_path, start, expected):

@@ -42,7 +42,7 @@ def run(directory, admit="pass", *, type="register", faults=(PAUSE,), **workload
 def test_a_correct_store_serves_each_action_on_each_object(tmp_path, type, actions):
     outcome = run(tmp_path, type=type)
     repeated = [op for op in outcome.evidence.recovery if series_of(op)]
-    assert outcome.verdict.validity == "valid" and all(op.ok for op in repeated)
+    assert outcome.verdict.validity == "valid" and all(op.ok or op.complete.error == "held" for op in repeated)
     assert {op.action for op in repeated} == actions
     used = {op.object for op in outcome.evidence.operations if op.invoke.by_client}
     assert len(used) > 1 and used == {op.object.partition("-9000")[0] for op in repeated}
@@ -64,6 +64,12 @@ def test_one_key_or_one_action_that_stays_refused_is_invalid(tmp_path, type, con
     (anomaly,) = result_of(outcome, "recovery").anomalies
     assert (anomaly.name, anomaly.data["action"]) == ("not-recovered", action)
     assert any("deadline_s" in note for note in outcome.verdict.notes)
+
+
+def test_a_lock_that_may_be_held_must_still_be_answered(tmp_path):
+    outcome = run(tmp_path, "assert self.now < 1.5 or keys != ('lease0',)", type="lease")
+    (anomaly,) = result_of(outcome, "recovery").anomalies
+    assert (anomaly.data["object"], anomaly.data["action"]) == ("lease0", "acquire")
 
 
 def test_an_older_plan_repeats_no_load(tmp_path):

@@ -97,5 +97,6 @@ class StartOrder:
         if watch is not None and watch.health.is_unhealthy and not wait.required:
             return None
         if now > wait.until and not (watch is not None and watch.is_starting(now)):
-            raise NotReady(f"{name} is not ready after {self._start_s:g} s (start_s): {problem}", life.log_tail())
+            what = f"{name} is not ready after {self._start_s:g} s (raise start_s to wait longer)"
+            raise NotReady(f"{what}: {problem}", life.log_tail())
         return problem

@@ -126,7 +126,8 @@ class AsyncioRemote(Remote):
                 if not node.life.alive:
                     self._fail_to_start(node, "ended while starting")
             if self._loop.now > start_s * 1e9:
-                self._fail_to_start(late[0], f"is not ready after {start_s:g} s (start_s)", timed_out=True)
+                what = f"is not ready after {start_s:g} s (raise start_s to wait longer)"
+                self._fail_to_start(late[0], what, timed_out=True)
             self._wait_a_little()
 
     def _fail_to_start(self, node: Calls, what: str, *, timed_out: bool = False) -> NoReturn:

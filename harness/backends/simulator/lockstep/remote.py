@@ -41,7 +41,8 @@ class LockstepRemote(Remote):
                 break
             for host in late:
                 if self.mesh.is_late(host.number, self._loop.now):
-                    self._fail_to_start(host, f"is not ready after {start_s:g} s (start_s): {host.why_not_ready()}")
+                    what = f"is not ready after {start_s:g} s (raise start_s to wait longer)"
+                    self._fail_to_start(host, f"{what}: {host.why_not_ready()}")
             self._wait_a_little()
         self.mesh.end_set_up()
         plan = self.mesh.plan
