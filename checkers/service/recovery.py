@@ -165,7 +165,7 @@ def _unserved_load(evidence: Evidence) -> Iterator[_Finding]:
         return
     waited = Span(evidence.healed or 0, last.end_ns)
     message = (
-        f"{last.object}: no {repeated_load.in_words(last)} succeeded on any node in the "
+        f"{last.object}: no {repeated_load.in_words(last)} succeeded on {nodes({op.node for op in failed})} in the "
         f"{(waited.end - waited.begin) / 1e9:.1f} s after the heal, although the load had such successes, and no "
         f"other client was active; clients got {frequent_errors(failed)}"
     )

@@ -5,20 +5,22 @@ and an action that alone is broken.  `recovery` and `failover` therefore end wit
 
 A *series* is a request with those that it needs before and after it, such as a write and then a `cas` from that value.
 No other client is active, so a correct system has no reason to refuse.  Any one node may serve a series, because a
-node need not have each key.  `checkers.service.repeated_load` judges the answers.
+node need not have each key.  But a key may also be stuck in the memory of one node.  So if nodes serve side by side,
+those that have met errors on a key must now at least answer for it.  `checkers.service.repeated_load` is the judge.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from itertools import count
+from itertools import count, islice
 from typing import Any, NamedTuple
 
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import ObjectEntry
 from checkers.service.absent_nodes import TRIES_MIN
+from checkers.service.errors import is_error
 from harness.backends.backend import Answer, Backend, Op
 from harness.plan.custom import workload_of
 from harness.plan.plan import Plan
@@ -29,6 +31,8 @@ from harness.support.named import is_reference
 
 OBJECTS_MAX = 16
 """Of each type.  Those whose last writes have failed come first."""
+FOR_ONE_NODE_MAX, KEYS_ON_ONE_NODE_MAX = 12, 4
+"""The series of each type that are for a certain node, and those of them for one object on one node."""
 SENDS_MAX = 4
 """A request that follows a write is sent so often.  On a lossy network, two requests in a row may seldom succeed."""
 
@@ -40,12 +44,14 @@ class Series(NamedTuple):
     """`request` is None if the new write is all.  With `follows_write`, a new write to the same object comes first.
 
     The request of a `spare` series only names the action.  Each try takes the plan's next spare operation for it.
+    With a `node`, no other one is asked, and a refusal is enough.
     """
 
     entry: ObjectEntry
     request: Draft | None
     follows_write: bool
     spare: bool = False
+    node: int | None = None
 
 
 class RepeatedLoad:
@@ -61,6 +67,7 @@ class RepeatedLoad:
         for name, drafts in plan.recovery.spare_operations.items() if plan.recovery else ():
             for draft in drafts:
                 self._spare.setdefault(name, {}).setdefault(draft[0], deque()).append(draft)
+        self._last_outcome = ""
         self._known: dict[str, Any] = {}
         self._maybe_held: set[str] = set()  # the locks that a client, or an earlier try, may still hold
         self._replaced: set[str] = set()  # those of them that were refused, and that new locks stand in for
@@ -80,7 +87,28 @@ class RepeatedLoad:
             by_suspicion = sorted(sent_to, key=lambda entry: -_last_failures(entry, sent_to[entry]))
             for entry in by_suspicion[:OBJECTS_MAX]:
                 series += _series_on(entry, sent_to[entry], served, spare=self._spare.get(name, {}))
+            series += islice(self._where_errors_were(load, sent_to, served), FOR_ONE_NODE_MAX)
         return series
+
+    def _where_errors_were(
+        self, load: Evidence, sent_to: dict[ObjectEntry, list[Operation]], served: set[str]
+    ) -> Iterator[Series]:
+        """Yield writes for each object and node whose writes have ended in errors, first where these were most."""
+        entry = next(iter(sent_to))
+        workload = workload_of(entry)
+        if not (entry.has_code and workload.example[0]):
+            return
+        write = workload.a_write[0]
+        serving = load.serving(entry.type, write)
+        nodes = serving.nodes.intersection(self._nodes) if serving.side_by_side else ()
+        errors: dict[tuple[ObjectEntry, int], list[Operation]] = {}
+        for entry, sent in sent_to.items():
+            for op in sent:
+                if op.action == write and op.node in nodes and is_error(op):
+                    errors.setdefault((entry, op.node), []).append(op)
+        for (entry, node), failed in sorted(errors.items(), key=lambda item: -len(item[1])):
+            series = [found for found in _series_on(entry, failed, served, spare=()) if _is_write(found)]
+            yield from (found._replace(node=node) for found in series[:KEYS_ON_ONE_NODE_MAX])
 
     async def is_served(self, series: Series, *, within_ns: int, pause_ns: int) -> bool:
         """Try one node after the other, until one has served or the time is over."""
@@ -92,6 +120,8 @@ class RepeatedLoad:
                 if await self._try(series, number, node):
                     self._serving.add(node)
                     return True
+            if series.node is not None and self._last_outcome == "fail":
+                return True
             if not self._in_order(series, number):
                 return True
             if rounds >= TRIES_MIN and self._backend.now() >= until:
@@ -110,6 +140,8 @@ class RepeatedLoad:
         entry, workload = series.entry, workload_of(series.entry)
         if entry.name in self._replaced and not (self._plan.recovery and self._plan.recovery.new_objects):
             return []
+        if series.node is not None:
+            return [series.node]
         is_read = series.request is not None and series.request[0] in workload.reads
         nodes = [node for node in self._nodes if is_read or workload.may_write(node, entry.name)]
         serving = [node for node in nodes if node in self._serving]
@@ -169,6 +201,7 @@ class RepeatedLoad:
                 return "ok"
             action, value = chosen
         answer = await self._send(number, node, Op(name, entry.type, action, value))
+        self._last_outcome = answer.outcome
         if answer.outcome == "ok" and workload.knows:
             self._known[name] = workload.knows(self._known.get(name), action, value, answer.value)
         return answer.outcome
@@ -201,6 +234,10 @@ def _series_on(
     if workload.covering_writes:
         covering = workload.covering_writes([(op.value, op.ok) for op in sent if op.action == write])
         yield from (Series(entry, (write, value, None), follows_write=False) for value in covering)
+
+
+def _is_write(series: Series) -> bool:
+    return series.follows_write or series.request is None or not workload_of(series.entry).is_read(*series.request[:2])
 
 
 def _with_new_numbers(value: Any, numbers: Iterator[int]) -> Any:

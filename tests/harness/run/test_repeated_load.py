@@ -121,6 +121,20 @@ def test_the_others_must_serve_each_action_while_a_node_is_away(tmp_path, condit
     assert [anomaly.name for anomaly in result_of(outcome, "failover").anomalies] == anomalies
 
 
+@pytest.mark.parametrize(("answer", "blamed"), [("OSError('stuck')", [[2]]), ("Refused('not my key')", [])])
+def test_a_key_that_is_stuck_on_one_node_is_invalid(tmp_path, answer, blamed):
+    more = f"""
+async def write(self, key, value):
+    if self.now > 1.6 and self.node.number == 2 and key.endswith('-2'):
+        raise {answer}
+    await OneCopy.write(self, key, value)
+
+Subject.write = write
+"""
+    outcome = test_recovery.run(tmp_path, more=more, rate=100, reads=0.1, seconds=3.5)
+    assert [anomaly.data["nodes"] for anomaly in result_of(outcome, "recovery").anomalies] == blamed
+
+
 OWN_WORKLOAD = """
 import knhk
 
