@@ -11,7 +11,8 @@ from harness.fit import service_stops as stops
 from harness.fit.fit import plan_for
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Ledger
-from harness.outcome.rules import RULES, Attempt, rule_for
+from harness.outcome.rules import RULES, Attempt, rule_for, tries_of
+from harness.run.execution import TRIES
 from tests.harness.search.test_swarms import campaign, example
 
 SERVER = example("async-set", tolerates=())
@@ -107,3 +108,36 @@ def test_the_plan_says_whether_a_service_may_stop(name, where, stop):
 def test_a_stored_ledger_with_a_former_rule_still_has_its_result(name):
     stored = {"campaigns": {"halves": {"passed": 1, "left_out": {name: 9}, "details": {name: "idle"}}}}
     assert conclude(msgspec.convert(stored, Ledger)).result == "passed"
+
+
+@pytest.mark.parametrize(
+    "doubts",
+    [
+        [found("exposure", writes=0), found("set_full")],
+        [found("exposure", too_few_answers=True, writes=1), found("set_full")],
+        [NO_WRITE, found("run")],
+    ],
+    ids=["a fault had no effect", "one write", "the run broke off"],
+)
+def test_only_a_lack_of_any_write_explains_the_doubts_of_other_checkers(doubts):
+    assert rule_of([NO_WRITE, found("set_full")], stops.POOR_NETWORK) == "service-may-stop"
+    assert rule_of(doubts, stops.POOR_NETWORK) is None
+
+
+def test_only_failed_requests_explain_a_doubt_about_convergence():
+    doubts = [WAITED, NO_WRITE, found("convergence")]
+    assert rule_of(doubts, stops.POOR_NETWORK) == "service-may-stop"
+    assert rule_of(doubts, stops.SLOW_ANSWERS) is None
+
+
+def test_an_impossible_fault_explains_no_other_doubt():
+    impossible = found("exposure", impossible="native files")
+    assert rule_of([impossible, found("progress", "valid")]) == "fault-impossible"
+    assert rule_of([impossible, found("progress")]) is None
+    assert rule_of([found("exposure")]) is None
+
+
+def test_no_rule_gives_a_seed_more_chances_than_its_limit():
+    tries = {name: tries_of(name) for name, rule in RULES.items() if rule.then in ("repeat", "repeat alone")}
+    assert tries == {"outside-load": TRIES, "anomaly-not-shown": TRIES, "neighbours": TRIES + 1, "worker-died": 3}
+    assert not RULES["too-few-answers"].limit.allows(1, 0, named=True)
