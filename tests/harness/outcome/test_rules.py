@@ -11,7 +11,7 @@ from harness.fit import service_stops as stops
 from harness.fit.fit import plan_for
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Ledger
-from harness.outcome.rules import RULES, Attempt, rule_for, tries_of
+from harness.outcome.rules import RULES, Attempt, lacks_only_answers, rule_for, tries_of
 from harness.run.execution import TRIES
 from tests.harness.search.test_swarms import campaign, example
 
@@ -28,7 +28,7 @@ FEW_WRITES = found("exposure", too_few_answers=True, writes=2)
 STOPS = [stops.ALONE, stops.POOR_NETWORK, stops.NO_QUORUM, stops.ROLE_AWAY, stops.SLOW_ANSWERS]
 
 
-def rule_of(results, stop=None, *, name="halves", told=()):
+def attempt_with(results, stop=None, *, name="halves", told=()):
     evidence = SimpleNamespace(
         operations=[],
         faults=[],
@@ -36,7 +36,11 @@ def rule_of(results, stop=None, *, name="halves", told=()):
         told=lambda event: [SimpleNamespace(t=0, data={})] if event in told else [],
     )
     result = SimpleNamespace(verdict=SimpleNamespace(results=results), evidence=evidence)
-    applied = rule_for(Attempt(campaign(name), SERVER.subject, result, stop))
+    return Attempt(campaign(name), SERVER.subject, result, stop)
+
+
+def rule_of(results, stop=None, **more):
+    applied = rule_for(attempt_with(results, stop, **more))
     return applied and applied[0].name
 
 
@@ -141,3 +145,10 @@ def test_no_rule_gives_a_seed_more_chances_than_its_limit():
     tries = {name: tries_of(name) for name, rule in RULES.items() if rule.then in ("repeat", "repeat alone")}
     assert tries == {"outside-load": TRIES, "anomaly-not-shown": TRIES, "neighbours": TRIES + 1, "worker-died": 3}
     assert not RULES["too-few-answers"].limit.allows(1, 0, named=True)
+
+
+def test_a_lack_of_answers_explains_no_doubt_about_the_recovery():
+    doubts = [NO_WRITE, found("set_full")]
+    assert lacks_only_answers(attempt_with(doubts))
+    assert not lacks_only_answers(attempt_with([*doubts, found("recovery")]))
+    assert rule_of([*doubts, found("recovery")], stops.POOR_NETWORK) is None
