@@ -15,7 +15,7 @@ from pathlib import Path
 
 from verdicts.cell import Cell
 from verdicts.expectations import expectation_of
-from verdicts.matrix import CELLS, all_cells, chosen_cells
+from verdicts.matrix import CELLS, all_cells, chosen_cells, usual_cells
 from verdicts.project import PROGRAM, write_project
 from verdicts.scores import Score, known_reason, score
 
@@ -23,8 +23,8 @@ from verdicts.scores import Score, known_reason, score
 def build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="make verdicts ARGS=", description=__doc__)
     parser.add_argument("names", nargs="*", help="any cells by name, or chosen cells by a pattern such as '*/lock/*'")
-    parser.add_argument("--cells", type=int, default=CELLS, metavar="N", help="how many to choose; default %(default)s")
-    parser.add_argument("--seed", type=int, default=0, help="of that choice; default %(default)s")
+    parser.add_argument("--cells", type=int, metavar="N", help="only so many")
+    parser.add_argument("--seed", type=int, help="draw the cells, in place of those in cells.txt")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="cells at once")
     parser.add_argument("--patience", type=int, default=1, metavar="N", help="give each sweep N times as many runs")
     parser.add_argument("--results", type=Path, metavar="FILE", help="keep JSON lines there, and skip the cells it has")
@@ -93,10 +93,12 @@ def report(scores: list[Score]) -> int:
 def main(arguments: list[str]) -> int:
     parser = build_parser()
     options = parser.parse_args(arguments)
-    if min(options.cells, options.jobs, options.patience) < 1:
+    if min(1 if options.cells is None else options.cells, options.jobs, options.patience) < 1:
         parser.error("--cells, --jobs and --patience must be at least 1")
+    drawn = options.seed is not None
+    chosen = chosen_cells(options.cells or CELLS, options.seed) if drawn else usual_cells()[: options.cells]
     try:
-        cells = cells_named(options.names, chosen_cells(options.cells, options.seed))
+        cells = cells_named(options.names, chosen)
     except LookupError as error:
         parser.error(str(error))
     if options.list:

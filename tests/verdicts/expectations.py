@@ -46,6 +46,8 @@ def expectation_of(cell: Cell) -> Expectation:
 
 def _why_it_cannot_strike(cell: Cell, defect: Defect) -> str:
     actions = actions_of(cell.type)
+    if defect.scope == "first" and (defect.symptom not in ("accept", "repeat") or defect.onset != "restart"):
+        return "one request after a restart is the scope of what a node forgets"
     needs_peers = defect.scope == "node" or defect.onset in ("partition", "reset")
     if needs_peers and not SYSTEMS[cell.system].has_peers:
         return "a single node has no peers"
@@ -88,15 +90,27 @@ def _with_partial_service(cell: Cell, defect: Defect) -> Expectation:
         return no_cell("so many refusals break no promise, but may leave too little evidence")
     if defect.scope == "few":
         return no_cell("only a large share of errors is ruled out")
-    if defect.onset != "start":
-        return no_cell("after a fault, a request may be repeated until it succeeds")
-    return broken("without a fault, a large share of errors makes the result unknown")
+    return broken("without a fault, also after the heal, a large share of errors makes the result unknown")
 
 
 def _dropped(cell: Cell, defect: Defect) -> Expectation:
     if cell.type == "lease" and defect.action == "release":
         return no_cell("a lease ends by itself")
     return broken("an acknowledged write must take effect")
+
+
+def _accepted(cell: Cell, defect: Defect) -> Expectation:
+    if cell.type not in ("register", "lock", "lease") or defect.action in ("read", "write"):
+        return no_cell("nothing is refused")
+    if cell.type == "lease" and defect.action == "release":
+        return no_cell("a client cannot tell whether it still had the lease")
+    return broken("a cas from another value, a second holder and a stale holder's write must be refused")
+
+
+def _repeated_answer(cell: Cell, defect: Defect) -> Expectation:
+    if cell.type != "unique-ids":
+        return no_cell("only ids are promised to differ")
+    return broken("no id is handed out twice")
 
 
 def _done_twice(cell: Cell, defect: Defect) -> Expectation:
@@ -135,6 +149,8 @@ BY_SYMPTOM = {
     "hang": _without_service,
     "drop": _dropped,
     "twice": _done_twice,
+    "accept": _accepted,
+    "repeat": _repeated_answer,
     "stale": _stale_for_ever,
     "lag": _stale_for_a_moment,
 }

@@ -1,10 +1,14 @@
-"""All cells, and a seeded choice among them in which each pair of values occurs."""
+"""All cells, and choices among them in which each pair of values occurs.
+
+The usual choice stands in a file, so that a new symptom or variation changes no other cell, and scores can be compared.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cache
 from itertools import combinations, islice, product, zip_longest
+from pathlib import Path
 from random import Random
 
 from verdicts.cell import MAY_BE_FRESH, SYSTEMS, Cell, Defect
@@ -13,7 +17,9 @@ from verdicts.program.defects import ONSETS, SCOPES, SYMPTOMS
 from verdicts.program.machines import actions_of
 from verdicts.variations import VARIATIONS
 
+USUAL = Path(__file__).with_name("cells.txt")
 CELLS = 540
+"""Of a choice that a seed draws."""
 CANDIDATES = 400
 """Each next cell is the best of so many drawn ones."""
 
@@ -55,11 +61,19 @@ def pairs_of(cell: Cell) -> frozenset[Pair]:
     return frozenset(pairs)
 
 
+def usual_cells() -> list[Cell]:
+    """Return the cells of the file, and then further ones for the pairs that these lack."""
+    by_name = {cell.name: cell for cell in all_cells()}
+    listed = [by_name[name] for name in USUAL.read_text().split() if name in by_name]
+    cells = Random(0).sample(all_cells(), len(all_cells()))
+    return listed + _covering(cells, covered=set().union(*map(pairs_of, listed)))
+
+
 def chosen_cells(count: int = CELLS, seed: int = 0) -> list[Cell]:
     """Cover each pair, and then draw cells with a defect.  A smaller `count` gives a sample of the same CELLS cells."""
     random = Random(seed)
     cells = random.sample(all_cells(), len(all_cells()))
-    covering = _covering(cells)
+    covering = _covering(cells, covered=set())
     taken = set(covering)
     further = _types_in_turn([cell for cell in cells if cell.defect is not None and cell not in taken])
     room = max(0, CELLS - len(covering))
@@ -76,9 +90,9 @@ def _types_in_turn(cells: list[Cell]) -> list[Cell]:
     return [cell for turn in zip_longest(*by_type.values()) for cell in turn if cell is not None]
 
 
-def _covering(cells: list[Cell]) -> list[Cell]:
+def _covering(cells: list[Cell], *, covered: set[Pair]) -> list[Cell]:
     pairs = {cell: pairs_of(cell) for cell in cells}
-    missing: set[Pair] = set().union(*pairs.values())
+    missing: set[Pair] = set().union(*pairs.values()) - covered
     useful = (cell for cell in cells if not missing.isdisjoint(pairs[cell]))
     candidates: list[Cell] = []
     chosen = []

@@ -7,7 +7,7 @@ import pytest
 from harness.plan.workloads import BUNDLED
 from verdicts.cell import Cell, Defect
 from verdicts.expectations import BY_SYMPTOM, expectation_of
-from verdicts.matrix import all_cells, chosen_cells, pairs_of
+from verdicts.matrix import USUAL, all_cells, chosen_cells, pairs_of, usual_cells
 from verdicts.program.defects import SYMPTOMS
 from verdicts.scores import KNOWN, advice_in, judge, known_reason, score
 from verdicts.sweep import Sweep
@@ -44,6 +44,11 @@ def test_the_matrix_has_each_pair_of_values_and_a_sample_is_a_part_of_it():
     assert set().union(*map(pairs_of, matrix)) == set().union(*map(pairs_of, all_cells()))
     assert {cell.type for cell in matrix} == set(BUNDLED) - {"drivers"}  # test commands have no adapter
     assert chosen_cells(20) == matrix[:20]
+
+
+def test_the_file_has_the_usual_cells():
+    """After a new symptom, scope, onset or variation, add the cells that this names to the file."""
+    assert [cell.name for cell in usual_cells()] == USUAL.read_text().split()
 
 
 @pytest.mark.parametrize(

@@ -121,6 +121,7 @@ VARIATIONS = {
     "slow-first-start": Variation({"first_start_s": 45.0}),
     "fast-server": Variation({"work_s": 0.0}),
     "slow-server": Variation({"work_s": 0.25}),
+    "long-poll": Variation({"empty_s": 2.0}),
     "annotations": Variation(style=ANNOTATED),
     "brackets": Variation(style=PLAIN._replace(adapter="from actions import (\n    Actions,\n    start,\n)\n")),
     "comments": Variation(style=PLAIN._replace(module=COMMENTS + PLAIN.module)),

@@ -33,10 +33,12 @@ class Defect:
         self.options = options
         self.node_number = node_number
         self.cache: dict[str, tuple[float, Answer]] = {}
+        self.requests = 0
+        """Since the onset, or since a later start."""
         self._has_struck = False
         self._journal = Journal(directory / "defect")
         self.facts = dict(self._journal.recovered)
-        """What lasts for good: whether the node has "started" and the defect has "begun", and the defect's "key"."""
+        """What lasts for good: whether the node has "started" and the defect has "begun", its "key", and more."""
         self.notice("restart" if "started" in self.facts else "start")
         self._remember("started", True)
         if ONSETS[options["onset"]] == "pause":
@@ -48,12 +50,16 @@ class Defect:
             print(BEGAN)
 
     async def execute(self, request: Request, correctly: Execute) -> Answer:
-        if "begun" not in self.facts:
-            return await correctly(request)
-        self._remember("key", request.keys[0])
-        if not SCOPES[self.options["scope"]](self, request):
-            return await correctly(request)
-        return await SYMPTOMS[self.options["symptom"]](self, request, correctly)
+        if "begun" in self.facts:
+            self._remember("key", request.keys[0])
+            self.requests += 1
+        if "begun" in self.facts and SCOPES[self.options["scope"]](self, request):
+            answer = await SYMPTOMS[self.options["symptom"]](self, request, correctly)
+        else:
+            answer = await correctly(request)
+        if self.options["symptom"] == "repeat" and not request.is_read and not answer.refusal:
+            self._remember("first answer", answer.value)
+        return answer
 
     def strike(self) -> None:
         if not self._has_struck:
@@ -106,6 +112,24 @@ async def do_twice(defect: Defect, request: Request, correctly: Execute) -> Answ
     return answer
 
 
+async def accept(defect: Defect, request: Request, correctly: Execute) -> Answer:
+    """Answer a refused request as if it had succeeded."""
+    answer = await correctly(request)
+    if not answer.refusal or request.is_read:
+        return answer
+    defect.strike()
+    return Answer()
+
+
+async def repeat_answer(defect: Defect, request: Request, correctly: Execute) -> Answer:
+    """Answer a write as the node's very first one was answered."""
+    answer = await correctly(request)
+    if request.is_read or "first answer" not in defect.facts or answer.value == defect.facts["first answer"]:
+        return answer
+    defect.strike()
+    return Answer(defect.facts["first answer"])
+
+
 def answer_from_cache(keep_s: float) -> Callable[[Defect, Request, Execute], Awaitable[Answer]]:
     async def symptom(defect: Defect, request: Request, correctly: Execute) -> Answer:
         fresh = await correctly(request)
@@ -129,6 +153,8 @@ SYMPTOMS: dict[str, Callable[[Defect, Request, Execute], Awaitable[Answer]]] = {
     "hang": hang,
     "drop": drop,
     "twice": do_twice,
+    "accept": accept,
+    "repeat": repeat_answer,
     "stale": answer_from_cache(inf),
     "lag": answer_from_cache(LAG_S),
 }
@@ -140,6 +166,7 @@ SCOPES: dict[str, Callable[[Defect, Request], bool]] = {
     "key": lambda defect, request: defect.facts["key"] in request.keys,
     "key-writes": lambda defect, request: defect.facts["key"] in request.keys and not request.is_read,
     "node": lambda defect, request: defect.node_number == 1,
+    "first": lambda defect, request: defect.requests == 1,
     "most": lambda defect, request: random.random() < 0.75,
     "few": lambda defect, request: random.random() < 0.1,
 }

@@ -15,8 +15,9 @@ from .network import Network
 from .stores import Shards, Single, Tiers
 
 SYSTEMS = {"single": Single, "majority": Majority, "gossip": Gossip, "shards": Shards, "tiers": Tiers}
-DEFAULTS = {"timeout_s": 3.0, "pool": 32, "work_s": 0.03, "each_start_s": 0.0, "first_start_s": 0.0}
-"""`pool` requests are served at once, and each takes `work_s`.  Slower answers make a run cheaper to simulate."""
+DEFAULTS = {"timeout_s": 3.0, "pool": 32, "work_s": 0.03, "each_start_s": 0.0, "first_start_s": 0.0, "empty_s": 0.0}
+"""`pool` requests are served at once, and each takes `work_s`.  Slower answers make a run cheaper to simulate.
+A request without arguments that finds nothing waits for `empty_s`, as a long poll does."""
 
 
 class Server:
@@ -45,6 +46,8 @@ class Server:
             answer = await self._execute(request)
         else:
             answer = await self._defect.execute(request, self._execute)
+        if self._options["empty_s"] and not arguments and answer == Answer() and action in ("read", "dequeue"):
+            await asyncio.sleep(self._options["empty_s"])
         return answer.result()
 
     async def _execute(self, request: Request) -> Answer:
