@@ -6,6 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Sequence
 
+from checkers.client_errors import TIME_OUT
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.serving import is_unanswered
@@ -42,7 +43,10 @@ def error_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[str]
     kind = Counter(map(_kind, final or failed)).most_common(1)[0][0]
     alike = [op for op in failed if _kind(op) == kind]
     times = counted(len(alike), "time")
-    return [f"most frequent error{' of final reads' if final else ''} ({times}): {_error(alike[-1])}"]
+    note = f"most frequent error{' of final reads' if final else ''} ({times}): {_error(alike[-1])}"
+    if final and _error(alike[-1]) == TIME_OUT and all(found.validity == "unknown" for found in failing):
+        note += "; if the system is that slow by design, raise timeout_s in the subject's file"
+    return [note]
 
 
 def frequent_errors(operations: Sequence[Operation]) -> str:

@@ -17,6 +17,7 @@ excuse nodes that are `evidence.stuck`.  If no node answers a final read, only o
 Also unknown: the requests only timed out, on a network that loses a tenth of its frames or more even after the heal.
 Also unknown: a fifth of the requests still ends in errors, a deadline after the nodes began to serve again.
 Or an action of a user's workload is only refused, and the workload neither calls it `refusable` nor has an example.
+Or a write has succeeded only in a last try, for which the harness waits half a deadline.
 
 Complexity: O(1) an operation.  Cannot see: a node to which the load sent no such request; a single node that takes no
 writes of a workload without `example`; whether new writes spread, in a plan older than `recovery.reads_new_writes`.
@@ -26,14 +27,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from itertools import chain
+from math import ceil
 from typing import NamedTuple
 
+from checkers import client_errors
 from checkers.checker import Checker, Options
 from checkers.effects import effects_of
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.serving import Serving
-from checkers.evidence.spans import Span
+from checkers.evidence.spans import FOREVER, Span
 from checkers.service import repeated_load
 from checkers.service.absent_nodes import fell_silent, have_had_their_time, never_served, never_started
 from checkers.service.errors import frequent_errors, is_error
@@ -45,6 +48,8 @@ from checkers.words import nodes
 
 NAME = "recovery"
 NOT_RECOVERED = "not-recovered"
+CLEARLY_LATE = 1.2
+TIMEOUT_S_MAX = 60
 HEAVY_LOSS = 0.1
 """From this share on, the retransmissions of a correct node can outlast a client's time-out again and again."""
 
@@ -68,7 +73,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         return result(NAME, [], unknown=["the run never came to its heal"])
     found = (*_unserved(evidence), *_behind(evidence), *_unserved_load(evidence))
     findings = [finding for finding in found if not finding.is_early]
-    unknown = list(_lasting_errors(evidence))
+    unknown = [*_lasting_errors(evidence), *_late_answers(evidence)]
     notes = []
     for call in evidence.told("recover"):
         if error := call.data.get("error"):
@@ -126,7 +131,6 @@ def _unserved(evidence: Evidence) -> Iterator[_Finding]:
     crashed = {crash.node for crash in evidence.crashes} & evidence.correct  # a Byzantine crash excuses no other node
     core, since_the_heal = evidence.header.core, Span(evidence.healed or 0, evidence.end)
     named = set(crashed)  # the nodes that have an anomaly already
-    asks_each_node = (evidence.header.plan.get("recovery") or {}).get("repeats_load")  # older plans did not wait
     for (type, action, name), tries in _tries(evidence).items():
         serving = evidence.serving(type, action)
         if any(op.final for op in tries):  # a read may have succeeded only while we waited for equal nodes
@@ -146,7 +150,7 @@ def _unserved(evidence: Evidence) -> Iterator[_Finding]:
             others = nodes({op.node for op in tries if op.ok})
             yield _absence(evidence, failed, f"no {action} succeeded on {nodes(absent)}", f"it did on {others}")
             named |= absent
-        if asks_each_node and not name and (silent := fell_silent(evidence, action, tries) - named):
+        if _repeats_load(evidence) and not name and (silent := fell_silent(evidence, action, tries) - named):
             failed = [op for op in tries if op.node in silent]
             yield _absence(evidence, failed, f"{nodes(silent)} answered no {action}", "other nodes do")
             named |= silent
@@ -172,6 +176,27 @@ def _unserved_load(evidence: Evidence) -> Iterator[_Finding]:
     last_tries = {op.node: op.number for op in failed}
     data = {"object": last.object, "action": last.action, "nodes": sorted(last_tries)}
     yield _Finding(Anomaly(NOT_RECOVERED, message, sorted(last_tries.values()), data), failed, waited)
+
+
+def _late_answers(evidence: Evidence) -> Iterator[str]:
+    """A real timer may be a little late, so an answer must have taken clearly longer than clients wait."""
+    timeout_ns = evidence.header.plan.get("operation_timeout_ns", FOREVER)
+    has_timed_out = False
+    for op in evidence.recovery if _repeats_load(evidence) else ():
+        took_ns = op.end_ns - op.start_ns
+        if op.ok and has_timed_out and took_ns > CLEARLY_LATE * timeout_ns:
+            yield (
+                f"{op.object}: a {op.action} took {took_ns / 1e9:.1f} s after the heal, and clients wait only "
+                f"{timeout_ns / 1e9:g} s. If the system is that slow by design, write timeout_s = "
+                f"{min(ceil(2 * took_ns / 1e9), TIMEOUT_S_MAX)} in the subject's file"
+            )
+            return
+        has_timed_out |= op.complete.error == client_errors.TIME_OUT
+
+
+def _repeats_load(evidence: Evidence) -> bool:
+    """In an older plan, the harness has asked less, and has not waited as long."""
+    return bool((evidence.header.plan.get("recovery") or {}).get("repeats_load"))
 
 
 def _lasting_errors(evidence: Evidence) -> Iterator[str | Doubt]:

@@ -151,7 +151,8 @@ def _over_limit(campaign: CampaignTally) -> Iterator[str]:
 def _shortfall_of_named(campaign: CampaignTally) -> str:
     """A named campaign that cannot run here is skipped.  Any other one must test something."""
     if campaign.judged:
-        has_no_effect = campaign.with_faults and campaign.passed == campaign.judged and not campaign.with_effect
+        passed = campaign.passed + campaign.accepted
+        has_no_effect = campaign.with_faults and passed == campaign.judged and not campaign.with_effect
         return "no fault took effect in any of its runs" if has_no_effect else ""
     after_a_run = [detail for rule, detail in campaign.details.items() if rule not in ("cannot-run", "time-over")]
     if after_a_run:

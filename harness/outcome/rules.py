@@ -132,10 +132,20 @@ def _is_idle(attempt: Attempt, extent: Extent) -> bool:
     if extent == "clients wait" and not progress.get("clients_waited"):
         return False
     if extent == "requests fail":
+        if _answered_only_after_heal(attempt):
+            del doubts["run"]
         if exposure.get("too_few_answers") and exposure.get("writes") == 0 and "run" not in doubts:
             return True  # without any acknowledged write, the checkers of values are unknown, too
         doubts.pop("convergence", None)  # its doubt may follow from the others
     return bool(doubts) and all(name == "progress" or found.get("too_few_answers") for name, found in doubts.items())
+
+
+def _answered_only_after_heal(attempt: Attempt) -> bool:
+    """A type without final reads, such as a lock, has then had no answer that a checker judges."""
+    run = next((doubt for doubt in _doubts(attempt) if doubt.checker == "run"), None)
+    if run is None or [remark.topic for remark in run.remarks] != ["missing-answers"] or len(run.notes) > 1:
+        return False
+    return any(op.ok for op in attempt.result.evidence.recovery)
 
 
 def lacks_only_answers(attempt: Attempt) -> bool:

@@ -343,6 +343,7 @@ class Observer:
         writes: bool = False,
         recorded: bool = True,
         role: str = "",
+        timeout_ns: int | None = None,
     ) -> Future[dict[int, Answer]]:
         """Send one operation to several nodes at once, and return their answers."""
         numbers: dict[int, int] = {}
@@ -376,7 +377,8 @@ class Observer:
 
         sent_at = self._backend.now()
         answers: Future[dict[int, Answer]] = Future()
-        timeout_ns, workload = self.plan.operation_timeout_ns, workload_of(self.recorder.objects.get(op.object))
+        timeout_ns = timeout_ns or self.plan.operation_timeout_ns
+        workload = workload_of(self.recorder.objects.get(op.object))
         sent = replace(declared(op, workload), client=OBSERVER)
         Survey(
             self._backend,

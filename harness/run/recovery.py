@@ -2,6 +2,7 @@
 
 Each node must take a write and answer a read.  Then all nodes must show the new writes.  The other kinds of write come
 next, because they may undo these.  The real load comes last (`repeated_load`), and goes on while it meets errors.
+Before the harness gives up on requests that time out, it waits much longer for one more try.
 
 In a large cluster, the plan limits the writes on idle nodes, which took no such write during the load.  All nodes are
 still read.
@@ -56,6 +57,8 @@ class Recovery:
         self._values = count(FIRST_VALUE)
         self._healed = self._backend.now()
         self._written: list[Op] = []  # the new writes that nodes have acknowledged
+        self._repeats_load = self._plan.recovery is not None and self._plan.recovery.repeats_load
+        self._timeout_ns = self._plan.operation_timeout_ns
         self._has_operator = self._plan.recovery is not None and self._plan.recovery.operator
 
     async def write_again(self) -> None:
@@ -74,7 +77,7 @@ class Recovery:
             await self._await_new_writes()
         if not await self._succeed([(entry, step) for entry in firsts for step in self._others(entry)]):
             return False
-        return not (self._plan.recovery and self._plan.recovery.repeats_load) or await self._repeat_load()
+        return not self._repeats_load or await self._repeat_load()
 
     async def _repeat_load(self) -> bool:
         """A crashed node may have had the only copy of a key.  `crashes` reports that run."""
@@ -93,7 +96,10 @@ class Recovery:
     async def _each_is_served(self, load: RepeatedLoad, series: list[Series]) -> bool:
         """Each series has its own deadline, so the time that the others took is not held against the subject."""
         for next_series in series:
-            if not await load.is_served(next_series, within_ns=self._observer.deadline_ns, pause_ns=self._pause_ns):
+            within_ns = self._observer.deadline_ns
+            if not await load.is_served(
+                next_series, within_ns=within_ns, pause_ns=self._pause_ns, goes_on=self._waits_longer
+            ):
                 return False
         return True
 
@@ -117,7 +123,21 @@ class Recovery:
     async def _send(self, series: int, node: int, op: Op) -> Answer:
         writes = not workload_of(self._recorder.objects.get(op.object)).is_read(op.action, op.value)
         role = f"{repeated_load.series_name(series)}.{RECOVERY}"
-        return (await self._observer.survey([node], op, writes=writes, role=role))[node]
+        return (await self._observer.survey([node], op, writes=writes, role=role, timeout_ns=self._timeout_ns))[node]
+
+    def _waits_longer(self) -> bool:
+        """Let each further request wait for half a deadline, if the latest ones have timed out.  Return if that is new.
+
+        A long poll answers later than our clients wait.  If it now succeeds, the run is unknown, and not invalid.
+        """
+        longer_ns = self._observer.deadline_ns // 2
+        if self._timeout_ns >= longer_ns or not self._repeats_load:
+            return False
+        latest = {op.node: op for op in self._requests() if op.writes}
+        if not any(op.complete.error == client_errors.TIME_OUT for op in latest.values()):
+            return False
+        self._timeout_ns = longer_ns
+        return True
 
     def _requests(self) -> list[Operation]:
         """Return the requests after the final reads."""
@@ -178,14 +198,22 @@ class Recovery:
             have_had_their_time = observer.given_up.issuperset(node for _, _, nodes in waiting for node in nodes)
             is_over = rounds >= ROUNDS_MIN and (backend.now() >= until or have_had_their_time)
             # Indexing the history is slow, so the checker is not asked after each round.
-            if (is_over or rounds.bit_count() == 1) and not any(not_recovered(Evidence(self._recorder.history))):
+            if (is_over or rounds.bit_count() == 1) and self._may_end(is_over=is_over):
                 return True
+            if is_over and not have_had_their_time and self._waits_longer():
+                continue
             if is_over:
                 if have_had_their_time or is_prolonged or not self._is_busy(since=self._healed):
                     break
                 until, is_prolonged = backend.now() + observer.busy_extra_ns, True
             await sleep(backend, self._pause_ns)
         return False
+
+    def _may_end(self, *, is_over: bool) -> bool:
+        """If nothing at all has succeeded, the checker demands nothing.  But the system may only need its deadline."""
+        evidence = Evidence(self._recorder.history)
+        has_served = any(op.ok for op in (*evidence.operations, *evidence.recovery))
+        return (has_served or is_over or not self._repeats_load) and not any(not_recovered(evidence))
 
     def _nodes_for(self, entry: ObjectEntry, step: str) -> tuple[int, ...]:
         """Return the core nodes that get this step.  Among the idle nodes, those that a fault has hit come first."""
@@ -230,7 +258,8 @@ class Recovery:
         return failed + again
 
     async def _failed(self, requests: list[tuple[int, Op]], *, writes: bool) -> tuple[int, ...]:
-        asked = [(node, self._observer.survey([node], op, writes=writes, role=RECOVERY)) for node, op in requests]
+        send = partial(self._observer.survey, writes=writes, role=RECOVERY, timeout_ns=self._timeout_ns)
+        asked = [(node, send([node], op)) for node, op in requests]
         return tuple(dict.fromkeys([node for node, answers in asked if (await answers)[node].outcome != "ok"]))
 
     def _request(self, entry: ObjectEntry, reads: bool, node: int) -> Iterator[Op]:

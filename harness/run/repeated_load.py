@@ -87,31 +87,29 @@ class RepeatedLoad:
             by_suspicion = sorted(sent_to, key=lambda entry: -_last_failures(entry, sent_to[entry]))
             for entry in by_suspicion[:OBJECTS_MAX]:
                 series += _series_on(entry, sent_to[entry], served, spare=self._spare.get(name, {}))
-            series += islice(self._where_errors_were(load, sent_to, served), FOR_ONE_NODE_MAX)
+            series += islice(self._where_errors_were(sent_to, served), FOR_ONE_NODE_MAX)
         return series
 
-    def _where_errors_were(
-        self, load: Evidence, sent_to: dict[ObjectEntry, list[Operation]], served: set[str]
-    ) -> Iterator[Series]:
+    def _where_errors_were(self, sent_to: dict[ObjectEntry, list[Operation]], served: set[str]) -> Iterator[Series]:
         """Yield writes for each object and node whose writes have ended in errors, first where these were most."""
         entry = next(iter(sent_to))
         workload = workload_of(entry)
-        if not (entry.has_code and workload.example[0]):
+        if len(self._serving) < 2 or not (entry.has_code and workload.example[0]):
             return
         write = workload.a_write[0]
-        serving = load.serving(entry.type, write)
-        nodes = serving.nodes.intersection(self._nodes) if serving.side_by_side else ()
         errors: dict[tuple[ObjectEntry, int], list[Operation]] = {}
         for entry, sent in sent_to.items():
             for op in sent:
-                if op.action == write and op.node in nodes and is_error(op):
+                if op.action == write and op.node in self._serving and is_error(op):
                     errors.setdefault((entry, op.node), []).append(op)
         for (entry, node), failed in sorted(errors.items(), key=lambda item: -len(item[1])):
             series = [found for found in _series_on(entry, failed, served, spare=()) if _is_write(found)]
             yield from (found._replace(node=node) for found in series[:KEYS_ON_ONE_NODE_MAX])
 
-    async def is_served(self, series: Series, *, within_ns: int, pause_ns: int) -> bool:
-        """Try one node after the other, until one has served or the time is over."""
+    async def is_served(
+        self, series: Series, *, within_ns: int, pause_ns: int, goes_on: Callable[[], bool] = lambda: False
+    ) -> bool:
+        """Try one node after the other, until one has served or the time is over.  `goes_on` can add a round."""
         number, until = next(self._numbers), self._backend.now() + within_ns
         if self._has_no_new_value(series):
             return True
@@ -124,7 +122,7 @@ class RepeatedLoad:
                 return True
             if not self._in_order(series, number):
                 return True
-            if rounds >= TRIES_MIN and self._backend.now() >= until:
+            if rounds >= TRIES_MIN and self._backend.now() >= until and not goes_on():
                 break
             await sleep(self._backend, pause_ns)
         return False

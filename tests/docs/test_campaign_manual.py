@@ -30,7 +30,7 @@ def leaves(table, place=""):
     for key, value in table.items():
         if isinstance(value, dict) or key == "workloads":
             yield from leaves(value[0] if key == "workloads" else value, f"{place}{key}.")
-        elif key not in ("checks", "faults", "swarm"):
+        elif key not in ("checks", "faults", "swarm", "is_bundled"):
             yield place + key, value
 
 

@@ -238,7 +238,8 @@ class SimulatorBackend:
         self.steps.listen(actions, listener)
 
     def end_load(self) -> None:
-        """Only a program in its own process has conditions that end with the load."""
+        if self._plan.quick_disks_after_load:
+            self.set_quick_disks(True)
 
     def _watch_hosts(self) -> None:
         for host in self.hosts:

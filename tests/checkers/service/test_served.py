@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from checkers import client_errors
 from checkers.history import Complete, FaultEvent, Invoke, ObjectEntry
+from checkers.linear.holds import WRITE as FENCED
 from checkers.service import latency
 from checkers.service.latency_budget import LatencyBudget
 from harness.report.latency import percentiles_of, run_section
@@ -61,9 +62,9 @@ CASES = {
     "a lock is held": ("lock", [TAKE, ("acquire", 2, "no"), ("release", 2, "no"), GIVE], "valid"),
     "a lock is free": ("lock", [TAKE, GIVE, ("acquire", 2, "no")], "invalid"),
     "the holder cannot release": ("lock", [TAKE, ("release", 1, "no"), GIVE], "invalid"),
-    "a lease may have ended": ("lease", [TAKE, ("write", [1, 2], "no"), ("write", [1, 3], None), GIVE], "valid"),
+    "a lease may have ended": ("lease", [TAKE, (FENCED, [1, 2], "no"), (FENCED, [1, 3], None), GIVE], "valid"),
     "a lease is free": ("lease", [TAKE, GIVE, ("acquire", 2, "no")], "invalid"),
-    "a lease takes no write": ("lease", [TAKE, ("write", [1, 2], "no"), GIVE], "unknown"),
+    "a lease takes no write": ("lease", [TAKE, (FENCED, [1, 2], "no"), GIVE], "unknown"),
     "a transfer aborts alone": ("bank", [("transfer", {}, "no"), ("transfer", {}, None)], "unknown"),
     "each transfer aborts": ("bank", [("read", None, None), ("transfer", {}, "no")], "invalid"),
     "a large amount": ("gcounter", [("increment", 5, None), ("increment", 2**31, "no")], "valid"),

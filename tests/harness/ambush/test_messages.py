@@ -72,7 +72,8 @@ def test_an_old_message_that_no_longer_exists_is_the_last_one_to_its_target():
 def test_a_maelstrom_program_gets_only_what_it_must_tolerate(tolerates, means, tmp_path):
     keys = f'name = "kv"\nmaelstrom = ["true"]\ntypes = ["lin-kv"]\ntolerates = {tolerates}'
     (tmp_path / "subject.toml").write_text(keys)
-    (ambush,) = ambush_plan(read_subject(tmp_path / "subject.toml"), 0).faults
+    ambush, latency_until_the_heal = ambush_plan(read_subject(tmp_path / "subject.toml"), 0).faults
+    assert latency_until_the_heal.fault.needs() == ["latency"]
     assert set(ambush.fault.means) == means
 
 

@@ -13,6 +13,7 @@ from harness.outcome.evidence import node_away
 from harness.outcome.ledger import ExpectedClaim, Ledger
 from harness.outcome.oddities import Oddities
 from harness.outcome.outcome import Judged
+from harness.plan.campaign import campaign_from
 from harness.search.coverage import Coverage
 from harness.search.seed import run_seed
 from harness.subjects.claims import claims_of
@@ -141,3 +142,12 @@ def test_a_run_that_is_too_short_for_a_slow_system_names_the_round_that_mends_it
     assert result.validity == "unknown" and "round_s = 10 in subject.toml" in result.summary[-1]
     advised = store(tmp_path, slow, keys="nodes = 1\nround_s = 10")
     assert run_seed(campaign("opening-race"), 0, advised, None).as_expected
+
+
+@pytest.mark.parametrize(("until_s", "rule"), [(4, "too-few-answers"), (1000, None)])
+def test_a_lock_that_served_nothing_under_faults_is_left_out_only_if_it_serves_afterwards(tmp_path, until_s, rule):
+    where = store(tmp_path, f"if self.now < {until_s}: raise Refused('no quorum')", "lock")
+    tables = {"cluster": {"nodes": 1}, "load": {"duration_s": 2}, "workloads": [{"type": "lock", "rate": 20}]}
+    swarm = campaign_from({"name": "x", "shows": "x", "swarm": {"kinds": ["pause"]}, **tables}, source="x")
+    result = run_seed(swarm, 0, where, None)
+    assert (result.rule, result.as_expected) == (rule, False)

@@ -51,6 +51,7 @@ SEARCHES = {
     "no fault for the claims": (search(other=NO_FAULTS, must_test_claims=True), 2, "the search"),
     "no effect beside a named one": (search(other=replace(NO_FAULTS, named=True), short=NO_EFFECT), 2, "the search"),
     "named, no effect": (search(short=NO_EFFECT | {"named": True}), 2, "short"),
+    "named, no effect, an accepted bug": (search(short=NO_EFFECT | {"named": True, "accepted": 1}), 2, "short"),
     "named, no run": (search(short={"named": True}), 2, "short"),
     "named, the time is over": (search(short=left_out("time-over", named=True)), 2, "short"),
     "named, no seed can run": (search(short=left_out("cannot-run", named=True)), 2, "short"),

@@ -163,3 +163,11 @@ def test_a_users_workload_needs_no_example(tmp_path, monkeypatch, workload, admi
     assert result_of(outcome, "recovery").validity == validity
     load = {op.value for op in outcome.evidence.operations}
     assert outcome.evidence.recovery and load.isdisjoint(op.value for op in outcome.evidence.recovery)
+
+
+@pytest.mark.parametrize(("seconds", "validity"), [(2, "unknown"), (100, "invalid")])
+def test_a_write_that_is_only_slower_than_our_time_out_is_not_invalid(tmp_path, seconds, validity):
+    outcome = test_recovery.run(tmp_path, f"if self.now > 4 and action == 'cas': await asyncio.sleep({seconds})")
+    found = result_of(outcome, "recovery")
+    assert found.validity == validity
+    assert any("timeout_s = 5" in note for note in found.notes) == (validity == "unknown")
