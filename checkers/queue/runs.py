@@ -91,6 +91,8 @@ def check(evidence: Evidence, options: QueueOptions) -> CheckResult:
     busy = evidence.starvation(Span(evidence.healed or 0, evidence.end))
     reasons: list[str | Doubt] = [busy.about(reason) if busy else reason for reason in unknown]
     if not figures["enqueued"]:
+        if not reasons:
+            figures["too_few_answers"] = True
         reasons.append("no enqueue was acknowledged")
     return result(NAME, anomalies, unknown=reasons, notes=notes, figures=figures)
 

@@ -13,7 +13,7 @@ ROWS = [line.split("|")[1:-1] for line in GUIDE.splitlines() if line.startswith(
 
 def strings_of_the_code():
     files = [*(ROOT / "checkers").rglob("*.py")]
-    for folder in ("run", "search", "outcome", "subjects", "backends/real", "backends/local"):
+    for folder in ("run", "search", "outcome", "fit", "subjects", "backends/real", "backends/local"):
         files += (ROOT / "harness" / folder).glob("*.py")
     nodes = (node for file in files for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))))
     return "\n".join(node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str))
