@@ -16,12 +16,13 @@ from faults.descriptions import redescribed
 from faults.kinds import kind_of
 from faults.kinds.custom import Custom
 from faults.kinds.cut import Cut
-from faults.kinds.disk import Disk
+from faults.kinds.disk import Disk, DiskSpec
 from faults.kinds.kill import POWER_LOSSES, Kill
 from faults.kinds.kind import BaseFault
 from faults.kinds.leave import Leave
 from faults.kinds.reactive import ReactiveSpec
 from faults.kinds.skew import Skew
+from faults.kinds.slow_disk import SlowDiskSpec
 from faults.roles import loaded, size_of
 from harness.plan.campaign import Campaign
 from harness.plan.custom import workload_named, workload_of
@@ -92,7 +93,8 @@ def _nodes_by_role(plan: Plan) -> list[tuple[int, ...]]:
 def with_drawn_faults(plan: Plan, campaign: Campaign, subject: Subject) -> Plan:
     """Name the required faults that may hit nothing.  Which links and disks are busy depends on which node leads.
 
-    It also depends on the roles: a store that is partitioned from its only client writes nothing.
+    It also depends on the roles: a store that is partitioned from its only client writes nothing.  And the
+    disk of a shard is idle while its keys get no writes, so outside the node contract any disk may be.
     """
     if subject.kind.budgets:  # the campaign was written for this subject
         return plan
@@ -101,7 +103,8 @@ def with_drawn_faults(plan: Plan, campaign: Campaign, subject: Subject) -> Plan:
     for index, spec in enumerate(campaign.faults):
         is_reactive = isinstance(spec, ReactiveSpec)
         seed_draws_its_targets = is_reactive or getattr(spec, "shape", None) or getattr(spec, "pick", None)
-        if effects_of(kind_of(spec)).may_miss and (has_unequal_nodes or seed_draws_its_targets):
+        may_be_idle = has_unequal_nodes or (isinstance(spec, DiskSpec | SlowDiskSpec) and not subject.kind.contract)
+        if effects_of(kind_of(spec)).may_miss and (may_be_idle or seed_draws_its_targets):
             may_miss.add(str(index))
     drawn = [fault.id for fault in plan.faults if fault.required and _table_of(fault.id) in may_miss]
     return _with_defaults(plan, "exposure", drawn=drawn) if drawn else plan

@@ -20,6 +20,7 @@ from harness.support.errors import BadInput
 from tests.checkers.histories import Book, header
 from tests.harness.namespaces.servers_here import a_server, needs_namespaces
 from tests.harness.run.led_runs import for_server, planned, result_of, run, subject
+from tests.harness.search.test_swarms import campaign, example
 
 
 def test_a_server_without_data_is_judged_by_its_members_and_its_own_bound():
@@ -124,3 +125,9 @@ def test_a_handful_of_reads_may_all_fall_into_a_fault(reads, reads_min):
     kept += [op for op in plan.operations if op.action == "add"][:3]
     plan = with_least_answers(replace(plan, operations=tuple(kept), checks=(CheckEntry("exposure"),)))
     assert (plan.checks[0].options["reads_min"], plan.checks[0].options["writes_min"]) == (reads_min, 1)
+
+
+def test_the_disk_of_a_shard_may_be_idle_while_it_fails():
+    plan = plan_for(campaign("disk-errors"), 0, example("async-set"), source="-", outline=True)
+    (exposure,) = [check for check in plan.checks if check.name == "exposure"]
+    assert exposure.options["drawn"] == ["disk-0", "disk-1", "disk-3"]
