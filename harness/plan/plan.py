@@ -258,7 +258,10 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     quick_disks_after_load: bool = False
     """The same for the slow disks of a simulated class, which has no set-up."""
     awaits_backlog: bool = False
-    """Whether the deadline begins again while the subject still answers requests for which we no longer wait."""
+    """Whether the deadline begins again while the subject still answers requests for which we no longer wait.
+
+    The final reads then also wait for a node that is still starting.
+    """
     drawn_listings: bool = False
     """Whether the seed draws the order in which a simulated program's directories are listed."""
     spares_disks: bool = False

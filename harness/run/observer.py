@@ -16,6 +16,7 @@ from collections.abc import Awaitable, Callable, Hashable, Sequence
 
 from msgspec.structs import replace
 
+from checkers import client_errors
 from checkers.evidence.differences import canonical
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.stuck import STUCK_NS_MAX
@@ -309,13 +310,16 @@ class Observer:
         """Ask each core node.  If followers refuse, return only the leader's answer.
 
         A node whose read fails is asked again by itself: on a lossy network, all nodes may never answer at once.  A
-        node that stays silent for a whole deadline is not waited for again.
+        node that stays silent for a whole deadline is not waited for again.  A node that is still starting need not be
+        a follower.
         """
         backend = self._backend
         until = backend.now() + self.deadline_ns
         answers = dict(await self.survey(self.core, op, final=final))
         while self.plan.recovery and (failed := [node for node in answers if answers[node].outcome != "ok"]):
-            if len(failed) < len(answers) and self._followers_refuse(op):
+            is_starting = any(answers[node].error == client_errors.NOT_STARTED for node in failed)
+            awaits_start = is_starting and self.plan.awaits_backlog and backend.now() < until
+            if len(failed) < len(answers) and not awaits_start and self._followers_refuse(op):
                 return {node: answer for node, answer in answers.items() if node not in failed}
             if backend.now() >= until and self._answers_old_requests():
                 self._begin_deadline_again()

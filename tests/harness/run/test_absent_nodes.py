@@ -107,3 +107,8 @@ def test_a_history_that_ended_before_the_deadline_blames_no_such_node(tmp_path):
     history = run(tmp_path, f"if restarted and action != 'read': {REFUSE}").history
     history.header = replace(history.header, deadline=replace(history.header.deadline, total_ns=60 * 10**9))
     assert not blamed(check(history))
+
+
+def test_the_final_reads_wait_for_a_follower_that_is_still_starting(tmp_path):
+    outcome = run(tmp_path, ONLY_THE_LEADER, start="await asyncio.sleep(2 * restarted)", fault=LATE_KILL)
+    assert {op.complete.error for op in outcome.evidence.operations if op.final and op.node == 2} == {"not now"}

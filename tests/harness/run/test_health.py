@@ -19,6 +19,7 @@ def partition_verdict(plan):
 def test_a_partition_that_is_noticed_after_the_heal_is_judged():
     campaign = read_campaign(bundled()["swarm-voters"])
     plan = plan_for(campaign, LATE_PARTITION_SEED, Where("sim", REFERENCE), source="test")
+    plan = replace(plan, recovery=replace(plan.recovery, repeats_load=False))  # that load would give the node its time
     without_wait = replace(plan, machines=replace(plan.machines, corrections_0_4=False))
     assert partition_verdict(without_wait) == "unknown"
     assert partition_verdict(plan) == "valid"

@@ -71,7 +71,7 @@ def test_a_new_write_has_a_whole_deadline_to_arrive(tmp_path, type):
 
 def test_an_older_plan_and_its_history_keep_their_verdict(tmp_path):
     plan = run(tmp_path, NODE_2_STOPS).plan
-    older = replace(plan, recovery=replace(plan.recovery, reads_new_writes=False))
+    older = replace(plan, recovery=replace(plan.recovery, reads_new_writes=False, repeats_load=False))
     outcome = execute(older, subject=read_subject(tmp_path / "subject.toml"), repeat=False)
     assert outcome.verdict.validity == "valid" and len(outcome.evidence.recovery) == 6
 
