@@ -28,6 +28,8 @@ from harness.explain.schedule import size
 from harness.explain.summary import run_record
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import plan_obstacles
+from harness.outcome.evidence import broken_claims, facts_of_plan
+from harness.outcome.needed_claims import give_up_lines
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
@@ -63,6 +65,7 @@ from harness.shrink.smallest import (
     unshrunk_lines,
     where_messages_are,
 )
+from harness.subjects.claims import claims_of
 from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, require
 from harness.support.output import json_output, record, say
 
@@ -70,12 +73,19 @@ from harness.support.output import json_output, record, say
 def run(path: Path, *, seed: int, where: Where, store: Path, verbose: bool = False) -> int:
     """Run a campaign, store the run, and print the verdict."""
     path = find_project().campaign_file(path)
-    plan = plan_for(read_campaign(path), seed, where, source=path.name)
+    campaign = read_campaign(path)
+    plan = plan_for(campaign, seed, where, source=path.name)
     if is_skipped(plan, where):
         return EXIT_UNKNOWN
     outcome = run_in_store(plan, where, store)
     print_result(outcome, verbose=verbose)
-    record_result(outcome, None if outcome.as_expected else _explain_failure(outcome, where))
+    found = None if outcome.as_expected else _explain_failure(outcome, where)
+    if campaign.is_bundled and not outcome.as_expected:
+        facts = facts_of_plan(plan, simulated=has_virtual_time(where.backend))
+        broken = broken_claims(claims_of(where.subject), outcome, facts)
+        for line in give_up_lines(where.subject, broken, found.outcome.plan if found else None):
+            say(line)
+    record_result(outcome, found)
     return exit_code(outcome)
 
 

@@ -22,6 +22,7 @@ from harness.fit.obstacles import runnable_campaigns
 from harness.outcome.conclusion import conclude
 from harness.outcome.junit import write_junit
 from harness.outcome.ledger import ExpectedClaim, Ledger
+from harness.outcome.needed_claims import give_up_lines
 from harness.outcome.testable import claims_to_test
 from harness.outcome.words import reason_lines
 from harness.plan.bundled import campaign_file, large
@@ -203,6 +204,10 @@ def timed_sweep(
     totals.coverage.store(store, omissions(totals))
     better = _improvements(paths, where, totals) if is_plain else []
     say(*ending_lines(totals, better, store=store, verbose=verbose))
+    if not is_plain and all(campaign.is_bundled for campaign, _ in chosen):
+        broken = [name for name, evidence in totals.ledger.evidence.items() if evidence.broken]
+        for line in give_up_lines(where.subject, broken):
+            say(line)
     failed_runs = [*totals.returned, *totals.kept.values(), *totals.kept_whole.values()]
     smallest_first = sorted(failed_runs, key=rank_for_explaining)
     if smallest_first:

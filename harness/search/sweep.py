@@ -10,6 +10,7 @@ from pathlib import Path
 from harness.backends.registry import has_virtual_time
 from harness.fit.fit import SIMULATOR, Where, plan_for
 from harness.outcome.ledger import Ledger
+from harness.outcome.needed_claims import give_up_lines
 from harness.plan.campaign import read_campaign
 from harness.project import Project
 from harness.search.coverage import Coverage
@@ -17,7 +18,7 @@ from harness.search.results import SweepResult, SweepTotals
 from harness.search.search import search
 from harness.search.seed import SeedResult
 from harness.search.work import CampaignProgress, Until, Work
-from harness.shrink.smallest import REPEAT, run_command, smallest_lines, unshrunk_lines
+from harness.shrink.smallest import REPEAT, find_smallest, found_lines, run_command, unshrunk_lines
 
 
 def sweep_campaign(
@@ -93,13 +94,12 @@ def one_seed_each(
 
 def explain(path: Path, result: SeedResult, where: Where, shrink_s: float) -> list[str]:
     """Search for the smallest schedule that shows an anomaly of `result`.  The last line repeats the failure."""
-    plan = plan_for(read_campaign(path), result.seed, where, source=path.name)
+    campaign = read_campaign(path)
+    plan = plan_for(campaign, result.seed, where, source=path.name)
     beside = Path(result.kept) if result.kept is not None else None
-    lines = []
-    if shrink_s:
-        lines = smallest_lines(plan, result.anomalies, where=where, beside=beside, budget_s=shrink_s)
-    if not lines:
-        lines = unshrunk_lines(plan, beside, where)
-    if lines[-1].startswith(REPEAT):
-        return lines
-    return [*lines, f"{REPEAT}{run_command(path, result.seed, where)}"]
+    found = find_smallest(plan, result.anomalies, where=where, beside=beside, budget_s=shrink_s) if shrink_s else None
+    lines = found_lines(found) if found else unshrunk_lines(plan, beside, where)
+    repeat = lines.pop() if lines[-1].startswith(REPEAT) else f"{REPEAT}{run_command(path, result.seed, where)}"
+    if campaign.is_bundled:
+        lines += give_up_lines(where.subject, result.claims_broken, found.outcome.plan if found else None)
+    return [*lines, repeat]

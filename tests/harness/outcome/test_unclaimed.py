@@ -165,3 +165,18 @@ def test_a_failure_names_the_key_and_the_key_ends_the_stored_failure(cells, tmp_
     assert (code, row["state"]) == (1, "broken") and 'unclaimed = ["skew"] in subject.toml' in row["detail"]
     code, row = swept('unclaimed = ["skew"]')
     assert code != 1 and row["state"] == "not claimed"
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        ["run", "opening-skew"],
+        ["sweep", "opening-skew", "--seeds", "1-3", "--until-caught", "--jobs", "1"],
+        ["sweep", "opening-skew", "--for", "20s", "--until-caught", "--jobs", "1"],
+    ],
+    ids=["run", "seeds", "timed"],
+)
+def test_a_failure_of_a_named_campaign_names_the_key(cells, tmp_path, capsys, command):
+    file = cells("nodes = 1\ndurable = false").subject.file
+    assert main([*command, "--subject", str(file), "--store", str(tmp_path / "store")]) == 1
+    assert capsys.readouterr().out.count('write unclaimed = ["skew"] in subject.toml') == 1
