@@ -295,7 +295,7 @@ def _before_restarts(found: CheckResult, checker: Checker, kept: History, option
     figures = {name: figure for name, figure in found.figures.items() if name != "anomalies"}
     if not any(isinstance(event, Complete) and event.outcome == "ok" for event in kept.events):
         return result(found.checker, [], unknown=[f"{excuse}; and nothing succeeded before it"], figures=figures)
-    return result(found.checker, [], notes=[excuse], figures=figures)
+    return result(found.checker, [], notes=[not_tested(excuse, checker=found.checker)], figures=figures)
 
 
 def _without_cuts(found: CheckResult, busy: Doubt | None = None) -> CheckResult:

@@ -8,7 +8,8 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
-from itertools import accumulate, pairwise
+from itertools import accumulate
+from math import inf
 from operator import attrgetter
 from typing import Any
 
@@ -18,7 +19,7 @@ from checkers.words import short
 
 ACQUIRE, WRITE, RELEASE = "acquire", "fenced-write", "release"
 STALE_HOLDER, STALE_TOKEN = "stale-holder", "stale-token"
-NOT_TESTED = "no holder tried to write after it had lost its lock, so fencing was not tested"
+NOT_TESTED = "no holder tried to write after a later holder had written, so fencing was not tested"
 
 
 @dataclass(eq=False)
@@ -57,20 +58,23 @@ class Lock:
     def __init__(self, calls: Iterable[Call], place_of: Callable[[Call], str]) -> None:
         self._holds: list[_Hold] = []
         self.strays: list[Call] = []
-        current: dict[Any, _Hold] = {}
+        by_process: dict[Any, dict[str, _Hold]] = {}  # the one process of a script acts for several owners
         for call in calls:
+            by_owner, owner = by_process.setdefault(call.process, {}), repr(call.value)
             if call.action == ACQUIRE and call.ok:
-                current[call.process] = _Hold(call, place_of(call))
-                self._holds.append(current[call.process])
-            elif call.action == RELEASE:
-                current.pop(call.process, None)
+                by_owner.pop(owner, None)  # the latest hold stays the last entry
+                by_owner[owner] = _Hold(call, place_of(call))
+                self._holds.append(by_owner[owner])
+            elif call.action == RELEASE and by_owner.pop(owner, None) is None:
+                by_owner.clear()
             elif call.action == WRITE:
-                self._add_write(call, current.get(call.process))
+                self._add_write(call, reversed(by_owner.values()))
         self._holds.sort(key=lambda hold: hold.acquire.end)
 
-    def _add_write(self, write: Call, hold: _Hold | None) -> None:
-        """A write counts only with the token of its client's hold, because shrinking may delete the write's acquire."""
-        if hold is not None and _token_of(write) == [hold.acquire.result]:
+    def _add_write(self, write: Call, holds: Iterable[_Hold]) -> None:
+        """A write counts only with the token of a hold of its client, because shrinking may delete its acquire."""
+        hold = next((hold for hold in holds if _token_of(write) == [hold.acquire.result]), None)
+        if hold is not None:
             hold.tried.append(write)
             if write.ok:
                 hold.writes.append(write)
@@ -84,9 +88,13 @@ class Lock:
         return sum(bool(hold.writes) for hold in self._holds)
 
     def late_writes(self) -> int:
-        """Count the writes that began after the next holder had acquired."""
-        pairs = pairwise(self._holds)
-        return sum(write.start > following.acquire.end for hold, following in pairs for write in hold.tried)
+        """Count the writes that began after a later holder had written.  Only these must be refused."""
+        late, first_later_write = 0, inf
+        for hold in reversed(self._holds):
+            late += sum(write.start > first_later_write for write in hold.tried)
+            if hold.writes:
+                first_later_write = min(first_later_write, hold.writes[0].end)
+        return late
 
 
 def too_few_holders(writers: int) -> list[str]:

@@ -34,6 +34,7 @@ from checkers.verdict import (
 )
 
 NAME, TYPE = "leases", "lease"
+LONG_LEASE = "If a lease outlasts the pauses of its holder, shorten it, or raise round_s in the subject's file"
 
 
 def check(evidence: Evidence, options: Options) -> CheckResult:
@@ -48,7 +49,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         late += lock.late_writes()
     unknown = too_few_holders(writers)
     figures = {"holders": writers, "late_writes": late} | ({"too_few_answers": True} if unknown else {})
-    return result(NAME, anomalies, unknown=unknown, notes=[] if late else [not_tested(NOT_TESTED)], figures=figures)
+    notes = [] if late else [not_tested(f"{NOT_TESTED}. {LONG_LEASE}", checker=NAME)]
+    return result(NAME, anomalies, unknown=unknown, notes=notes, figures=figures)
 
 
 def _lock_of(operations: list[Operation]) -> Lock:

@@ -255,8 +255,10 @@ def _why_no_evidence(claim: ExpectedClaim, campaigns: dict[str, CampaignTally]) 
         for rule, detail in campaign.details.items():
             if not campaign.judged and rule_named(rule).cure:
                 return f"{run} was left out, because {detail}; {rule_named(rule).cure}"
-    needed = f"a fault of the kind {' or '.join(claim.faults)}" if claim.faults else "a fault"
-    words = f"no valid run had {needed} that took effect, and all else that it needs"
+    words = "no valid run had all that it needs"
+    if claim.faults:
+        fault = f"a fault of the kind {' or '.join(claim.faults)}"
+        words = f"no valid run had {fault} that took effect, and all else that it needs"
     if not campaigns:
         return words
     command = f"`knhk run {next(iter(campaigns))}`, with the same --subject and --backend,"

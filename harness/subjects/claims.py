@@ -13,6 +13,8 @@ from collections.abc import Callable, Iterator
 from functools import lru_cache
 from typing import NamedTuple, get_args
 
+from checkers.linear import leases
+from checkers.linear.holds import STALE_HOLDER
 from checkers.types import type_named
 from checkers.values import counter, set_full
 from faults.kinds.failover import NODES_MIN
@@ -83,7 +85,7 @@ class Row(NamedTuple):
 GUARANTEE = Claim(
     "the guarantee of each type",
     "clients see what the type promises",
-    ("opening-race", "opening-latency", "opening-partition", "lease"),
+    ("opening-race", "opening-latency", "opening-partition"),
 )
 """Each checker that no other claim names judges this one."""
 CAS = Claim("cas", "a register has compare-and-set", ())
@@ -139,6 +141,17 @@ def _is_tried_alone(subject: Subject) -> bool:
 
 
 TABLE = (
+    Row(
+        "the type `lease`",
+        lambda subject: leases.TYPE in subject.types,
+        Claim(
+            "fencing",
+            "a holder that has lost its lease cannot write over the next holder",
+            ("lease",),
+            Needs(checker=leases.NAME),
+            checkers=(f"{leases.NAME}/{STALE_HOLDER}",),
+        ),
+    ),
     Row(
         "its data is `durable`",
         lambda subject: subject.claims_durability,

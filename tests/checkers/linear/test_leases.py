@@ -69,3 +69,15 @@ def test_a_file_may_have_several_locks_and_no_owners(token, expected):
             events.append({"process": process, "type": "invoke", "f": f, "value": [key, value]})
             events.append({"process": process, "type": "ok", "f": f, "value": [key, answer]})
     assert knhk.check(events, "lease").validity == expected
+
+
+@pytest.mark.parametrize(("released", "expected"), [(None, "invalid"), (2, "invalid"), (1, "valid")])
+def test_one_process_may_act_for_several_owners(released, expected):
+    book = Book(header(lock="lease"))
+    for owner in (1, 2):
+        book.end(book.begin("acquire", 0, "lock", owner), value=owner)
+        book.do("fenced-write", 0, "lock", [owner, 1])
+    if released:
+        book.do("release", 0, "lock", released)
+    book.do("fenced-write", 0, "lock", [1, 2])
+    assert leases.check(evidence(book.header, book.events), Options()).validity == expected

@@ -1,10 +1,12 @@
 """Locks with leases under paused holders, in the simulator."""
 
+import json
 from pathlib import Path
 
 import pytest
 
 import knhk
+from harness.cli.parser import main
 from harness.fit.fit import Where, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -75,3 +77,17 @@ def test_a_lease_that_stands_in_for_a_register_changes_hands_often(tmp_path):
     where = Where(subject=read_subject(a_program(tmp_path, source, type="lease")))
     plan = plan_for(read_campaign(bundled()["swarm-consensus"]), 0, where, source="x")
     assert sum(op.action == "release" and op.client == "w0c0" for op in plan.operations) >= 15
+
+
+@pytest.mark.parametrize(
+    ("store", "lease_s", "code", "state"),
+    [("current", 1, 0, "held"), ("unfenced", 1, 1, "broken"), ("unfenced", 30, 2, "not tested")],
+)
+def test_a_sweep_holds_fencing_only_after_a_late_write(tmp_path, capsys, store, lease_s, code, state):
+    source = Path(__file__).with_name("lease_server.py").read_text().replace("7000, 1.0", f"7000, {lease_s}")
+    keys = f'durable = false\nmajority = false\noptions = {{ store = "{store}" }}'
+    file = a_program(tmp_path, source, type="lease", toml=keys)
+    options = ["--for", "15s", "--until-caught", "--jobs", "1", "--json", "--store", str(tmp_path / "store")]
+    exit_code = main(["sweep", "--subject", str(file), *options])
+    rows = {row["name"]: row["state"] for row in json.loads(capsys.readouterr().out)["claims"]}
+    assert (exit_code, rows["fencing"]) == (code, state)
