@@ -1,6 +1,7 @@
 """Last writes: every part of a read comes from a write that its node had not replaced.
 
-    `unexplained-read`  a read shows something that no client had written, or that an acknowledged write had replaced
+    `unexplained-read`  a read shows something that no client had written, or that an acknowledged write had replaced;
+                        or it lacks an acknowledged write that no other write can have replaced
 
 This checker needs only the clients' operations.  It judges the types that otherwise only `visibility` judges, so it
 finds lost writes in a mesh that does not offer visibility.
@@ -9,8 +10,11 @@ An object has parts: a flag or a register has one, a set has one for each elemen
 type.  A write replaces the writes to the same part that its node had acknowledged before.  A read includes the writes
 that its node had acknowledged.  A final read includes those of all core nodes.  A wiped node's writes may be missing.
 
+Some writes give way only to a write that has seen them: each write of a register, the enable of a flag, the update of a
+map, and the remove of an `rwset`.  A write that had ended before such a one began has not seen it, on any node.
+
 Unknown: a final read is missing, or no write was acknowledged.  Complexity: O(parts x nodes x log n) a read.  Cannot
-see: which of the writes of different nodes wins, and the values inside a map.
+see: whether a later write of another node has seen an earlier one, and the values inside a map.
 """
 
 from __future__ import annotations
@@ -34,6 +38,8 @@ JUDGED = ("ewflag", "mvregister", "ormap", "rwset", "twopset")
 WHOLE = None
 """The only part of a flag or a register."""
 ABSENT, PRESENT = None, True
+WINS = {"mvregister": "write", "ewflag": "enable", "ormap": "update", "rwset": "remove"}
+"""The action whose writes stay until another write has seen them."""
 
 
 class _Part:
@@ -56,6 +62,10 @@ class _Part:
         if value is ABSENT and not last:
             return True
         return any(node not in last or end >= last[node].invoke.t for node, end in self.over_by[value].items())
+
+    def may_have_replaced(self, values: Collection[Any], write: Operation) -> bool:
+        """Whether one of `values` can come from `write` itself, or from a write that has seen it."""
+        return any(end >= write.invoke.t for value in values for end in self.over_by[value].values())
 
 
 def check(evidence: Evidence, options: Options) -> CheckResult:
@@ -100,7 +110,7 @@ def _judge(evidence: Evidence, name: str, type: str, *, own_only: bool) -> Itera
             must_have_all = op.invoke.final and op.node in core and not own_only
             writers = core if must_have_all else [op.node]
             shown = _shown(type, op, sets[op.node])
-            if anomaly := _judge_read(name, op, shown, parts, sorted(trusted.intersection(writers))):
+            if anomaly := _judge_read(name, type, op, shown, parts, sorted(trusted.intersection(writers))):
                 yield anomaly
 
 
@@ -111,14 +121,18 @@ def _over_by(type: str, write: Operation, value: Any) -> int:
 
 
 def _judge_read(
-    name: str, read: Operation, shown: dict[Any, Any], parts: dict[Any, _Part], writers: list[int]
+    name: str, type: str, read: Operation, shown: dict[Any, Any], parts: dict[Any, _Part], writers: list[int]
 ) -> Anomaly | None:
     """Return the first part in which the read lacks the last writes of `writers`."""
     for key in {**parts, **shown}:
         last = parts[key].last(writers, read)
-        for value in shown.get(key) or [ABSENT]:
+        values = shown.get(key) or [ABSENT]
+        for value in values:
             if not parts[key].explains(value, last):
                 return _anomaly(name, read, key, value, last.values())
+        for write in last.values():
+            if write.action == WINS.get(type) and not parts[key].may_have_replaced(values, write):
+                return _anomaly(name, read, key, values[0], [write])
     return None
 
 
