@@ -7,16 +7,20 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from random import Random
-from typing import Annotated, Any, Literal, get_args
+from typing import Annotated, Any, Literal
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from faults.kinds.kind import NodesFault, NodesSpec, require
 from faults.words import of, phrase
 
-Way = Literal["fork", "invention", "past", "number", "list", "malformed", "name", "silence"]
-"""The sorts of lies.  `faults.lies.draw` explains them."""
-WAYS: tuple[Way, ...] = get_args(Way)
+Way = Literal["fork", "invention", "past", "number", "list", "malformed", "name", "silence", "unsigned"]
+"""The sorts of lies.  `faults.lies.ways` explains them."""
+WAYS: tuple[Way, ...] = ("fork", "invention", "past", "number", "list", "malformed", "name", "silence")
+"""An ambush draws from these during its run.  So one more of them would change what a stored plan does."""
+UNSIGNED_SHARE = 0.3
+"""Of the planned liars, this share also has the way "unsigned"."""
 RATES = (0.3, 1.0, 3.0)
 VOLLEYS = (1, 3, 6)
 
@@ -75,6 +79,8 @@ class LiarSpec(NodesSpec, frozen=True, kw_only=True, tag="liar"):
             ways=draw_ways(random),
             volley=random.choice(VOLLEYS),
         )
+        if random.random() < UNSIGNED_SHARE:
+            liar = replace(liar, ways=(*liar.ways, "unsigned"))
         return liar, liar.describe(where)
 
 

@@ -8,6 +8,7 @@ list        a list with one item dropped, or one repeated
 malformed   a field that is missing, damaged, or of another type
 name        the message in the name of another node
 silence     no message
+unsigned    another value in a signed inner part, such as a client's request, without its signature
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from faults.kinds.liar import Way
 from faults.kinds.lie import Change
 from faults.lies.hooks import Hooks
 from faults.lies.names import Names
-from faults.lies.trees import SEQUENCES, Path, Tree, children, is_branch, is_token, is_word, leaves, parts
+from faults.lies.trees import SEQUENCES, Path, Tree, children, get, is_branch, is_token, is_word, leaves, parts
 
 NEAR = (1, 1, 1, -1, -1, 2, -2, 3, 4, 7)
 ABSURD = (-1, 0, 1000, 1_000_000, 2**31, 2**63 - 1, 2**64 - 1)
@@ -52,6 +53,7 @@ class Ways:
             "malformed": self._malformed,
             "name": self._name,
             "silence": lambda _: [Change("remove")],
+            "unsigned": self._unsigned,
         }
 
     def changes(self, way: Way, tree: Tree) -> list[Change]:
@@ -185,6 +187,16 @@ class Ways:
             return []
         lie = self._random.choice((self._fork, self._fork, self._number, lambda _: []))(tree)
         return [*lie, Change("name", (), self._random.choice(self._correct))]
+
+    def _unsigned(self, tree: Tree) -> list[Change]:
+        """The liar cannot sign for others.  But a peer may check a signature only if there is one."""
+        seal = self._field(field for field in _fields(tree) if len(field[0]) > 1 and SEALS.search(str(field[0][-1])))
+        if seal is None:
+            return []
+        path = seal[0]
+        changes = self._other_value(_fields(get(tree, path[:-1]), path[:-1]))
+        without = self._random.choice((Change("remove", path), Change("set", path, None), Change("set", path, "")))
+        return [*changes, without] if changes else []
 
     def _field(self, fields: Iterable[Field]) -> Field | None:
         """The items of a list count as one field, so that a long list does not get all the lies."""

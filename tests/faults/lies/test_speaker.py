@@ -3,12 +3,13 @@
 import json
 from hashlib import blake2b
 from random import Random
+from typing import get_args
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from faults.kinds.liar import WAYS, Liar
+from faults.kinds.liar import Liar, Way
 from faults.kinds.lie import Change, Lie
 from faults.lies.hooks import Hooks, Unanswered
 from faults.lies.memory import Memory
@@ -269,8 +270,16 @@ def test_no_message_breaks_the_liar_or_gets_it_another_key(trees, seed):
         or ({**question.part, "sig": hash_of(repr(question))} if question.hook == "sign" else hash_of(repr(question)))
     )
     mouth.speaker = Speaker(LIAR, mouth.memory, Hooks(mouth.answer))
-    mouth.speaker.begin("liar", Liar(nodes=(LIAR,), seed=seed, round_ns=SECOND // 10, rate=100, ways=WAYS, volley=2), 0)
+    liar = Liar(nodes=(LIAR,), seed=seed, round_ns=SECOND // 10, rate=100, ways=get_args(Way), volley=2)
+    mouth.speaker.begin("liar", liar, 0)
     true = repr(trees)
     for tree in random.choices(trees, k=40):
         mouth.sends(tree, random.randrange(3)) if random.random() < 0.6 else mouth.hears(random.randrange(3), tree)
     assert mouth.keys_used <= {LIAR} and repr(trees) == true
+
+
+def test_a_liar_changes_a_request_of_a_client_and_takes_its_signature_away(mouth):
+    mouth.speaker.begin("liar", Liar(nodes=(LIAR,), seed=1, round_ns=SECOND // 10, rate=100, ways=("unsigned",)), 0)
+    true = message("records", LIAR, records=[{"value": 7, "sig": hash_of("the client")}])
+    told = [one for _ in range(20) for one in mouth.sends(true) if is_valid(one)]
+    assert any(record["value"] != 7 and not record.get("sig") for one in told for record in one["records"])
