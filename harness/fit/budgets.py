@@ -38,6 +38,8 @@ REQUESTS_MIN, REQUESTS_AIM = 2, 10
 """In multiples of what a percentile needs at least.  A run without faults has the aim, if CALM_S_AIM allows it."""
 MORE_REQUESTS, MORE_S_MAX = 30, 60.0
 """A miss that chance can explain gets so many further multiples, as far as this time allows."""
+LONG_REQUESTS_MAX = 20_000
+"""A long run without faults ends after so many requests, unless a percentile needs more."""
 SECONDS_PER_BACKLOG = 4
 CLIENTS_MAX = 200
 CLIENT_BUSY_SHARE = 0.25
@@ -95,6 +97,8 @@ def with_claimed_load(campaign: Campaign, subject: Subject, *, restart_s: float)
         campaign = _with_faults_between(campaign, before_s=warm_up_s, after_s=max(limits_s) + calm_s + in_flight_s)
     else:
         calm_s = max(calm_s, min(REQUESTS_AIM * needed_s, CALM_S_AIM))
+        if not campaign.fit.opening:
+            calm_s = max(calm_s, min(campaign.load_s, LONG_REQUESTS_MAX / claim.rate))
         campaign = replace(campaign, load=replace(campaign.load, duration_s=warm_up_s + calm_s + in_flight_s))
     campaign = _with_faults_between(campaign, before_s=0, after_s=_more_s(claim, len(subject.types)))
     timeout_ms = max(campaign.load.operation_timeout_ms, *(TIMEOUT_FACTOR * budget.max_ms for budget in budgets))

@@ -97,6 +97,17 @@ def test_a_burst_shows_the_retry_storm_and_not_in_the_repaired_shop(name):
     assert execute(bundled_plan(name, repaired), subject=repaired, repeat=False).verdict.validity == "valid"
 
 
+@pytest.mark.parametrize(("stalls_s", "validity"), [(0, "valid"), (3, "invalid")])
+def test_a_long_run_shows_a_stall_that_comes_once_a_minute(tmp_path, stalls_s, validity):
+    subject = service(tmp_path, f"stalls_s = {stalls_s}", BUDGET.replace("]\n", "]\nrate = 10\n"))
+    assert execute(bundled_plan("long-budget", subject), subject=subject, repeat=False).verdict.validity == validity
+
+
+def test_a_high_rate_makes_the_long_run_shorter(tmp_path):
+    plan = bundled_plan("long-budget", service(tmp_path, more=BUDGET.replace("]\n", "]\nrate = 1000\n")))
+    assert 20e9 < plan.enough_ns < 22e9
+
+
 def test_shrinking_keeps_the_load_and_the_burst_that_begins_the_storm():
     storm = read_subject(EXAMPLE / "subject.toml")
     plan = bundled_plan("opening-burst", storm)

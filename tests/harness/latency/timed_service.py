@@ -11,7 +11,8 @@ async def start(node):
 
 
 class Service:
-    def __init__(self, wait_ms=2, computes_ms=0, in_threads=False, slow_every=0, slow_until=10**9):
+    def __init__(self, wait_ms=2, computes_ms=0, in_threads=False, slow_every=0, slow_until=10**9, stalls_s=0):
+        self.started, self.stalls_s = time.monotonic(), stalls_s
         self.requests, self.slow_every, self.slow_until = 0, slow_every, slow_until
         self.wait_s, self.rounds, self.in_threads = wait_ms / 1000, int(computes_ms * 5000), in_threads
         self.sets = {}
@@ -27,6 +28,9 @@ class Service:
         self.requests += 1
         if self.slow_every and self.requests % self.slow_every == 0 and self.requests < self.slow_until:
             await asyncio.sleep(0.1)
+        minutes, seconds = divmod(time.monotonic() - self.started, 60)
+        if minutes and seconds < self.stalls_s:
+            await asyncio.sleep(self.stalls_s - seconds)
         if self.rounds:
             hashlib.pbkdf2_hmac("sha256", b"word", b"salt", self.rounds)
         await (asyncio.to_thread(self.wait_in_thread) if self.in_threads else asyncio.sleep(self.wait_s))
