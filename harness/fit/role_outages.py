@@ -1,6 +1,7 @@
 """Finds the times in which a plan takes a whole role away from a node, such as the only database from a front end.
 
-A correct subject may answer nothing then.  Only faults with a fixed start and fixed nodes are known before the run.
+Without roles, all nodes count as one role.  A correct subject may answer nothing then.
+Only faults with a fixed start and fixed nodes are known before the run.
 """
 
 from __future__ import annotations
@@ -47,8 +48,8 @@ def _outages(plan: Plan) -> list[RoleOutage]:
 
 
 def _without_a_role(plan: Plan, fault: BaseFault) -> frozenset[int]:
-    if len(plan.roles) < 2:
-        return frozenset()
+    everyone = range(plan.cluster.nodes)
+    roles = [role.nodes for role in plan.roles] or [everyone]
     cut = set(fault.links) if isinstance(fault, Cut) else set()
     away = set(fault.nodes) if isinstance(fault, Kill | Pause | Disconnect) else set()
 
@@ -56,6 +57,6 @@ def _without_a_role(plan: Plan, fault: BaseFault) -> frozenset[int]:
         return peer not in away and cut.isdisjoint({(node, peer), (peer, node)})
 
     def reaches_each_role(node: int) -> bool:
-        return all(any(reaches(node, peer) for peer in role.nodes) for role in plan.roles)
+        return all(any(reaches(node, peer) for peer in role) for role in roles)
 
-    return frozenset(node for node in loaded(plan.roles, range(plan.cluster.nodes)) if not reaches_each_role(node))
+    return frozenset(node for node in loaded(plan.roles, everyone) if not reaches_each_role(node))

@@ -33,7 +33,8 @@ POOR_NETWORK = ServiceStop(
 )
 NO_QUORUM = ServiceStop("too few operations succeeded under its faults", "requests fail", by_chance=True)
 ROLE_AWAY = ServiceStop(
-    "too few operations succeeded, and its faults take a whole role away for most of the load", "requests fail"
+    "too few operations succeeded, and its faults take all nodes or a whole role away for most of the load",
+    "requests fail",
 )
 SLOW_START = ServiceStop("too few operations succeeded while a node started again", "requests fail")
 SLOW_ANSWERS = ServiceStop(

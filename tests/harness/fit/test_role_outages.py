@@ -34,3 +34,15 @@ def test_only_the_loss_of_a_whole_role_for_most_operations_counts(fault, duratio
         faults=(PlannedFault(id="0", fault=fault, start=At(10), duration_ns=duration_ns),),
     )
     assert mostly_lacks_a_role(plan) == lacks
+
+
+@pytest.mark.parametrize(("nodes", "lacks"), [(1, True), (3, False)])
+def test_without_roles_only_the_loss_of_all_nodes_counts(nodes, lacks):
+    plan = compile_campaign(read_campaign(bundled()["halves"]), 0, source="halves")
+    plan = replace(
+        plan,
+        cluster=replace(plan.cluster, nodes=nodes),
+        operations=tuple(replace(plan.operations[0], id=time, at_ns=time, node=0) for time in range(100)),
+        faults=(PlannedFault(id="0", fault=Kill(nodes=(0,)), start=At(10), duration_ns=60),),
+    )
+    assert mostly_lacks_a_role(plan) == lacks
