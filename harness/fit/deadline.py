@@ -15,6 +15,21 @@ from harness.plan.observation import observation_named
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 
+MEGABYTE = 1_000_000
+SECONDS_PER_MEGABYTE = 4
+"""A node that gets one frame of 64 KB in each round of 200 ms keeps this pace."""
+
+
+def with_time_for_backlog(plan: Plan) -> Plan:
+    """Give a bundled campaign's large values the time to spread.  A computed deadline has that time already."""
+    written = sum(len(op.value) for op in plan.operations if isinstance(op.value, str))
+    more_s = written // MEGABYTE * SECONDS_PER_MEGABYTE
+    if not more_s or plan.deadline.rounds:
+        return plan
+    longer = with_deadline(plan, planned_deadline_ns(plan) + more_s * SECOND)
+    note = f"{more_s} s more to converge, because the load writes {written / MEGABYTE:.1f} MB"
+    return replace(longer, subject_deadline_ns=plan.subject_deadline_ns, fitted=(*plan.fitted, note))
+
 
 def with_subjects_deadline(plan: Plan, subject: Subject) -> Plan:
     """Return the new plan with the subject's deadline noted, and in force if the campaign has set none."""

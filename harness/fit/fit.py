@@ -62,13 +62,13 @@ from harness.fit.claims import (
 )
 from harness.fit.commands import with_command_load
 from harness.fit.crash_points import with_fitted_crash_points
-from harness.fit.deadline import with_subjects_deadline
+from harness.fit.deadline import with_subjects_deadline, with_time_for_backlog
 from harness.fit.decisions import with_decisions
 from harness.fit.failover import with_failover_check
 from harness.fit.fitting import Fitting
 from harness.fit.images import with_images
 from harness.fit.opening import for_each_type, in_bursts, is_dense
-from harness.fit.pace import for_restarts
+from harness.fit.pace import for_restarts, with_load_beyond_restarts
 from harness.fit.promises import (
     with_log_groups,
     with_protocol_checks,
@@ -201,6 +201,8 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     can_do = partial(_may_draw, campaign=campaign, plan=plan, where=where)
     slowdown = slowdown_of_commands(_drawn(campaign, plan.seed, campaign.name), where.operation_s)
     plan = with_subjects_deadline(with_noted_keys(plan, subject), subject)
+    if campaign.is_bundled:
+        plan = with_time_for_backlog(plan)
     plan = without_absent_actions(plan, subject)
     plan = with_fitted_ambush(plan, subject, can_do, may_fit=campaign.fit.enabled)
     plan = with_fitted_scenes(plan, subject, can_do, may_fit=campaign.fit.enabled)
@@ -328,6 +330,9 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
     if slower := for_restarts(fitted, where.subject.round_s or where.subject.kind.round_s, where.restart_s):
         fitted = slower
         notes.append(f"slower faults, because a restart took {where.restart_s:.1f} s")
+    if longer := with_load_beyond_restarts(fitted, where.restart_s):
+        fitted = longer
+        notes.append(f"a longer load, because a restart took {where.restart_s:.1f} s")
     if lighter := with_affordable_load(fitted, where.operation_s):
         fitted = lighter
         notes.append(f"fewer operations, because each has cost {where.operation_s * 1000:.0f} ms of processor time")

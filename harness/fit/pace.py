@@ -8,7 +8,9 @@ from typing import Any, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from checkers.service import availability
 from faults.kinds import FaultSpec
+from faults.kinds.kill import KillSpec
 from harness.plan import limits
 from harness.plan.campaign import Campaign
 from harness.plan.custom import workload_named
@@ -16,6 +18,8 @@ from harness.plan.custom import workload_named
 S = TypeVar("S", bound=Struct)
 LONG_S = 60.0
 """A longer load has faults that outlast any round."""
+RESTARTS_SHARE = 0.25
+"""The share of a load that restarts may take."""
 SLOW_MS = 50.0
 CROSSINGS = 4
 """A call to another node crosses the network so often: twice to connect, and twice for request and answer."""
@@ -52,6 +56,21 @@ def for_restarts(campaign: Campaign, round_s: float, restart_s: float) -> Campai
     slower = stretched(campaign, factor)
     load = replace(slower.load, operation_timeout_ms=campaign.load.operation_timeout_ms)
     return replace(slower, load=load, workloads=campaign.workloads)
+
+
+def with_load_beyond_restarts(campaign: Campaign, restart_s: float) -> Campaign | None:
+    """Lengthen a bundled campaign that demands a share of successes, if real restarts would take most of its load.
+
+    Each killed node counts, because nodes that start together share the processors.  The faults keep their times.
+    Return None if the load is long enough.
+    """
+    demands_share = any(check.name == availability.NAME and check.options for check in campaign.checks)
+    kills = [spec for spec in campaign.faults if isinstance(spec, KillSpec)]
+    restarts = sum(spec.times * (len(spec.nodes or ()) or spec.pick or 1) for spec in kills)
+    needed_s = min(restarts * restart_s / RESTARTS_SHARE, LONG_S)
+    if not campaign.is_bundled or campaign.swarm or not demands_share or needed_s <= campaign.load_s:
+        return None
+    return replace(campaign, load=replace(campaign.load, duration_s=needed_s))
 
 
 def for_remote_calls(campaign: Campaign) -> Campaign:

@@ -152,5 +152,5 @@ def _more_time(totals: SweepTotals) -> str:
         return ""
     campaigns_run = max(1, totals.campaigns - len(late))
     factor = min(max(2.0, totals.campaigns / campaigns_run), TIME_FACTOR_MAX)
-    longer = for_option(factor * (totals.ended - totals.begun))
+    longer = for_option(totals.spent_before_s + factor * (totals.ended - totals.begun))
     return f"give it more time, such as {longer}: {len(late)} of {totals.campaigns} campaigns had no run"

@@ -114,6 +114,8 @@ class SweepTotals:
     ledger: Ledger = field(default_factory=Ledger)
     begun: float = 0.0
     ended: float = 0.0
+    spent_before_s: float = 0.0
+    """The part of `--for` that went to the known failures and to runs on another backend, before `begun`."""
     virtual_s: float = 0.0
     last_seed: int = 0
     failures: dict[str, tuple[str, str]] = field(default_factory=dict)

@@ -109,6 +109,7 @@ def sweep_for(
         return CampaignProgress(campaign, where, seeds, named=options.named, margin_s=margin_s, stored_runs=stored_runs)
 
     totals = SweepTotals()
+    given_s = seconds
     workers = inf if options.dask is not None else options.jobs or processors()  # shrinks take no time from dask
     triage = Triage(totals, store, ShrinkTime(inf, workers), keep_all=keep_all)
     campaigns: list[CampaignProgress] = []
@@ -132,6 +133,7 @@ def sweep_for(
         if until_caught and _has_failed(totals):
             totals.ledger.ended_by_failure = True
             return totals
+        totals.spent_before_s = given_s - seconds
         triage.time.ends_at = time.monotonic() + seconds
         if until_caught:
             triage.jobs_at_end = options.jobs or processors()
@@ -155,7 +157,7 @@ def sweep_for(
         totals.opening_left = unfinished_opening(campaigns)
         totals.opening_spent_s = sum(progress.first_run_s for progress in campaigns if in_opening(progress))
         if totals.opening_left:
-            totals.ledger.more_time = for_option(opening_needs_s(totals, seconds))
+            totals.ledger.more_time = for_option(totals.spent_before_s + opening_needs_s(totals, seconds))
     return totals
 
 
@@ -316,17 +318,17 @@ class _NewSeeds(Work):
         if self.totals.opening_ended_s is None and in_opening(progress) and opening_has_ended(self.campaigns):
             self.totals.opening_ended_s = time.monotonic() - self.totals.begun
         if run.restart_s is not None:
-            self._pace_swarms(progress.where.backend, run.restart_s)
+            self._pace_restarts(progress.where.backend, run.restart_s)
         if run.operation_s is not None:
             self._size_loads(progress.where.backend, run.operation_s)
         self.triage.take(progress, run)
 
-    def _pace_swarms(self, backend: str, restart_s: float) -> None:
-        """Let the swarms' later plans leave the nodes the time that a restart takes."""
+    def _pace_restarts(self, backend: str, restart_s: float) -> None:
+        """Let later plans leave the nodes the time that a restart takes."""
         measured = self.restarts.setdefault(backend, [])
         measured.append(restart_s)
         for progress in self.campaigns:
-            if progress.campaign.swarm and progress.where.backend == backend:
+            if progress.where.backend == backend:
                 progress.where = replace(progress.where, restart_s=median(measured))
 
     def _size_loads(self, backend: str, operation_s: float) -> None:

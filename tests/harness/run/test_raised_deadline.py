@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from harness.cli.parser import main
 from harness.fit.fit import plan_for
@@ -12,6 +13,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.limits import SECOND
 from harness.plan.stored_plan import check_plan
 from harness.run.where import read_replay, where_to, with_changed_subject, with_raised_deadline
+from tests.harness.search.test_swarms import campaign, example
 
 LATE = '''"""A set that shows each element after 15 s."""
 import time
@@ -134,3 +136,13 @@ def test_a_replay_takes_a_longer_time_out_and_names_a_changed_round() -> None:
     assert plan.operation_timeout_ns == 9 * SECOND and plan.operations == stored.operations
     assert "`timeout_s` of late is 9 s now" in line and "`round_s` of late has changed" in line
     assert with_changed_subject(plan, where)[0] is plan
+
+
+def test_only_a_bundled_campaign_gives_its_megabytes_more_time():
+    where = example("causal-store")
+    ours = campaign("snapshots")
+    plan = plan_for(ours, 0, where, source="-")
+    megabytes = sum(len(op.value) for op in plan.operations if isinstance(op.value, str)) // 1_000_000
+    assert megabytes and plan.deadline.total_ns == (10 + 4 * megabytes) * 10**9 and plan.subject_deadline_ns == 0
+    assert plan_for(replace(ours, is_bundled=False), 0, where, source="-").deadline.total_ns == 10 * 10**9
+    assert plan_for(campaign("halves"), 0, where, source="-").deadline.total_ns == 10 * 10**9

@@ -81,3 +81,8 @@ def test_what_decides_the_exit_code_is_never_folded(outcomes, fields, result, na
 def test_a_green_sweep_says_if_its_opening_did_not_end():
     lines = ending_lines(totals_with(opening_left={"opening-latency": 5}), [], store=None, verbose=False)
     assert lines[0] == "result: no failure in 9 runs, but the opening did not end"
+
+
+def test_the_proposed_time_includes_what_went_before_the_new_runs():
+    lines = ending_lines(totals_with(without_run=["kills"], spent_before_s=60), [], store=None, verbose=False)
+    assert any("such as --for 3m" in line for line in lines)

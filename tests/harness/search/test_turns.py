@@ -212,6 +212,16 @@ def test_a_swarm_on_real_nodes_slows_down_with_the_restarts_and_its_clients_do_n
     assert len(slower.operations) == pytest.approx(factor * len(usual.operations), rel=0.1)
 
 
+@pytest.mark.parametrize(
+    ("name", "restart_s", "load_s"), [("flawed-commits", 0.2, 5), ("flawed-commits", 1, 20), ("opening-race", 3, None)]
+)
+def test_slow_restarts_lengthen_a_load_of_which_a_share_must_succeed(name, restart_s, load_s):
+    campaign, where = read_campaign(bundled()[name]), Where("local")
+    usual = plan_for(campaign, 1, where, source="-")
+    longer = plan_for(campaign, 1, replace(where, restart_s=restart_s), source="-")
+    assert longer.load_ns == (load_s * 10**9 if load_s else usual.load_ns) and longer.faults == usual.faults
+
+
 def test_swarms_on_real_nodes_wait_for_the_time_of_a_restart_and_get_it(tmp_path):
     where = example("etcd", "local")
     halves, power_loss, swarm = campaigns = progress_of(["halves", "opening-power-loss", "swarm-consensus"], where)
@@ -220,7 +230,7 @@ def test_swarms_on_real_nodes_wait_for_the_time_of_a_restart_and_get_it(tmp_path
     _NewSeeds(campaigns, triage=triage_in(tmp_path)).take(
         power_loss, SeedResult(0, "valid", True, [], 0.0, 9.0, [], restart_s=4.0)
     )
-    assert (swarm.where.restart_s, halves.where.restart_s) == (4.0, 0.0)
+    assert (swarm.where.restart_s, halves.where.restart_s) == (4.0, 4.0)
 
 
 @pytest.mark.parametrize(("peer_messages", "second", "repeats"), [(0, "pauses", False), (9, "opening-latency", True)])
