@@ -48,7 +48,7 @@ def _outages(plan: Plan) -> list[RoleOutage]:
 
 
 def _without_a_role(plan: Plan, fault: BaseFault) -> frozenset[int]:
-    everyone = range(plan.cluster.nodes)
+    everyone = tuple(range(plan.cluster.nodes))
     roles = [role.nodes for role in plan.roles] or [everyone]
     cut = set(fault.links) if isinstance(fault, Cut) else set()
     away = set(fault.nodes) if isinstance(fault, Kill | Pause | Disconnect) else set()

@@ -48,6 +48,8 @@ class Needs(NamedTuple):
     real_time: bool = False
     campaigns: tuple[str, ...] = ()
     """The run must be of one of these bundled campaigns, because no other judges the claim.  It needs no fault."""
+    rivals: bool = False
+    """Whether clients must be on several nodes, because a fault stops those of one node together."""
 
 
 class Claim(NamedTuple):
@@ -148,7 +150,7 @@ TABLE = (
             "fencing",
             "a holder that has lost its lease cannot write over the next holder",
             ("lease",),
-            Needs(checker=leases.NAME),
+            Needs(checker=leases.NAME, rivals=True),
             checkers=(f"{leases.NAME}/{STALE_HOLDER}",),
         ),
     ),

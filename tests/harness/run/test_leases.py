@@ -8,6 +8,7 @@ import pytest
 import knhk
 from harness.cli.parser import main
 from harness.fit.fit import Where, plan_for
+from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
@@ -91,3 +92,11 @@ def test_a_sweep_holds_fencing_only_after_a_late_write(tmp_path, capsys, store, 
     exit_code = main(["sweep", "--subject", str(file), *options])
     rows = {row["name"]: row["state"] for row in json.loads(capsys.readouterr().out)["claims"]}
     assert (exit_code, rows["fencing"]) == (code, state)
+
+
+@pytest.mark.parametrize(("nodes", "is_testable"), [(1, False), (3, True)])
+def test_fencing_needs_clients_on_several_nodes(tmp_path, nodes, is_testable):
+    source = Path(__file__).with_name("lease_server.py").read_text()
+    where = Where(subject=read_subject(a_program(tmp_path, source, type="lease", toml=f"nodes = {nodes}")))
+    fencing = claims_to_test(where, {"lease": read_campaign(bundled()["lease"])}, {})["fencing"]
+    assert fencing.obstacle.startswith("only one node takes load") is not is_testable
