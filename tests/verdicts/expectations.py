@@ -38,6 +38,8 @@ def expectation_of(cell: Cell) -> Expectation:
     if cell.defect is None:
         if VARIATIONS[cell.variation].needs_peers and not SYSTEMS[cell.system].has_peers:
             return no_cell("a single node calls nobody")
+        if VARIATIONS[cell.variation].with_large and SYSTEMS[cell.system].has_peers:
+            return no_cell("large campaigns take minutes, and were written for several nodes")
         return correct("a variation keeps each promise")
     if reason := _why_it_cannot_strike(cell, cell.defect):
         return no_cell(reason)
@@ -48,6 +50,8 @@ def _why_it_cannot_strike(cell: Cell, defect: Defect) -> str:
     actions = actions_of(cell.type)
     if defect.scope == "first" and (defect.symptom not in ("accept", "repeat") or defect.onset != "restart"):
         return "one request after a restart is the scope of what a node forgets"
+    if defect.onset == "minute" and (cell.type, cell.is_fresh, defect.scope) != ("gset", False, "all"):
+        return "only long campaigns reach this onset, so one type and scope stand for all"
     needs_peers = defect.scope == "node" or defect.onset in ("partition", "reset")
     if needs_peers and not SYSTEMS[cell.system].has_peers:
         return "a single node has no peers"
@@ -59,7 +63,7 @@ def _why_it_cannot_strike(cell: Cell, defect: Defect) -> str:
     hit = [defect.action] if defect.action else actions
     hits_writes = not set(hit) <= set(READS)
     hits_reads = "read" in hit and defect.scope not in OF_WRITES
-    if not hits_writes and (defect.scope in OF_WRITES or defect.symptom in ("drop", "twice")):
+    if not hits_writes and (defect.scope in OF_WRITES or defect.symptom in ("drop", "twice", "undo")):
         return "it needs a write"
     if not hits_reads and defect.symptom in ("stale", "lag"):
         return "it needs a read"
@@ -97,6 +101,12 @@ def _dropped(cell: Cell, defect: Defect) -> Expectation:
     if cell.type == "lease" and defect.action == "release":
         return no_cell("a lease ends by itself")
     return broken("an acknowledged write must take effect")
+
+
+def _undone(cell: Cell, defect: Defect) -> Expectation:
+    if cell.type not in ("mvregister", "lwwregister", "ewflag") or defect.scope == "action":
+        return no_cell("the earlier write need not change anything")
+    return broken("a write that has ended cannot replace a later one")
 
 
 def _accepted(cell: Cell, defect: Defect) -> Expectation:
@@ -149,6 +159,7 @@ BY_SYMPTOM = {
     "hang": _without_service,
     "drop": _dropped,
     "twice": _done_twice,
+    "undo": _undone,
     "accept": _accepted,
     "repeat": _repeated_answer,
     "stale": _stale_for_ever,

@@ -10,7 +10,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple
 
-from verdicts.cell import Cell
+from verdicts.cell import SYSTEMS, Cell
 from verdicts.expectations import expectation_of
 from verdicts.project import write_project
 from verdicts.sweep import Bound, Sweep, sweep
@@ -46,8 +46,16 @@ def score(cell: Cell, patience: int = 1) -> Score:
     begun = time.monotonic()
     subject, promise = expectation_of(cell)
     usual = BROKEN if subject == "broken" else CORRECT
-    each_campaign = VARIATIONS[cell.variation].needs_each_campaign
-    bound = Bound(usual.runs * patience, usual.runs_max * patience, usual.strikes * patience, each_campaign)
+    variation = VARIATIONS[cell.variation]
+    needs_a_minute = cell.defect is not None and cell.defect.onset == "minute"
+    is_alone = not SYSTEMS[cell.system].has_peers  # the other long campaigns need several nodes
+    bound = Bound(
+        usual.runs * patience,
+        usual.runs_max * patience,
+        usual.strikes * patience,
+        each_campaign=variation.needs_each_campaign or needs_a_minute,
+        with_large=variation.with_large or (needs_a_minute and is_alone),
+    )
     advised: dict[str, str] = {}
     result = _sweep_cell(cell, advised, bound)
     for _ in range(ADVICE_ROUNDS):

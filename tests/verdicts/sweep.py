@@ -5,7 +5,7 @@ The sweep itself chooses the campaigns and seeds, and concludes.  Only its costs
 - It is told a fixed time for each run, so its choices do not depend on the machine.
 - It ends at its first run that is invalid or unknown, because it cannot become green after that.
 - Which campaigns can run is worked out once for subjects that differ only in their `options`.
-- It shrinks nothing, runs no plan twice, and has no large campaigns.
+- It shrinks nothing, and runs no plan twice.  It has large campaigns only if its bound asks for them.
 """
 
 from __future__ import annotations
@@ -53,6 +53,7 @@ class Bound(NamedTuple):
     strikes: int = 0
     each_campaign: bool = False
     """Whether the sweep goes on until each campaign has had a run."""
+    with_large: bool = False
 
 
 @dataclass
@@ -83,7 +84,7 @@ def sweep(project: Path, bound: Bound) -> Sweep:
         "harness.search.loop.BATCH_MAX": 1,
         "harness.search.loop.Loop._may_begin_batch": _until(workers.has_ended),
         "harness.search.seed.execute": partial(_execute, result),
-        "harness.search.timed_sweep.LARGE_S": inf,
+        "harness.search.timed_sweep.LARGE_S": 0.0 if bound.with_large else inf,
         "harness.search.triage.Triage.next_shrink": lambda *_, **__: None,
         "harness.cli.search_commands.campaigns_to_sweep": _campaigns_to_sweep,
         "harness.cli.search_commands._improvements": lambda *_: [],

@@ -110,6 +110,8 @@ class Variation(NamedTuple):
     needs_peers: bool = False
     needs_each_campaign: bool = False
     """Whether one campaign outside the opening may be the only one to show a wrong result.  Such a cell is slow."""
+    with_large: bool = False
+    """Whether the sweep has the time for the large campaigns."""
 
 
 VARIATIONS = {
@@ -122,6 +124,7 @@ VARIATIONS = {
     "fast-server": Variation({"work_s": 0.0}),
     "slow-server": Variation({"work_s": 0.25}),
     "long-poll": Variation({"empty_s": 2.0}),
+    "large-campaigns": Variation(needs_each_campaign=True, with_large=True),
     "annotations": Variation(style=ANNOTATED),
     "brackets": Variation(style=PLAIN._replace(adapter="from actions import (\n    Actions,\n    start,\n)\n")),
     "comments": Variation(style=PLAIN._replace(module=COMMENTS + PLAIN.module)),

@@ -22,6 +22,7 @@ BEGAN = "the defect has begun"
 STRUCK = "the defect has struck"
 PAUSE_S = 0.5
 LAG_S = 0.5
+MINUTE_S = 60
 
 Execute = Callable[[Request], Awaitable[Answer]]
 
@@ -33,6 +34,7 @@ class Defect:
         self.options = options
         self.node_number = node_number
         self.cache: dict[str, tuple[float, Answer]] = {}
+        self.earlier_writes: dict[str, Request] = {}
         self.requests = 0
         """Since the onset, or since a later start."""
         self._has_struck = False
@@ -43,6 +45,8 @@ class Defect:
         self._remember("started", True)
         if ONSETS[options["onset"]] == "pause":
             spawn(self._watch_for_pause())
+        if ONSETS[options["onset"]] == "minute":
+            asyncio.get_running_loop().call_later(MINUTE_S, self.notice, "minute")
 
     def notice(self, event: str) -> None:
         if event == ONSETS[self.options["onset"]] and "begun" not in self.facts:
@@ -112,6 +116,17 @@ async def do_twice(defect: Defect, request: Request, correctly: Execute) -> Answ
     return answer
 
 
+async def undo(defect: Defect, request: Request, correctly: Execute) -> Answer:
+    """Let an older write win: the key's first write takes effect again after each later one."""
+    answer = await correctly(request)
+    if not request.is_read and not answer.refusal:
+        first = defect.earlier_writes.setdefault(request.keys[0], request)
+        if first != request:
+            defect.strike()
+            await correctly(first)
+    return answer
+
+
 async def accept(defect: Defect, request: Request, correctly: Execute) -> Answer:
     """Answer a refused request as if it had succeeded."""
     answer = await correctly(request)
@@ -153,6 +168,7 @@ SYMPTOMS: dict[str, Callable[[Defect, Request, Execute], Awaitable[Answer]]] = {
     "hang": hang,
     "drop": drop,
     "twice": do_twice,
+    "undo": undo,
     "accept": accept,
     "repeat": repeat_answer,
     "stale": answer_from_cache(inf),
@@ -172,5 +188,12 @@ SCOPES: dict[str, Callable[[Defect, Request], bool]] = {
 }
 """The defect's key is the first one that the node is asked for after the onset."""
 
-ONSETS = {"start": "start", "restart": "restart", "pause": "pause", "partition": "silence", "reset": "reset"}
+ONSETS = {
+    "start": "start",
+    "restart": "restart",
+    "pause": "pause",
+    "partition": "silence",
+    "reset": "reset",
+    "minute": "minute",
+}
 """For each onset, the event by which a node notices it.  Another fault may look alike, as a paused peer is silent."""
