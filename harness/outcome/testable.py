@@ -43,7 +43,7 @@ def claims_to_test(
 
 def _may_test(campaign: Campaign, claim: Claim, where: Where) -> bool:
     plan = plan_for(campaign, 0, where, source=campaign.name, outline=True)
-    if claim.needs.rivals and len(loaded(plan.roles, range(plan.cluster.nodes))) < 2:
+    if claim.needs_rivals and len(loaded(plan.roles, range(plan.cluster.nodes))) < 2:
         return False
     return facts_of_plan(plan, simulated=has_virtual_time(where.backend)).meet(claim.needs)
 
@@ -65,7 +65,7 @@ def _obstacle(claim: Claim, where: Where, obstacles: Mapping[str, str]) -> str:
         return reason
     if claim.runs[0] in obstacles:
         return obstacles[claim.runs[0]]
-    if claim.needs.rivals:
+    if claim.needs_rivals:
         return "only one node takes load, so no other client can act while a holder is paused"
     if claim.needs.real_time and has_virtual_time(where.backend):
         return f"the simulator measures only waits, and not computing; {where_else(where.subject, only_real=True)}"

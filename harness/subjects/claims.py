@@ -48,8 +48,6 @@ class Needs(NamedTuple):
     real_time: bool = False
     campaigns: tuple[str, ...] = ()
     """The run must be of one of these bundled campaigns, because no other judges the claim.  It needs no fault."""
-    rivals: bool = False
-    """Whether clients must be on several nodes, because a fault stops those of one node together."""
 
 
 class Claim(NamedTuple):
@@ -71,6 +69,8 @@ class Claim(NamedTuple):
     """The word of `tolerates`, if the file has it."""
     later_runs: tuple[str, ...] = ()
     """For a claim that is made by default: the bundled campaigns that test it, if a sweep has time for them."""
+    needs_rivals: bool = False
+    """Whether its short run needs clients on several nodes, because a fault stops those of one node together."""
 
     def is_tested_by(self, campaign: str) -> bool:
         return campaign in self.runs or campaign in self.later_runs
@@ -150,8 +150,9 @@ TABLE = (
             "fencing",
             "a holder that has lost its lease cannot write over the next holder",
             ("lease",),
-            Needs(checker=leases.NAME, rivals=True),
+            Needs(checker=leases.NAME),
             checkers=(f"{leases.NAME}/{STALE_HOLDER}",),
+            needs_rivals=True,
         ),
     ),
     Row(
