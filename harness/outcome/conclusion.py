@@ -186,7 +186,8 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
         detail = f"accepted in {', '.join(evidence.accepted)}"
         return ClaimRow(name, "broken", sum(evidence.accepted.values()), detail, claim.says, counts=False)
     if evidence.held:
-        if lacking := why_untested(ledger.actions, claim.types) or _why_more_nodes(evidence, ledger):
+        lacking = why_untested(ledger.actions, claim.types) or _why_more_nodes(evidence, ledger) or evidence.in_doubt
+        if lacking:
             return ClaimRow(name, "not tested", 0, lacking, claim.says, counts)
         return ClaimRow(name, "held", evidence.held, "", claim.says, counts)
     if claim.later_runs:

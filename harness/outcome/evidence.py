@@ -164,6 +164,12 @@ def claims_about_faults(claims: Sequence[Claim], facts: Facts) -> list[str]:
     return [claim.name for claim in about_faults if _has_faults_of(claim, facts)]
 
 
+def claims_in_doubt(claims: Sequence[Claim], kinds: Collection[str]) -> list[str]:
+    """Return the claims that a failure under faults of these `kinds` may break, as long as it is not shrunk."""
+    nothing = frozenset[str]()
+    return claims_about_faults(claims, Facts(frozenset(kinds), nothing, nothing, seeds=False, actions=nothing))
+
+
 def _has_faults_of(claim: Claim, facts: Facts) -> bool:
     needs = claim.needs
     if needs.campaigns:  # without checkers of its own, the claim is about the cluster that these campaigns have

@@ -158,6 +158,8 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
     """For each accepted bug, the runs in which it has broken the claim.  They are not among the `broken` ones."""
     impossible: str = ""
     """Why the backend cannot test the claim, as its short run has shown."""
+    in_doubt: str = ""
+    """Names a failed run that had the claim's fault, if no smallest schedule shows which faults its failure needs."""
     words: str = ""
     """What stands in place of runs, for a claim that property tests judge."""
     nodes_away: dict[int, list[int]] = {}
@@ -187,6 +189,7 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
         self.broken_in = self.broken_in or other.broken_in
         self.accepted = _added(self.accepted, other.accepted)
         self.impossible = self.impossible or other.impossible
+        self.in_doubt = self.in_doubt or other.in_doubt
         self.words = self.words or other.words
 
 

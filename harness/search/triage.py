@@ -33,7 +33,7 @@ from harness.backends.registry import has_virtual_time
 from harness.explain.maelstrom_words import words_of_workload
 from harness.explain.schedule import fingerprint, folded, shrunk_failure
 from harness.fit.fit import Where, plan_for
-from harness.outcome.evidence import claims_about_faults, facts_of_plan
+from harness.outcome.evidence import claims_about_faults, claims_in_doubt, facts_of_plan
 from harness.plan.campaign import Campaign
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import execute
@@ -70,6 +70,10 @@ class _Failed:
     @property
     def name(self) -> str:
         return f"{self.campaign} seed {self.run.seed}"
+
+    @property
+    def has_smallest(self) -> bool:
+        return self.stored is not None and self.stored.evidence != self.stored.run
 
     @property
     def is_compared(self) -> bool:
@@ -261,7 +265,7 @@ class Triage:
 
     def _blame_faults(self, failed: _Failed) -> None:
         """Break the claims about the faults that the run's smallest schedule needs."""
-        if failed.stored is None or failed.stored.evidence == failed.stored.run:
+        if failed.stored is None or not failed.has_smallest:
             return
         facts = facts_of_plan(failed.stored.plan, simulated=has_virtual_time(failed.where.backend))
         names = claims_about_faults(claims_of(failed.where.subject), facts)
@@ -277,6 +281,7 @@ class Triage:
                 totals.not_compared[failed.name] = failed.run.kept or ""
             if not group.shrunk and (first := next(iter(group.all_runs()), None)):
                 self._note_unshrunk(first)
+            self._doubt_faults(group)
         for failed in self._smallest_first():
             if failed.run.kept is not None and failed.campaign not in totals.ledger.explanations:
                 totals.ledger.explanations[failed.campaign] = stored_lines(Path(failed.run.kept), failed.where)
@@ -285,6 +290,19 @@ class Triage:
         self.totals.unshrunk.append(failed.name)
         if failed.run.kept is not None:
             self.totals.kept_whole[failed.name] = failed.run.kept
+
+    def _doubt_faults(self, group: _Group) -> None:
+        """Without a smallest schedule, a failure may need any of its faults.  So no claim about these has held."""
+        runs = [failed for failed in group.all_runs() if failed.run.validity == "invalid"]
+        if not runs or any(failed.has_smallest for failed in runs):
+            return
+        first = runs[0]
+        words = f"{first.name} failed under such a fault, and has no smallest schedule"
+        if first.run.kept is not None:
+            words = f"{words}; {knhk('shrink', Path(first.run.kept))} shows whether it needs the fault"
+        for name in claims_in_doubt(claims_of(first.where.subject), first.run.kinds):
+            evidence = self.totals.ledger.evidence_for(name)
+            evidence.in_doubt = evidence.in_doubt or words
 
     def _smallest_first(self) -> Iterator[_Failed]:
         failures = [failed for group in self._groups.values() for failed in group.all_runs() if failed.run.anomalies]

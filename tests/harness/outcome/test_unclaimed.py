@@ -155,12 +155,17 @@ def test_a_wrong_or_contradictory_word_is_refused(cells, keys, problem):
 
 
 def test_a_failure_names_the_key_and_the_key_ends_the_stored_failure(cells, tmp_path, capsys):
-    def swept(keys):
+    def options(keys):
         file = cells(f"nodes = 1\ndurable = false\n{keys}").subject.file
-        options = ["--for", "20s" if not keys else "1s", "--until-caught", "--jobs", "1", "--json"]
-        code = main(["sweep", "--subject", str(file), "--store", str(tmp_path / "store"), *options])
+        return ["--subject", str(file), "--store", str(tmp_path / "store")]
+
+    def swept(keys):
+        capsys.readouterr()
+        code = main(["sweep", "--for", "1s", "--until-caught", "--jobs", "1", "--json", *options(keys)])
         return code, {row["name"]: row for row in json.loads(capsys.readouterr().out)["claims"]}["skew"]
 
+    # Which campaign of a timed sweep fails first depends on the machine's speed, so this run stores the failure.
+    assert main(["run", "opening-skew", "--seed", "0", *options("")]) == 1
     code, row = swept("")
     assert (code, row["state"]) == (1, "broken") and 'unclaimed = ["skew"] in subject.toml' in row["detail"]
     code, row = swept('unclaimed = ["skew"]')

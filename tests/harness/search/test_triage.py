@@ -5,9 +5,12 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from checkers.verdict import Anomaly, Verdict, result
-from harness.fit.fit import SIMULATOR
+from harness.fit.fit import SIMULATOR, plan_for
+from harness.outcome.conclusion import conclude
+from harness.outcome.ledger import ExpectedClaim
 from harness.outcome.outcome import Judged
 from harness.outcome.seed_result import SeedResult
 from harness.plan.campaign import parse_campaign
@@ -100,6 +103,23 @@ def test_only_two_finished_shrinks_show_that_failures_are_one(sweep, first, seco
     assert one.exists() and other.exists() == stays
     assert (str(other) in [*totals.kept.values(), *totals.not_compared.values()]) == stays
     assert [run.seed for run in read_lines(sweep.store / COUNTED, Counted)] == ([] if stays else [1])
+
+
+@pytest.mark.parametrize("is_shrunk", [False, True])
+def test_no_claim_holds_about_the_faults_of_a_failure_without_a_smallest_schedule(sweep, monkeypatch, is_shrunk):
+    ledger = sweep.triage.totals.ledger
+    for name in ("skew", "leaves"):
+        ledger.expect_claims({name: ExpectedClaim(says="")})
+        ledger.evidence_for(name).held = 4
+    run = sweep.fail("kill", "skew")
+    if is_shrunk:
+        without_faults = plan_for(parse_campaign(TINY, source="x"), 0, SIMULATOR, source="x")
+        stored = StoredFailure(run, run / "smallest", replace(without_faults, faults=()), "sim", LOST, "", None)
+        monkeypatch.setattr(triage_module, "read_failure", lambda _: stored)
+    sweep.shrink_next(None)
+    rows = {row.name: row for row in conclude(sweep.end().ledger).claims}
+    assert (rows["skew"].state, rows["leaves"].state) == ("held" if is_shrunk else "not tested", "held")
+    assert (f"shrink {run}" in rows["skew"].detail) is not is_shrunk
 
 
 def test_a_failure_that_was_not_shrunk_stays_and_is_named(sweep):
