@@ -1,4 +1,4 @@
-"""CometBFT with its built-in application kvstore, through JSON-RPC.  Each node is a validator."""
+"""CometBFT with one of its built-in applications, through JSON-RPC.  Each node is a validator."""
 
 import json
 from base64 import b64decode, b64encode
@@ -33,7 +33,8 @@ def files(node):
 
 def command(node):
     peers = ",".join(f"{keys(peer)['address']}@{peer.ip}:26656" for peer in node.peers)
-    return f"""cometbft start --home . --proxy_app kvstore --p2p.persistent_peers={peers}
+    application = node.options.get("application", "noop")
+    return f"""cometbft start --home . --proxy_app {application} --p2p.persistent_peers={peers}
         --p2p.laddr tcp://{node.ip}:26656 --rpc.laddr tcp://{node.ip}:26657"""
 
 
