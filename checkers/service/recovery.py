@@ -18,6 +18,7 @@ Also unknown: the requests only timed out, on a network that loses a tenth of it
 Also unknown: a fifth of the requests still ends in errors, a deadline after the nodes began to serve again.
 Or an action of a user's workload is only refused, and the workload neither calls it `refusable` nor has an example.
 Or a write has succeeded only in a last try, for which the harness waits half a deadline.
+Or errors have used up the spare writes of a user's workload before the deadline.
 
 Complexity: O(1) an operation.  Cannot see: a node to which the load sent no such request; a single node that takes no
 writes of a workload without `example`; whether new writes spread, in a plan older than `recovery.reads_new_writes`.
@@ -73,7 +74,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         return result(NAME, [], unknown=["the run never came to its heal"])
     found = (*_unserved(evidence), *_behind(evidence), *_unserved_load(evidence))
     findings = [finding for finding in found if not finding.is_early]
-    unknown = [*_lasting_errors(evidence), *_late_answers(evidence)]
+    unknown = [*_lasting_errors(evidence), *_late_answers(evidence), *_out_of_values(evidence)]
     notes = []
     for call in evidence.told("recover"):
         if error := call.data.get("error"):
@@ -106,11 +107,29 @@ def _explains(busy: Doubt, finding: _Finding, evidence: Evidence) -> bool:
 def _may_be_rightly_refused(finding: _Finding, evidence: Evidence) -> bool:
     """Only the actions in the `example` of a user's workload are known to be possible at any time."""
     last = finding.requests[-1]
-    if not repeated_load.series_of(last) or is_error(last):
-        return False
-    workload = next((entry.workload for entry in evidence.header.objects if entry.name == last.object), "")
+    return bool(repeated_load.series_of(last)) and not is_error(last) and _users_spares(evidence, last) > 0
+
+
+def _users_spares(evidence: Evidence, op: Operation) -> int:
+    """Count the plan's spare operations for this action, if it belongs to a user's workload."""
+    workload = next((entry.workload for entry in evidence.header.objects if entry.name == op.object), "")
     spare = evidence.header.plan["recovery"].get("spare_operations", {}).get(workload, ())
-    return ":" in workload and any(action == last.action for action, _, _ in spare)
+    return sum(action == op.action for action, _, _ in spare) if ":" in workload else 0
+
+
+def _out_of_values(evidence: Evidence) -> Iterator[str]:
+    """The harness sends no value twice, so it may have had to stop before the action succeeded again."""
+    if evidence.crashes or any(_unserved_load(evidence)):
+        return
+    writes = [op for op in evidence.recovery if op.writes and repeated_load.series_of(op)]
+    for last in {(op.object, op.action): op for op in writes}.values():
+        if last.outcome != "info" or not _users_spares(evidence, last):
+            continue
+        tries = [op for op in writes if (op.object, op.action) == (last.object, last.action) and not op.ok]
+        yield (
+            f"{last.object}: no new {last.action} was left to try after the heal, and clients got "
+            f"{frequent_errors(tries)}. Raise Refused if a request has no effect, so that it can be sent again"
+        )
 
 
 def _loss_explains(finding: _Finding, evidence: Evidence) -> bool:

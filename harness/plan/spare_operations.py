@@ -16,12 +16,13 @@ from harness.plan.custom import object_of, workload_named, workload_of
 from harness.plan.load import drafts_of
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import Draft, as_json
+from harness.support.named import is_reference
 
 FIRST_VALUE, FIRST_NUMBER = 500_000_000, 550_000_000
 """No planned write has such a value, no write of a fault, and no other one after the heal."""
-DRAWN = 200
-WRITES_MAX = 16
-"""Of each action."""
+WRITES_MAX, USERS_WRITES_MAX = 16, 256
+"""Of each action.  A user's write is never sent twice, so each try needs a new one."""
+DRAWN, DRAWN_FOR_USERS = 200, 1000
 
 
 def spare_operations(specs: Iterable[WorkloadSpec], seed: int) -> dict[str, tuple[Draft, ...]]:
@@ -35,10 +36,15 @@ def spare_operations(specs: Iterable[WorkloadSpec], seed: int) -> dict[str, tupl
 
 def _drawn(spec: WorkloadSpec, seed: int) -> tuple[Draft, ...]:
     workload = workload_named(spec.type)
-    drafts = list(islice(drafts_of(workload, spec, stream(seed, "spare operations"), count(FIRST_VALUE)), DRAWN))
+    of_client = drafts_of(workload, spec, stream(seed, "spare operations"), count(FIRST_VALUE))
+    drafts = list(islice(of_client, DRAWN))
     of_example = _actions_of_example(spec.type)
     if of_example.issuperset(action for action, _, _ in drafts):
         return ()
+    writes_max = WRITES_MAX
+    if is_reference(spec.type):
+        writes_max = USERS_WRITES_MAX
+        drafts += islice(of_client, DRAWN_FOR_USERS - DRAWN)
     if workload.arrange:
         values = workload.arrange([(action, value) for action, value, _ in drafts], count(FIRST_NUMBER))
         arranged = zip(drafts, values, strict=False)
@@ -48,7 +54,7 @@ def _drawn(spec: WorkloadSpec, seed: int) -> tuple[Draft, ...]:
     for draft in drafts:
         action = draft[0]
         counts[action] += 1
-        if action not in of_example and counts[action] <= (1 if action in workload.reads else WRITES_MAX):
+        if action not in of_example and counts[action] <= (1 if action in workload.reads else writes_max):
             kept.append(draft)
     return tuple(kept)
 

@@ -38,6 +38,7 @@ from harness.run.nemesis import Faults, Injection
 from harness.run.new_requests import new_write, reads_of
 from harness.run.observer import PAUSES_IN_WAIT, Observer
 from harness.run.repeated_load import RepeatedLoad, Series
+from harness.run.spare_stock import stocks_of
 from harness.run.tasks import Future, sleep
 from harness.subjects.adapter.adapter import RECOVER, RECOVER_SECONDS
 
@@ -55,6 +56,7 @@ class Recovery:
         self._observer, self._faults = observer, faults
         self._plan, self._backend, self._recorder = observer.plan, faults.backend, observer.recorder
         self._values = count(FIRST_VALUE)
+        self._spare = stocks_of(self._plan)
         self._healed = self._backend.now()
         self._written: list[Op] = []  # the new writes that nodes have acknowledged
         self._repeats_load = self._plan.recovery is not None and self._plan.recovery.repeats_load
@@ -83,10 +85,13 @@ class Recovery:
         """A crashed node may have had the only copy of a key.  `crashes` reports that run."""
         evidence = Evidence(self._recorder.history)
         serving = {op.node for op in evidence.recovery if op.ok and op.writes}
-        takes_no_write = not serving and any(op.writes for op in evidence.recovery)
+        new_writes = [op for op in evidence.recovery if op.writes and not repeated_load.series_of(op)]
+        takes_no_write = not serving and bool(new_writes)
         if takes_no_write or evidence.crashes:
             return True
-        load = RepeatedLoad(self._plan, self._backend, self._send, self._values, self._observer.core, serving)
+        load = RepeatedLoad(
+            self._plan, self._backend, self._send, self._values, self._observer.core, serving, self._spare
+        )
         series = load.series_of(evidence, self._plan.objects)
         if not await self._each_is_served(load, series):
             return False

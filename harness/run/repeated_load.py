@@ -11,7 +11,6 @@ those that have met errors on a key must now at least answer for it.  `checkers.
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from itertools import count, islice
 from typing import Any, NamedTuple
@@ -26,6 +25,7 @@ from harness.plan.custom import workload_of
 from harness.plan.plan import Plan
 from harness.plan.workloads import BY_TYPE
 from harness.plan.workloads.workload import NEW_NUMBER, Draft
+from harness.run.spare_stock import Stock, Stocks, stocks_of
 from harness.run.tasks import sleep
 from harness.support.named import is_reference
 
@@ -55,18 +55,25 @@ class Series(NamedTuple):
 
 
 class RepeatedLoad:
-    """Sends series to `nodes`.  Those in `serving` have just served, and take turns.  The others are asked last."""
+    """Sends series to `nodes`.  Those in `serving` have just served, and take turns.  The others are asked last.
+
+    `spare` has what an earlier repetition has left of the plan's spare operations.
+    """
 
     def __init__(
-        self, plan: Plan, backend: Backend, send: Send, values: Iterator[int], nodes: Sequence[int], serving: set[int]
+        self,
+        plan: Plan,
+        backend: Backend,
+        send: Send,
+        values: Iterator[int],
+        nodes: Sequence[int],
+        serving: set[int],
+        spare: Stocks | None = None,
     ) -> None:
         self._plan, self._backend, self._send, self._values = plan, backend, send, values
         self._nodes, self._serving = nodes, serving
         self._numbers = count()
-        self._spare: dict[str, dict[str, deque[Draft]]] = {}  # by workload and action
-        for name, drafts in plan.recovery.spare_operations.items() if plan.recovery else ():
-            for draft in drafts:
-                self._spare.setdefault(name, {}).setdefault(draft[0], deque()).append(draft)
+        self._spare = stocks_of(plan) if spare is None else spare
         self._last_outcome = ""
         self._known: dict[str, Any] = {}
         self._maybe_held: set[str] = set()  # the locks that a client, or an earlier try, may still hold
@@ -111,27 +118,31 @@ class RepeatedLoad:
     ) -> bool:
         """Try one node after the other, until one has served or the time is over.  `goes_on` can add a round."""
         number, until = next(self._numbers), self._backend.now() + within_ns
-        if self._has_no_new_value(series):
+        stock = self._stock_of(series)
+        if stock and not stock.allows_new_series:
             return True
         for rounds in count(1):
+            left_before = len(stock.left) if stock else 0
             for node in self._in_order(series, number):
                 if await self._try(series, number, node):
                     self._serving.add(node)
                     return True
+                if stock and not stock.left:
+                    return False
             if series.node is not None and self._last_outcome == "fail":
                 return True
             if not self._in_order(series, number):
                 return True
             if rounds >= TRIES_MIN and self._backend.now() >= until and not goes_on():
                 break
-            await sleep(self._backend, pause_ns)
+            saving_ns = stock.pause_ns(left_before - len(stock.left), until - self._backend.now()) if stock else 0
+            await sleep(self._backend, max(pause_ns, saving_ns))
         return False
 
-    def _has_no_new_value(self, series: Series) -> bool:
-        """The last spare write of an action is kept for further tries of the series that has come to it."""
-        if not series.spare or series.request is None or series.request[0] in workload_of(series.entry).reads:
-            return False
-        return len(self._spare[series.entry.workload][series.request[0]]) == 1
+    def _stock_of(self, series: Series) -> Stock | None:
+        if not series.spare or series.request is None:
+            return None
+        return self._spare[series.entry.workload][series.request[0]]
 
     def _in_order(self, series: Series, number: int) -> list[int]:
         """Return the nodes that may get the series.  There is none if no new lock can replace one that is held."""
@@ -177,12 +188,13 @@ class RepeatedLoad:
         """Only its author knows when a user's action is refused.  So it is served if the workload allows that."""
         assert series.request is not None
         entry, action = series.entry, series.request[0]
-        requests = self._spare[entry.workload][action] if series.spare else deque([series.request])
+        stock = self._stock_of(series)
+        may_repeat = action in workload_of(entry).reads or not is_reference(entry.workload)
         for _ in range(SENDS_MAX if series.follows_write else 1):
-            outcome = await self._request(entry, name, requests[0], number, node)
-            if outcome != "fail" and len(requests) > 1:
-                requests.popleft()
-            if outcome != "info":
+            outcome = await self._request(entry, name, stock.left[0] if stock else series.request, number, node)
+            if stock and outcome != "fail":
+                stock.advance(may_repeat=may_repeat)
+            if outcome != "info" or (stock and not stock.left):
                 break
         refusable = BY_TYPE.get(entry.type, workload_of(entry)).refusable
         may_refuse = series.spare and is_reference(entry.workload) and action in refusable

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 import knhk
 from checkers.service.repeated_load import series_of
 from harness.fit.fit import Where, plan_for
+from harness.plan import spare_operations
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program
@@ -171,3 +172,36 @@ def test_a_write_that_is_only_slower_than_our_time_out_is_not_invalid(tmp_path, 
     found = result_of(outcome, "recovery")
     assert found.validity == validity
     assert any("timeout_s = 5" in note for note in found.notes) == (validity == "unknown")
+
+
+def own_notes_run(directory, monkeypatch, admit, more=""):
+    """Return the outcome, and the writes of the repeated load."""
+    monkeypatch.chdir(directory)
+    (directory / "own_notes.py").write_text(OWN_WORKLOAD)
+    outcome = test_recovery.run(directory, admit, more=more, type="own_notes:PLAIN", faults=[PAUSE], seconds=3)
+    return outcome, [op for op in outcome.evidence.recovery if series_of(op)]
+
+
+def test_a_long_time_of_errors_repeats_no_value_and_skips_no_object(tmp_path, monkeypatch):
+    outcome, writes = own_notes_run(tmp_path, monkeypatch, "assert not 2.9 < self.now < 11")
+    assert result_of(outcome, "recovery").validity == "valid"
+    assert len({op.value for op in writes}) == len(writes)
+    assert len({op.object for op in writes if op.ok}) == 2
+
+
+def test_the_load_after_the_operator_repeats_no_value(tmp_path, monkeypatch):
+    outcome, writes = own_notes_run(tmp_path, monkeypatch, "assert not 2.9 < self.now < 18", more=test_recovery.MARKS)
+    assert any(outcome.evidence.told("recover")) and len({op.object for op in writes if op.ok}) == 2
+    assert len({op.value for op in writes}) == len(writes)
+
+
+def test_an_operator_that_does_not_help_excuses_no_workload_without_an_example(tmp_path, monkeypatch):
+    outcome, _ = own_notes_run(tmp_path, monkeypatch, "assert self.now < 2.9", more=test_recovery.MARKS)
+    assert [anomaly.name for anomaly in result_of(outcome, "recovery").anomalies] == ["not-recovered"]
+
+
+def test_errors_that_outlast_the_new_values_are_unknown(tmp_path, monkeypatch):
+    monkeypatch.setattr(spare_operations, "USERS_WRITES_MAX", 3)
+    outcome, writes = own_notes_run(tmp_path, monkeypatch, "assert self.now < 2.9")
+    assert result_of(outcome, "recovery").validity == "unknown"
+    assert len({op.value for op in writes}) == len(writes) == 3
