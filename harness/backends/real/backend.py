@@ -114,6 +114,7 @@ class RealBackend:
             transport=plan.cluster.transport,
             before_kill=self._last_words,
             before_restart=self._starts,
+            before_pause=self._hear_before_pause,
             broke=lambda what: self._fail(RunBroken(what)),
             run=self._run,
             handlers=handlers,
@@ -438,8 +439,20 @@ class RealBackend:
         if not self._stopped:
             done()
 
+    async def _hear_before_pause(self, node: int) -> dict[str, int] | None:
+        """A node may be killed during its pause, and cannot answer then."""
+        counts = await self._work_of(node, LAST_WORDS_SECONDS) if "work" in self._subject.offers else {}
+        if "events" in self._subject.offers and not await self._hearing.fetch_all(node, LAST_WORDS_SECONDS):
+            return None
+        return counts
+
     async def _last_words(self, node: int) -> None:
         """Fetch a node's last events and figures before the node is killed, because they are lost with its process."""
+        if (counts := self._faults.states.work_at_pause.pop(node, None)) is not None:
+            if "work" in self._subject.offers:
+                self._tell(node, "work", {"counts": counts, "last": True})
+            self._hearing.killed(node)
+            return
         await self._hear_work(node, LAST_WORDS_SECONDS, last=True)
         if "events" in self._subject.offers and not await self._hearing.fetch_all(node, LAST_WORDS_SECONDS):
             self._tell(node, "events-lost", {})
@@ -452,13 +465,15 @@ class RealBackend:
 
         If the node does not answer, the event has no counts.
         """
-        if "work" not in self._subject.offers:
-            return
+        if "work" in self._subject.offers:
+            self._tell(node, "work", {"counts": await self._work_of(node, timeout_s), "last": last})
+
+    async def _work_of(self, node: int, timeout_s: float) -> dict[str, int]:
         try:
             status = await self._control.status(node, timeout_s)
         except NoAnswer:
             status = {}
-        self._tell(node, "work", {"counts": status.get("work", {}) if isinstance(status, dict) else {}, "last": last})
+        return status.get("work", {}) if isinstance(status, dict) else {}
 
     def _breaks_contract(self, node: int, what: str) -> None:
         """Record a violation of the contract: each only once for a node, and at most BROKEN_RULES_MAX."""

@@ -20,7 +20,7 @@ from harness.backends.real.handler import Handler, Means, Run
 from harness.backends.real.handlers import HANDLERS, Handlers
 from harness.backends.real.hosts import Hosts
 from harness.backends.real.interference import Interference
-from harness.backends.real.node_states import NodeStates
+from harness.backends.real.node_states import BeforePause, NodeStates
 from harness.support.errors import HostError
 
 PROBLEMS = (HostError, NoAnswer, ToxiproxyError, OSError)
@@ -41,11 +41,14 @@ class RealFaults:
         before_kill: Callable[[int], Any],
         before_restart: Callable[[int], None],
         broke: Callable[[str], None],
+        before_pause: BeforePause | None = None,
         run: Run | None = None,
         handlers: Handlers = HANDLERS,
     ) -> None:
         plan = run.plan if run else None
-        self.states = NodeStates(hosts, before_kill=before_kill, before_restart=before_restart, plan=plan)
+        self.states = NodeStates(
+            hosts, before_kill=before_kill, before_restart=before_restart, before_pause=before_pause, plan=plan
+        )
         means = Means(hosts, self.states, transport, Interference(self.states.stopped), run)
         self._handlers = {kind: handler(means) for kind, handler in handlers.items()}
         self._broke = broke

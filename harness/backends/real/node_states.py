@@ -44,6 +44,10 @@ class Death(NamedTuple):
     wiped: bool
 
 
+BeforePause = Callable[[int], Awaitable[dict[str, int] | None]]
+"""Fetches a node's events, and returns its counts of work.  It returns None if the node did not answer."""
+
+
 class NodeStates:
     """Pauses and kills nodes and sets their clocks, and remembers which faults need this.
 
@@ -56,6 +60,7 @@ class NodeStates:
         *,
         before_kill: Callable[[int], Any],
         before_restart: Callable[[int], None],
+        before_pause: BeforePause | None = None,
         plan: Plan | None = None,
     ) -> None:
         self._hosts, self._machines = hosts, hosts.machines
@@ -63,6 +68,9 @@ class NodeStates:
         self.skew_stops = SkewStops(plan)
         self._before_kill = before_kill
         self._before_restart = before_restart
+        self._before_pause = before_pause
+        self.work_at_pause: dict[int, dict[str, int] | None] = {}
+        """What `before_pause` has returned for each node that has not run since."""
         self._held: dict[int, set[str]] = {}  # node -> the faults that hold it dead or paused
         self._dead: set[int] = set()
         self._deaths: dict[int, Death] = {}
@@ -179,6 +187,8 @@ class NodeStates:
         """Pause the node until `fault` lets it go.  Call `let_go` even after an error."""
         await self._hold_if_ended(fault, node)
         held = self.held(node)
+        if not held and self._before_pause is not None:
+            self.work_at_pause[node] = await self._before_pause(node)
         self._held.setdefault(node, set()).add(fault)
         if not held:
             self.skew_stops.pause(node, time.monotonic_ns())
@@ -234,6 +244,7 @@ class NodeStates:
         held.discard(fault)
         if held:
             return
+        self.work_at_pause.pop(node, None)
         self.skew_stops.resume(node, time.monotonic_ns())
         try:
             if await asyncio.to_thread(self._machines.ended, node) is not None:

@@ -22,6 +22,7 @@ from harness.backends.real import contract
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.backend import RealBackend
 from harness.backends.real.hosts import Hosts, Network
+from harness.backends.real.node_states import NodeStates
 from harness.backends.real.starvation import Span, Starvation
 from harness.backends.support import support_of
 from harness.plan.campaign import parse_campaign
@@ -367,6 +368,32 @@ def test_what_a_killed_node_could_not_tell_any_more_is_lost_evidence(
     monkeypatch.setattr(Answers, "get", get)
     events = run(machines, monkeypatch, PAUSE.replace("pause", "kill")).history.events
     assert [one.node for one in events if isinstance(one, NodeEvent) and one.name == "events-lost"] == [1]
+
+
+def test_a_kill_during_a_pause_loses_no_events(machines, monkeypatch):
+    async def get(self, node, token, path, timeout_s, **query):
+        if path != "/events" or machines.machines.pause.called:
+            raise NoAnswer("silent")
+        return {"events": [], "next": 0}
+
+    machines.machines.pause = AsyncMock()
+    monkeypatch.setattr(Answers, "get", get)
+    pause = PAUSE.replace("duration_s = 0.2", "duration_s = 0.7")
+    kill = PAUSE.replace("pause", "kill").replace("start_s = 0.2", "start_s = 0.4")
+    events = run(machines, monkeypatch, pause + kill).history.events
+    assert machines.machines.kill.called
+    assert "events-lost" not in {event.name for event in events if isinstance(event, NodeEvent)}
+
+
+def test_what_was_fetched_before_a_pause_is_outdated_when_the_node_continues(machines):
+    counts = {"frames_sent": 3}
+    states = NodeStates(
+        machines, before_kill=AsyncMock(), before_restart=Mock(), before_pause=AsyncMock(return_value=counts)
+    )
+    asyncio.run(states.pause("pause-0", 1))
+    assert states.work_at_pause == {1: counts}
+    asyncio.run(states.let_go("pause-0", 1))
+    assert not states.work_at_pause
 
 
 def test_what_nodes_say_while_they_are_asked_for_ticks_is_no_part_of_the_run(
