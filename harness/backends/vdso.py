@@ -1,4 +1,4 @@
-"""Replaces functions of a process's vDSO by machine code of the caller.  For Linux on x86-64.
+"""Replaces functions of a process's vDSO by machine code of the caller.
 
 The vDSO is a small library that the kernel maps into each program (vdso(7)).  The C library, Go and static programs all
 read their clocks through it.  A write to /proc/PID/mem gives the process a private copy of the page, so no other
@@ -24,37 +24,23 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple, Self
 
+from harness.backends import elf
+from harness.backends.processors import PAGE_BYTES, PROCESSOR, why_unknown
+
 AT_SYSINFO_EHDR = 33
 """The entry of the auxiliary vector with the address of the vDSO (getauxval(3))."""
-PAGE_BYTES, HEADER_BYTES, CODE_ALIGNMENT = 4096, 64, 16
-JUMP = struct.Struct("<Bi")
-JUMP_OPCODE = 0xE9
-PREFIX = "__vdso_"
-
-# The parts of elf(5) that are needed here.
-ELF_HEADER = struct.Struct("<40xQ12xH2x")  # where the sections' headers begin, and their number
-SECTION = struct.Struct("<4xIQ8xQQI20x")
-SYMBOL = struct.Struct("<I4xQ8x")  # where its name begins, and its address
-SHT_DYNSYM, SHF_ALLOC = 11, 2
+CODE_ALIGNMENT = 16
 
 
 class Unsupported(OSError):
     """This machine or this process has no vDSO that can be patched.  The message is one line."""
 
 
-class Section(NamedTuple):
-    type: int
-    flags: int
-    start: int
-    size: int
-    link: int
-
-
 class Image(NamedTuple):
-    """The kernel's vDSO.  `functions` has the place of each, by its name without the prefix, such as "time"."""
+    """The kernel's vDSO.  `functions` has each by its name without the prefix, such as "time"."""
 
     header: bytes
-    functions: dict[str, int]
+    functions: dict[str, elf.Function]
     unused: range
 
 
@@ -81,48 +67,46 @@ def address_in(pid: int | str) -> int | None:
 @cache
 def kernel_image() -> Image:
     """Raises OSError."""
-    system = os.uname()
-    if (system.sysname, system.machine) != ("Linux", "x86_64"):
-        raise Unsupported(f"this is {system.sysname} on {system.machine}, and not Linux on x86_64")
+    if problem := why_unknown():
+        raise Unsupported(f"{problem}, and not Linux on x86-64 or arm64")
     start = address_in("self")
     if start is None:
         raise Unsupported("this kernel gives programs no vDSO")
     with Path("/proc/self/mem").open("rb", buffering=0) as memory:
-        table, count = ELF_HEADER.unpack(os.pread(memory.fileno(), HEADER_BYTES, start))
-        return parse(os.pread(memory.fileno(), table + count * SECTION.size, start))
+        size = elf.file_size(os.pread(memory.fileno(), elf.HEADER.size, start))
+        return parse(os.pread(memory.fileno(), size, start))
 
 
 def parse(content: bytes) -> Image:
     """Read the file of a vDSO.  It is mapped as it is, so a place in the file is also a place in memory."""
-    table, count = ELF_HEADER.unpack_from(content)
-    sections = [Section(*SECTION.unpack_from(content, table + number * SECTION.size)) for number in range(count)]
-    symbols = next((section for section in sections if section.type == SHT_DYNSYM), None)
-    if symbols is None:
-        raise Unsupported("this kernel's vDSO has no table of symbols")
-    names = content[sections[symbols.link].start :]
     functions = {}
-    for name_at, place in SYMBOL.iter_unpack(content[symbols.start : symbols.start + symbols.size]):
-        name = names[name_at:].partition(b"\0")[0].decode()
-        if name.startswith(PREFIX):
-            functions[name.removeprefix(PREFIX)] = place
+    for function in elf.functions(content):
+        name = function.name.decode()
+        if name.startswith(PROCESSOR.vdso_prefix):
+            functions[name.removeprefix(PROCESSOR.vdso_prefix)] = function
+    if not functions:
+        raise Unsupported("this kernel's vDSO has no table of symbols")
     # Only a debugger reads what follows the loaded sections.
-    loaded_end = max(section.start + section.size for section in sections if section.flags & SHF_ALLOC)
+    loaded_end = max(section.start + section.size for section in elf.sections(content) if section.flags & elf.SHF_ALLOC)
     mapped_end = len(content) + -len(content) % PAGE_BYTES
-    return Image(content[:HEADER_BYTES], functions, range(loaded_end, mapped_end))
+    return Image(content[: elf.HEADER.size], functions, range(loaded_end, mapped_end))
 
 
-def make_patch(image: Image, code: bytes, entries: Mapping[str, int]) -> Patch:
-    """`entries` says where in `code` each function begins.  A function that this kernel lacks is left out.
+def make_patch(image: Image, data: bytes, functions: Mapping[str, bytes]) -> Patch:
+    """The code is `data`, and then the `functions`.  Each replaces the kernel's function of its name, if there is one.
 
     The code must work at any address, and cannot write to itself.  Raises Unsupported.
     """
+    code = data + b"".join(functions.values())
     code_at = (image.unused.stop - len(code)) // CODE_ALIGNMENT * CODE_ALIGNMENT
     if code_at not in image.unused:
         raise Unsupported(f"this kernel's vDSO has room for {len(image.unused)} bytes, and {len(code)} are needed")
     jumps = {}
-    for name, entry in entries.items():
-        if (place := image.functions.get(name)) is not None:
-            jumps[place] = JUMP.pack(JUMP_OPCODE, code_at + entry - (place + JUMP.size))
+    entry = code_at + len(data)
+    for name, function in functions.items():
+        if original := image.functions.get(name):
+            jumps[original.address] = PROCESSOR.jump(entry - original.address, original.size)
+        entry += len(function)
     return Patch(code_at, code, jumps)
 
 
@@ -140,7 +124,7 @@ class Vdso:
             if start is None:
                 raise _replaced()
             self._start = start
-            if self.read(0, HEADER_BYTES) != kernel_image().header:
+            if self.read(0, elf.HEADER.size) != kernel_image().header:
                 raise Unsupported(f"process {pid} has another vDSO, as a 32-bit program has")
         except OSError:
             self._memory.close()
@@ -167,7 +151,7 @@ class Vdso:
 
     def is_safe_at(self, patch: Patch, instruction: int) -> bool:
         """Return whether a thread that stands at this address can go on after `install`."""
-        return not any(0 < instruction - self._start - place < JUMP.size for place in patch.jumps)
+        return not any(0 < instruction - self._start - place < len(jump) for place, jump in patch.jumps.items())
 
     def install(self, patch: Patch) -> None:
         for place, content in patch.writes():

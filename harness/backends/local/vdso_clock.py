@@ -1,6 +1,6 @@
 """Skews the wall clock of running processes through their vDSO.  This reaches Go and static programs, and any image.
 
-The vDSO's three functions for the time get code that makes the system call, and adds an offset to a wall-clock result.
+The vDSO's functions for the time get code that makes the system call, and adds an offset to a wall-clock result.
 The offset lies in front of that code, in each process's own memory.
 
     First skew.  The process is halted for a moment, and gets the code.
@@ -26,6 +26,7 @@ from functools import cache, partial
 from pathlib import Path
 
 from harness.backends.local.halting import GONE, threads_of, while_halted
+from harness.backends.processors import PROCESSOR
 from harness.backends.vdso import Patch, Vdso, kernel_image, make_patch
 
 LOOK_EVERY_S = 0.02
@@ -38,47 +39,10 @@ FIRST_SLOT, SECOND_SLOT = 8, 16
 DATA = struct.Struct("<B7xqq")
 """The place of the slot in use, and the two slots."""
 
-# The code calls and reads across these parts, so their order and their lengths are fixed.
-CLOCK_GETTIME = bytes.fromhex(  # (edi: which clock, rsi: seconds and nanoseconds)
-    "b8e4000000 0f05"  # mov eax, 228; syscall
-    "85c0 753f"  # test eax, eax; jnz end
-    "83ff0b 773a"  # cmp edi, 11; ja end
-    "b921090000"  # mov ecx, the bits 0, 5, 8, 11: REALTIME, REALTIME_COARSE, REALTIME_ALARM, TAI
-    "0fa3f9 7330"  # bt ecx, edi; jnc end
-    "48690600ca9a3b 48034608"  # imul rax, [rsi], 10**9; add rax, [rsi + 8]
-    "488d0dbcffffff 0fb611"  # lea rcx, DATA; movzx edx, byte [rcx]
-    "48030411"  # add rax, [rcx + rdx]
-    "7902 31c0"  # jns over the next; xor eax, eax: Linux has no time before 1970
-    "31d2 b900ca9a3b 48f7f1"  # xor edx, edx; mov ecx, 10**9; div rcx
-    "488906 48895608 31c0"  # mov [rsi], rax; mov [rsi + 8], rdx; xor eax, eax
-    "c3"  # end: ret
-)
-GETTIMEOFDAY = bytes.fromhex(  # (rdi: seconds and microseconds, or null; rsi: the time zone, or null)
-    "b860000000 0f05"  # mov eax, 96; syscall
-    "85c0 7521"  # test eax, eax; jnz end
-    "4889fe 4885f6 7419"  # mov rsi, rdi; test rsi, rsi; jz end
-    "31ff e89bffffff"  # xor edi, edi; call CLOCK_GETTIME
-    "8b4608 31d2 b9e8030000 f7f1"  # mov eax, [rsi + 8]; xor edx, edx; mov ecx, 1000; div ecx
-    "48894608 31c0"  # mov [rsi + 8], rax; xor eax, eax
-    "c3"  # end: ret
-)
-TIME = bytes.fromhex(  # (rdi: seconds, or null)
-    "57 4883ec10 4889e6"  # push rdi; sub rsp, 16; mov rsi, rsp
-    "31ff e879ffffff"  # xor edi, edi; call CLOCK_GETTIME
-    "58 59 5f"  # pop rax; pop rcx; pop rdi
-    "4885ff 7403 488907"  # test rdi, rdi; jz end; mov [rdi], rax
-    "c3"  # end: ret
-)
-FUNCTIONS = {"clock_gettime": CLOCK_GETTIME, "gettimeofday": GETTIMEOFDAY, "time": TIME}
-
 
 def clock_patch(offset_ns: int) -> Patch:
     """Raises OSError."""
-    code, entries = DATA.pack(FIRST_SLOT, offset_ns, 0), {}
-    for name, function in FUNCTIONS.items():
-        entries[name] = len(code)
-        code += function
-    return make_patch(kernel_image(), code, entries)
+    return make_patch(kernel_image(), DATA.pack(FIRST_SLOT, offset_ns, 0), PROCESSOR.skewed_clocks)
 
 
 class VdsoClock:

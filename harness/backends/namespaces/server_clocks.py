@@ -33,7 +33,7 @@ from harness.subjects.subject import Subject
 from harness.support.errors import HostError
 
 VDSO = "vDSO"
-VDSO_REMEDY = "clock skew on Go programs, static programs and images needs Linux on x86-64, and the right to trace"
+VDSO_REMEDY = "clock skew on Go programs, static programs and images needs x86-64 or arm64, and the right to trace"
 
 
 class ServerClock(Protocol):

@@ -84,7 +84,7 @@ def test_each_wall_clock_moves_and_no_other_clock_or_process():
             assert clock.offset_shown() == offset_ns
             assert shows(ask, offset_ns)
             assert shows(ask, offset_ns, "gettimeofday()", step_ns=1000)
-            assert shows(ask, offset_ns, "seconds()", step_ns=SECOND)
+            assert shows(ask, offset_ns, "seconds()", step_ns=SECOND + SECOND // 10)  # it may be the coarse clock
             assert shows(ask, offset_ns, "time.clock_gettime_ns(5)", step_ns=SECOND // 10)  # the coarse clock
             assert shows(ask, 0, "time.monotonic_ns()", true_clock=time.monotonic_ns)
             assert ask("time.process_time_ns()") < HOUR
@@ -128,10 +128,11 @@ def test_all_threads_halt_and_go_on():
         assert shows(ask, HOUR) and ask("threading.active_count()") == 4
 
 
-@pytest.mark.parametrize(("distance", "is_patched"), [(0, True), (1, False), (4, False), (5, True)])
-def test_no_jump_is_written_under_a_thread(monkeypatch, distance, is_patched):
+@pytest.mark.parametrize(("jumps", "more", "is_patched"), [(0, 0, True), (0, 1, False), (1, -1, False), (1, 0, True)])
+def test_no_jump_is_written_under_a_thread(monkeypatch, jumps, more, is_patched):
+    place, jump = min(clock_patch(0).jumps.items())
     with a_program() as (pid, ask), clock_of(pid) as clock:
-        instruction = vdso.address_in(pid) + vdso.kernel_image().functions["time"] + distance
+        instruction = vdso.address_in(pid) + place + jumps * len(jump) + more
         monkeypatch.setattr(vdso_clock, "while_halted", lambda pid, action: action([instruction]))
         clock.set(HOUR)
         assert clock.offset_shown() == (HOUR if is_patched else None)

@@ -14,6 +14,7 @@ from math import inf
 from mmap import mmap
 
 PAGE_BYTES = 4096
+"""A block of the simulated disk.  It is the same on each machine, whatever size its pages of memory have."""
 
 
 class Kind(Enum):

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel import filter as bpf
 from harness.backends.simulator.lockstep.kernel.abi import NUMBERS, Call, name_of
 from harness.backends.simulator.lockstep.kernel.calls.table import HANDLERS, OPERATION_HANDLERS
@@ -14,7 +15,6 @@ from harness.backends.simulator.lockstep.kernel.decisions.by_flag import BY_FLAG
 from harness.backends.simulator.lockstep.kernel.decisions.rows import Flags, Way
 from tests.harness.lockstep.kernel.supervised import Supervised, needs_virtual_time, python
 
-HEADER = Path("/usr/include/x86_64-linux-gnu/asm/unistd_64.h")
 PASSING = (Way.PASSES, Way.ON_A_MACHINE)
 
 
@@ -22,7 +22,7 @@ def calls_that_are(*ways):
     return {name_of(number) for number, row in BY_CALL.items() if row.way in ways}
 
 
-def action_of(code, number, arguments=(0,) * 6, architecture=bpf.AUDIT_ARCH_X86_64):
+def action_of(code, number, arguments=(0,) * 6, architecture=PROCESSOR.audit_arch):
     """Interpret the filter.  Return its action, and the number of its steps."""
     words = [number, architecture, 0, 0, *(half for argument in arguments for half in divmod(argument, 1 << 32)[::-1])]
     program = list(bpf.INSTRUCTION.iter_unpack(code))
@@ -52,16 +52,15 @@ def test_each_call_has_one_decision():
     assert sorted(names) == sorted(NUMBERS)
 
 
-@pytest.mark.skipif(not HEADER.exists(), reason="the headers of Linux are not installed")
-def test_the_numbers_are_those_of_linux():
-    numbers = {int(number): name for name, number in re.findall(r"__NR__?(\w+) (\d+)", HEADER.read_text())}
-    known = numbers.keys() & set(NUMBERS.values())
-    assert len(known) > 350
-    assert {number: name_of(number) for number in known} == {number: numbers[number] for number in known}
+def test_each_call_that_the_code_names_exists():
+    sources = Path(bpf.__file__).parents[1].rglob("*.py")
+    named = {name for source in sources for name in re.findall(r"\bCall\.([A-Z0-9_]+)\b", source.read_text())}
+    assert len(named) > 100
+    assert {name.lower() for name in named} <= NUMBERS.keys()
 
 
 def test_exactly_the_held_calls_and_operations_have_handlers():
-    assert set(map(name_of, HANDLERS)) == calls_that_are(Way.HELD)
+    assert set(map(name_of, HANDLERS)) == calls_that_are(Way.HELD) | {"set_tid_address"}  # held on arm64 only
     of_passing_calls = [table for number, table in BY_FLAG.items() if BY_CALL[number].way in PASSING]
     held = {name for table in of_passing_calls for name, row in table.choices.values() if row.way is Way.HELD}
     assert OPERATION_HANDLERS.keys() == held

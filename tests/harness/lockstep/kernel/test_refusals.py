@@ -37,8 +37,8 @@ def test_what_cannot_be_followed_ends_the_program_with_its_cause(source, cause, 
 
 
 def test_the_probe_names_another_machine(monkeypatch):
-    monkeypatch.setattr(platform, "machine", lambda: "aarch64")
-    assert probe.why_impossible.__wrapped__().endswith("this is Linux on aarch64")
+    monkeypatch.setattr(platform, "machine", lambda: "riscv64")
+    assert probe.why_impossible.__wrapped__().endswith("this is Linux on riscv64")
 
 
 def test_the_probe_tells_what_the_kernel_has_refused(monkeypatch):

@@ -2,9 +2,10 @@ import os
 
 import pytest
 
+from harness.backends.processors.x86_64 import X86_64
 from harness.backends.simulator.lockstep.environment import environment_in
+from harness.backends.simulator.lockstep.kernel import go_code
 from harness.backends.simulator.lockstep.kernel.abi import Call
-from harness.backends.simulator.lockstep.kernel.go_code import _places_in
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from tests.harness.lockstep.kernel.supervised import Supervised, needs_virtual_time, python
 
@@ -79,6 +80,7 @@ def test_the_directories_of_path_do_not_change_the_run(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("reading", "end"), [("0f01f9", 8), ("0faee8 0f31", 10), ("90", None)], ids=["new", "old", "none"]
 )
-def test_the_cycle_counter_of_go_is_found_in_its_old_and_new_form(tmp_path, reading, end):
+def test_the_cycle_counter_of_go_is_found_in_its_old_and_new_form(tmp_path, monkeypatch, reading, end):
+    monkeypatch.setattr(go_code, "PROCESSOR", X86_64)
     (tmp_path / "program").write_bytes(b"Go\0\0\0" + bytes.fromhex(f"{reading} 48c1e220 4801d0 4889442408 c3"))
-    assert _places_in(tmp_path / "program").after_cycle_counter == end
+    assert go_code._places_in(tmp_path / "program").after_cycle_counter == end

@@ -189,7 +189,8 @@ def test_the_sweeper_of_go_does_not_spin_beside_a_held_thread(count_in_go, monke
         return {count_in_go("collecting", seed, clock_stall_share=0.05, go_processors=4) for seed in range(3)}
 
     assert count_with_each_seed() == {400}
-    monkeypatch.setattr(go_code, "JUMP_IF_BELOW", b"\x75")  # the jump as Go has it
+    monkeypatch.setattr(go_code, "_places_by_file", {})
+    monkeypatch.setattr(go_code, "_sweepers_patch", lambda code: {0: code[:1]})  # a patch that changes nothing
     monkeypatch.setattr(stuck, "COMPUTING_MAX_S", 0.5)
     monkeypatch.setattr(Parking, "park_if_spinning", lambda *_: False)  # that would also end the spin, but slowly
     with pytest.raises(stuck.Stuck, match="has computed"):
@@ -199,7 +200,7 @@ def test_the_sweeper_of_go_does_not_spin_beside_a_held_thread(count_in_go, monke
 def test_an_unknown_runtime_of_go_keeps_one_processor_unless_the_user_asks_for_more(count_in_go, monkeypatch):
     assert count_in_go("processors", go_processors=4) == 4
     monkeypatch.setattr(go_code, "_places_by_file", {})
-    monkeypatch.setattr(go_code, "_sweepers_jump", lambda code: None)
+    monkeypatch.setattr(go_code, "_sweepers_patch", lambda code: {})
     assert count_in_go("processors", go_processors=4) == 1
     assert count_in_go("processors", environment={"GOMAXPROCS": "4"}) == 4
 

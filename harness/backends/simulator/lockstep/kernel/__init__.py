@@ -14,6 +14,7 @@
     idle_loop.py   lets a loop that polls rest, and go_monitor.py does so for Go's runtime
     go_waits.py    makes one wait out of several short ones of Go's runtime
     go_code.py     takes the cycle counter and a busy loop out of Go's runtime
+    system_counter.py   lets the counter of an arm64 processor show virtual time
     project_path.py   shows the user's project at one path, so that a run repeats in a copy of it
     container.py   the namespaces of a container, and root.py its files
     interfaces.py  the network interfaces of a machine, and own_tmp.py its /tmp

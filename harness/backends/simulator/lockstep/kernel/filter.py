@@ -14,12 +14,12 @@ from collections.abc import Mapping
 from functools import cache
 from typing import NamedTuple
 
+from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.decisions.by_call import ABSENT_UNSEEN, BY_CALL
 from harness.backends.simulator.lockstep.kernel.decisions.by_flag import BY_FLAG
 from harness.backends.simulator.lockstep.kernel.decisions.rows import INT_BITS, Flags, Way
 
-AUDIT_ARCH_X86_64 = 0xC000003E
 FIRST_X32_CALL = 0x40000000
 
 INSTRUCTION = struct.Struct("<HBBI")
@@ -43,6 +43,7 @@ HOLD: Code = (Instruction(RETURN, 0x7FC00000),)
 FAIL: Code = (Instruction(RETURN, 0x00050000 | errno.ENOSYS),)
 PASSING = (Way.PASSES, Way.ON_A_MACHINE)
 GO_NETPOLL_EVENTS = 128
+SIGNAL_MASK_BYTES = 8
 PLAIN_IOCTLS = (termios.TCGETS, termios.TIOCGWINSZ, termios.FIONBIO, termios.FIONCLEX, termios.FIOCLEX)
 
 
@@ -60,7 +61,7 @@ def make_filter(of_the_machine: frozenset[int], *, holds_less: bool = False) -> 
     if holds_less:
         by_number[Call.IOCTL] = _pass_plain_ioctls()
     search = (Instruction(LOAD, NUMBER_AT), *_switch(by_number))
-    code = (Instruction(LOAD, ARCHITECTURE_AT), *_branch(JUMP_IF_EQUAL, AUDIT_ARCH_X86_64, search, HOLD))
+    code = (Instruction(LOAD, ARCHITECTURE_AT), *_branch(JUMP_IF_EQUAL, PROCESSOR.audit_arch, search, HOLD))
     return b"".join(INSTRUCTION.pack(operation, true, false, operand) for operation, operand, true, false in code)
 
 
@@ -84,6 +85,8 @@ def _pass_go_netpoll() -> Code:
     Other event loops may spin on such a poll.  Their calls are held, so that time passes meanwhile.
     """
     by_timeout = (_load(3), *_branch(JUMP_IF_EQUAL, 0, ALLOW, HOLD))
+    if "epoll_wait" not in PROCESSOR.calls:  # the C library then makes this call too, but gives the size of a mask
+        by_timeout = (_load(5), *_branch(JUMP_IF_EQUAL, SIGNAL_MASK_BYTES, HOLD, by_timeout))
     return (_load(2), *_branch(JUMP_IF_EQUAL, GO_NETPOLL_EVENTS, by_timeout, HOLD))
 
 

@@ -8,16 +8,17 @@ import struct
 from pathlib import Path
 from random import Random
 
+from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel.abi import LONG, SECOND, TIME, failure
 from harness.backends.simulator.lockstep.kernel.clock_code import (
     DATA,
     READINGS_BITS,
     READINGS_MAX,
-    SYSCALL_AT,
     clock_patch,
 )
-from harness.backends.simulator.lockstep.kernel.go_code import environment_patches, go_patches
+from harness.backends.simulator.lockstep.kernel.go_code import environment_patches, go_patches, is_go
 from harness.backends.simulator.lockstep.kernel.procfs import Area, areas_of
+from harness.backends.simulator.lockstep.kernel.system_counter import counter_patches
 from harness.backends.vdso import AT_SYSINFO_EHDR
 
 AT_RANDOM, AT_RANDOM_BYTES = 25, 16
@@ -37,8 +38,10 @@ class Memory:
 
     @property
     def syscall_at(self) -> int:
-        """The address of an instruction `syscall`, or 0 before the program's first held call."""
-        return self._data_at and self._data_at + SYSCALL_AT
+        """The address of an instruction `syscall` in which a thread can be parked, or 0 if there is none."""
+        if not self._data_at or PROCESSOR.parking_call_at is None:
+            return 0
+        return self._data_at + DATA.size + PROCESSOR.parking_call_at
 
     def close(self) -> None:
         os.close(self._fd)
@@ -97,19 +100,19 @@ class Memory:
         stack = next(area for area in areas if area.start <= vector[AT_RANDOM] < area.end)
         self._counter_at = stack.end - LONG.size  # the kernel leaves this word empty, and nobody uses it
         self._data_at = vdso + patch.code_at
-        self._patch_go_runtime(areas, random)
+        self._patch_code(areas, random)
         if self.is_go:
             self._patch_go_environment(vector[AT_RANDOM], stack.end)
         return True
 
-    def _patch_go_runtime(self, areas: list[Area], random: Random) -> None:
+    def _patch_code(self, areas: list[Area], random: Random) -> None:
         executable = Path(f"/proc/{self._pid}/exe")
-        patches = go_patches(executable, random)
-        self.is_go = bool(patches)
+        patches = go_patches(executable, random) | counter_patches(executable, self._counter_at)
+        self.is_go = is_go(executable)
         name = str(executable.readlink())
         for offset, code in patches.items():
             for area in areas:
-                if area.name == name and 0 <= offset - area.offset < area.end - area.start:
+                if area.name == name and area.is_code and 0 <= offset - area.offset < area.end - area.start:
                     self.write(area.start + offset - area.offset, code)
 
     def _patch_go_environment(self, start: int, end: int) -> None:

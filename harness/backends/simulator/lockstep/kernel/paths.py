@@ -6,10 +6,10 @@ import os
 import re
 from typing import NamedTuple
 
+from harness.backends.processors import PAGE_BYTES
 from harness.backends.simulator.lockstep.kernel.abi import as_int
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.root import Root
-from harness.backends.vdso import PAGE_BYTES
 
 AT_FDCWD, AT_SYMLINK_NOFOLLOW, AT_EMPTY_PATH = -100, 0x100, 0x1000
 PATH_BYTES_MAX = 4096

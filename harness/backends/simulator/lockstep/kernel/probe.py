@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 import os
-import platform
 import tempfile
 from functools import cache
 from pathlib import Path
 from random import Random
 
+from harness.backends.processors import why_unknown
 from harness.backends.simulator.loop import Loop, do_nothing
 
 SLEEP_S = 1000
 SCRIPT = f"sleep {SLEEP_S}; exit 0"
 """A shell with a child needs the filter, a fork, an exec, the vDSO, a virtual sleep and a wait."""
-NEEDS = "virtual time needs Linux 5.19 or newer on x86-64, and the rights to debug a child process"
+NEEDS = "virtual time needs Linux 5.19 or newer on x86-64 or arm64, and the rights to debug a child process"
 
 
 @cache
 def why_impossible() -> str | None:
-    if (platform.system(), platform.machine()) != ("Linux", "x86_64"):
-        return f"{NEEDS}, and this is {platform.system()} on {platform.machine()}"
+    if machine := why_unknown():
+        return f"{NEEDS}, and {machine}"
     problem = _try_a_program()
     return problem and f"{NEEDS}: {problem}"
 

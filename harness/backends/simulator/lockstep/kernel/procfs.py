@@ -35,6 +35,7 @@ class Area(NamedTuple):
     start: int
     end: int
     is_shared: bool
+    is_code: bool
     offset: int
     inode: int
     name: str
@@ -89,7 +90,7 @@ def areas_of(pid: int) -> list[Area]:
     for line in Path(f"/proc/{pid}/maps").read_text(errors="surrogateescape").splitlines():
         addresses, rights, offset, _, inode, *name = line.split(maxsplit=5)
         start, end = (int(address, 16) for address in addresses.split("-"))
-        areas.append(Area(start, end, rights.endswith("s"), int(offset, 16), int(inode), "".join(name)))
+        areas.append(Area(start, end, rights.endswith("s"), "x" in rights, int(offset, 16), int(inode), "".join(name)))
     return areas
 
 

@@ -8,8 +8,9 @@ import struct
 from contextlib import suppress
 from fcntl import ioctl
 
+from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel.abi import Call, system_call
-from harness.backends.simulator.lockstep.kernel.filter import AUDIT_ARCH_X86_64, FIRST_X32_CALL, INSTRUCTION
+from harness.backends.simulator.lockstep.kernel.filter import FIRST_X32_CALL, INSTRUCTION
 from harness.backends.simulator.lockstep.kernel.stuck import refuse
 
 KERNEL = -(1 << 20)
@@ -55,7 +56,7 @@ class Listener:
             notice = NOTICE.unpack(ioctl(self.fd, RECEIVE, EMPTY_NOTICE, False))
         except (FileNotFoundError, InterruptedError):
             return None
-        if notice[3] != AUDIT_ARCH_X86_64 or notice[2] >= FIRST_X32_CALL:
+        if notice[3] != PROCESSOR.audit_arch or notice[2] >= FIRST_X32_CALL:
             raise refuse("the system calls of a 32-bit processor")
         return notice
 

@@ -17,7 +17,7 @@ from harness.backends.simulator.lockstep.kernel.tree import CLONE_THREAD, CLONE_
 CLONE_VM, CLONE_FILES = 0x100, 0x400
 
 
-@handles(Call.ARCH_PRCTL, Call.GETTID, Call.RT_SIGPROCMASK, Call.SET_ROBUST_LIST)
+@handles(Call.ARCH_PRCTL, Call.GETTID, Call.RT_SIGPROCMASK, Call.SET_ROBUST_LIST, Call.SET_TID_ADDRESS)
 def first_call(tree: Tree, thread: Thread) -> int:
     """These never wait.  But each new thread or program of glibc, musl and Go begins with one, and so stands still."""
     return KERNEL

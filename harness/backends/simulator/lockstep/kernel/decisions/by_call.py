@@ -4,8 +4,14 @@ from __future__ import annotations
 
 import errno
 
+from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel.abi import NUMBERS, Call
 from harness.backends.simulator.lockstep.kernel.decisions.rows import absent, held, on_a_machine, passes, refused
+
+if "arch_prctl" in PROCESSOR.calls:
+    _SET_TID_ADDRESS = passes("It sets the caller's state.", "set_tid_address")
+else:
+    _SET_TID_ADDRESS = held("A new program of musl stands still in it, as elsewhere in arch_prctl.", "set_tid_address")
 
 ROWS = (
     # Time
@@ -24,6 +30,7 @@ ROWS = (
     # Threads and processes
     held("We follow each birth and end.", "clone fork vfork execve execveat exit exit_group wait4 waitid"),
     held("A new thread or program stands still in one of them.", "arch_prctl gettid rt_sigprocmask set_robust_list"),
+    _SET_TID_ADDRESS,
     held("They would tell real facts.", "getrandom sched_getaffinity sched_setaffinity getcpu"),
     on_a_machine("It tells the node's name.", "uname"),
     passes(
@@ -37,7 +44,7 @@ ROWS = (
     ),
     passes(
         "They tell or set the state of the caller or of a relative, and return at once.",
-        """prctl personality unshare getrlimit setrlimit prlimit64 set_tid_address get_robust_list set_thread_area
+        """prctl personality unshare getrlimit setrlimit prlimit64 get_robust_list set_thread_area
         get_thread_area modify_ldt kcmp pidfd_open pidfd_getfd process_vm_readv process_vm_writev""",
     ),
     passes(

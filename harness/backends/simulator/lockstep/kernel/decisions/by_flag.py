@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import errno
 
+from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.decisions.rows import (
     Flags,
@@ -88,6 +89,7 @@ PRCTL = Operations(
         """PR_*_TIMERSLACK=29-30 PR_MCE_KILL*=33-34 PR_*_THP_DISABLE=41-42 PR_*_SPECULATION_CTRL=52-53
         PR_*_IO_FLUSHER=57-58 PR_*_MEMORY_MERGE=67-68""",
     ),
+    passes("They tell or set the processor's state.", PROCESSOR.own_prctls),
     absent(
         "They would hide calls or memory from us.",
         "PR_SET_TSC=26 PR_SET_MM=35 PR_SET_SYSCALL_USER_DISPATCH=59",
@@ -160,13 +162,13 @@ IOCTL = Operations(
 OPEN_FLAGS = (
     on_a_machine(
         "The disk follows them.",
-        """O_ACCMODE=3 O_CREAT=0x40 O_EXCL=0x80 O_TRUNC=0x200 O_APPEND=0x400 O_DSYNC=0x1000 O_NOFOLLOW=0x20000
-        O_SYNC=0x100000 O_PATH=0x200000""",
+        """O_ACCMODE=3 O_CREAT=0x40 O_EXCL=0x80 O_TRUNC=0x200 O_APPEND=0x400 O_DSYNC=0x1000 O_NOFOLLOW={O_NOFOLLOW}
+        O_SYNC=0x100000 O_PATH=0x200000""".format_map(PROCESSOR.open_flags),
     ),
     passes(
         "They make nothing durable, and give no file a name.",
-        """O_NOCTTY=0x100 O_NONBLOCK=0x800 O_ASYNC=0x2000 O_DIRECT=0x4000 O_LARGEFILE=0x8000 O_DIRECTORY=0x10000
-        O_NOATIME=0x40000 O_CLOEXEC=0x80000 O_TMPFILE=0x400000""",
+        """O_NOCTTY=0x100 O_NONBLOCK=0x800 O_ASYNC=0x2000 O_NOATIME=0x40000 O_CLOEXEC=0x80000 O_TMPFILE=0x400000
+        O_DIRECT={O_DIRECT} O_LARGEFILE={O_LARGEFILE} O_DIRECTORY={O_DIRECTORY}""".format_map(PROCESSOR.open_flags),
     ),
 )
 TRANSFER_FLAGS = Flags(

@@ -21,6 +21,7 @@ from itertools import islice
 from pathlib import Path
 from weakref import WeakKeyDictionary
 
+from harness.backends.processors import PAGE_BYTES
 from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import LONG, Call, failure
 from harness.backends.simulator.lockstep.kernel.calls import Handler
@@ -34,7 +35,7 @@ from harness.backends.simulator.lockstep.kernel.process import Thread, readiness
 from harness.backends.simulator.lockstep.kernel.scheduler import SLACK_NS, WAITS, Timer
 from harness.backends.simulator.lockstep.kernel.stuck import refuse
 from harness.backends.simulator.lockstep.kernel.tree import Tree
-from harness.backends.vdso import AT_SYSINFO_EHDR, PAGE_BYTES
+from harness.backends.vdso import AT_SYSINFO_EHDR
 
 EVENT = struct.Struct("<QQq8x")  # the request's data, its address, the result
 ADDRESS = struct.Struct("<Q")

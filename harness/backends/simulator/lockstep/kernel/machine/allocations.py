@@ -17,7 +17,7 @@ from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES
 from harness.backends.simulator.lockstep.kernel.machine.writes import Watcher
 from harness.backends.simulator.lockstep.kernel.process import Kind, Thread
 from harness.backends.simulator.lockstep.kernel.tree import Tree
-from harness.backends.vdso import PAGE_BYTES
+from harness.backends.simulator.undo_logs.changes import PAGE_BYTES
 
 KEEP_SIZE, PUNCH_HOLE, COLLAPSE_RANGE, ZERO_RANGE, INSERT_RANGE = 1, 2, 8, 0x10, 0x20
 RESERVING = (0, KEEP_SIZE)

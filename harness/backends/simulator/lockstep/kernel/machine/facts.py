@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from uuid import UUID
 
+from harness.backends.processors import PAGE_BYTES, PROCESSOR
 from harness.backends.simulator.lockstep.kernel import isolation
 from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.calls import Handler
@@ -23,7 +24,6 @@ from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pair
 from harness.backends.simulator.lockstep.kernel.process import Process, Thread
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
-from harness.backends.vdso import PAGE_BYTES
 
 NAME_BYTES = 65
 """The size of each field of a utsname."""
@@ -36,8 +36,7 @@ MOUNT_INFO = f"1 1 0:1 / / rw - ext4 /dev/root rw\n2 1 0:{DISK_MINOR} / {isolati
 IO_COUNTS = ("rchar", "wchar", "syscr", "syscw", "read_bytes", "write_bytes", "cancelled_write_bytes")
 OF_THE_MACHINE = {
     "/proc/loadavg": "0.00 0.00 0.00 1/1 1\n",
-    # Without the flag constant_tsc, a program does not take the cycle counter for a clock.
-    "/proc/cpuinfo": "processor\t: 0\nmodel name\t: virtual\ncpu MHz\t\t: 2000.000\nflags\t\t: fpu sse sse2\n\n",
+    "/proc/cpuinfo": PROCESSOR.cpu_info,
     **{f"/sys/devices/system/cpu/{name}": f"0-{PROCESSORS - 1}\n" for name in ("online", "possible", "present")},
     "/proc/sys/kernel/random/boot_id": f"{UUID(int=0)}\n",
     "/proc/mounts": MOUNTS,

@@ -16,6 +16,8 @@ import struct
 import time
 from typing import NamedTuple
 
+from harness.backends.processors import PROCESSOR
+from harness.backends.processors.processor import Stat
 from harness.backends.simulator.lockstep.kernel.abi import SECOND, Call, as_int, system_call
 from harness.backends.simulator.lockstep.kernel.calls import Handler
 from harness.backends.simulator.lockstep.kernel.machine.file_identities import FileIdentities, Identity
@@ -33,7 +35,7 @@ from harness.backends.simulator.lockstep.kernel.paths import (
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
-from harness.backends.vdso import PAGE_BYTES
+from harness.backends.simulator.undo_logs.changes import PAGE_BYTES
 
 DISK_BYTES, FREE_BYTES, INODES = 64 << 30, 48 << 30, 1 << 22
 BLOCKS_A_PAGE = 8
@@ -41,7 +43,6 @@ STATX_BASIC_STATS = 0x7FF
 CLOCK_LAG_NS = SECOND
 """The clock of file systems is a little behind the real one."""
 
-STAT = struct.Struct("<QQQIII4xQqqq" + 3 * "qq" + "24x")
 STATX = struct.Struct("<IIQIIIH2xQQQQ" + 4 * "qI4x" + "IIII112x")
 STATFS = struct.Struct("<qqQQQQQ8xqqq32x")
 
@@ -108,7 +109,8 @@ class FileFacts:
             return KERNEL
         (minor, inode), status, links, size, blocks = file
         head = (os.makedev(0, minor), inode, links, status.st_mode, *self._owner(thread, status), status.st_rdev)
-        thread.process.memory.write(result_at, STAT.pack(*head, size, PAGE_BYTES, blocks, *3 * self._time(tree, file)))
+        result = Stat(*head, size, PAGE_BYTES, blocks, times=3 * self._time(tree, file))
+        thread.process.memory.write(result_at, PROCESSOR.pack_stat(result))
         return 0
 
     def _statx(self, tree: Tree, thread: Thread) -> int:

@@ -1,4 +1,4 @@
-"""What becomes of each family, flag, option and ioctl of a socket.  The numbers are those of Linux on x86-64.
+"""What becomes of each family, flag, option and ioctl of a socket.  The numbers are those of Linux on x86-64 and arm64.
 
     EMULATED     it works as on Linux
     no_effect    it is accepted and changes nothing, for the reason given.  An option's value can be read back

@@ -12,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from harness.backends.processors import PAGE_BYTES
 from harness.backends.simulator.lockstep.kernel import procfs
 from harness.backends.simulator.lockstep.kernel.abi import Call, as_int
 from harness.backends.simulator.lockstep.kernel.calls import Handler
@@ -21,7 +22,6 @@ from harness.backends.simulator.lockstep.kernel.process import Descriptor, Threa
 from harness.backends.simulator.lockstep.kernel.scheduler import WAITS
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
-from harness.backends.vdso import PAGE_BYTES
 
 MS_ASYNC, MS_SYNC = 1, 4
 ELSEWHERE_NS = 300_000

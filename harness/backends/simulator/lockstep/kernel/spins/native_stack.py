@@ -8,26 +8,19 @@ from __future__ import annotations
 
 import ctypes
 import mmap
-import re
 import struct
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 
+from harness.backends import elf
+from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel.process import Process
 from harness.backends.simulator.lockstep.kernel.procfs import Area, areas_of
 
 STACK_BYTES_MAX = 1 << 15
 CALL_BYTES_MAX = 7
-ENDS_WITH_A_CALL = re.compile(
-    rb"(\xe8.{4}|\xff([\x10-\x17\xd0-\xd7]|[\x14\x50-\x57].|\x54..|[\x15\x90-\x97].{4}))\Z", re.S
-)
-HEADER = struct.Struct("<32xQQ8xH2xH")  # where the segments and the sections are, and their numbers
-SEGMENT = struct.Struct("<IIQQ8xQ16x")  # type, rights, offset, address, size
-SECTION = struct.Struct("<4xI16xQQI20x")  # type, offset, size, the section with its names
-SYMBOL = struct.Struct("<IB3xQQ")  # name, type, address, size
-LOADED, EXECUTABLE, SYMBOL_TABLES, FUNCTION = 1, 1, (2, 11), 2
 
 
 def native_frames(process: Process, rip: int, rsp: int, count: int) -> list[str]:
@@ -46,7 +39,7 @@ def _return_addresses(process: Process, areas: list[Area], rsp: int) -> Iterator
     size = min(stack.end - rsp, STACK_BYTES_MAX) // 8 * 8 if stack else 0
     for (word,) in struct.iter_unpack("<Q", process.memory.read(rsp, size)):
         with suppress(OSError):
-            if ENDS_WITH_A_CALL.search(process.memory.read(word - CALL_BYTES_MAX, CALL_BYTES_MAX)):
+            if PROCESSOR.ends_with_a_call.search(process.memory.read(word - CALL_BYTES_MAX, CALL_BYTES_MAX)):
                 yield word
 
 
@@ -69,25 +62,16 @@ def _name_of(process: Process, areas: list[Area], address: int) -> str | None:
 
 
 def _linked_address(image: mmap.mmap, offset: int) -> int | None:
-    segments_at, _, count, _ = HEADER.unpack_from(image)
-    for kind, rights, start, address, size in SEGMENT.iter_unpack(
-        image[segments_at : segments_at + count * SEGMENT.size]
-    ):
-        if kind == LOADED and rights & EXECUTABLE and start <= offset < start + size:
-            return int(address + offset - start)
+    for segment in elf.code_segments(image):
+        if 0 <= offset - segment.start < segment.size:
+            return segment.address + offset - segment.start
     return None
 
 
 def _function_at(image: mmap.mmap, address: int) -> str | None:
-    _, sections_at, _, count = HEADER.unpack_from(image)
-    sections = list(SECTION.iter_unpack(image[sections_at : sections_at + count * SECTION.size]))
-    for kind, offset, size, names in sections:
-        if kind not in SYMBOL_TABLES:
-            continue
-        for name_at, symbol_kind, start, length in SYMBOL.iter_unpack(image[offset : offset + size]):
-            if start <= address < start + length and symbol_kind & 0xF == FUNCTION:
-                begin = sections[names][1] + name_at
-                return _demangled(image[begin : image.find(b"\0", begin)])
+    for function in elf.functions(image):
+        if 0 <= address - function.address < function.size:
+            return _demangled(function.name)
     return None
 
 
