@@ -6,6 +6,7 @@ lengths of those answers.  So a program that opens such a file of /proc or /sys 
 
 from __future__ import annotations
 
+import ctypes
 import errno
 import os
 import re
@@ -15,7 +16,7 @@ from uuid import UUID
 
 from harness.backends.processors import PAGE_BYTES, PROCESSOR
 from harness.backends.simulator.lockstep.kernel import isolation
-from harness.backends.simulator.lockstep.kernel.abi import Call
+from harness.backends.simulator.lockstep.kernel.abi import Call, system_call
 from harness.backends.simulator.lockstep.kernel.calls import Handler
 from harness.backends.simulator.lockstep.kernel.calls.facts import MEMORY_BYTES, PROCESSORS
 from harness.backends.simulator.lockstep.kernel.machine.file_identities import DISK_MINOR
@@ -28,6 +29,7 @@ from harness.backends.simulator.lockstep.kernel.tree import Tree
 NAME_BYTES = 65
 """The size of each field of a utsname."""
 PATH_BYTES_MAX = 64
+MFD_CLOEXEC = 1
 RESIDENT_PAGES = 8192
 _MEMORY_KIB = MEMORY_BYTES >> 10
 _IDLE = "0 0 0 0 0 0 0 0 0 0"
@@ -112,12 +114,18 @@ class Facts:
             content = _fixed_content(path, thread.process)
         if content is None:
             return KERNEL
-        copy = os.memfd_create("proc")
+        copy = _file_in_memory()
         try:
             os.pwrite(copy, content.encode(), 0)
             return tree.give_descriptor(thread, copy, close_on_exec=bool(flags & os.O_CLOEXEC))
         finally:
             os.close(copy)
+
+
+def _file_in_memory() -> int:
+    """Builds of Python for an old C library, such as conda's, lack `os.memfd_create`."""
+    name = ctypes.create_string_buffer(b"proc")
+    return system_call(Call.MEMFD_CREATE, ctypes.addressof(name), MFD_CLOEXEC)
 
 
 def _fixed_content(path: str, caller: Process) -> str | None:
