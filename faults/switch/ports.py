@@ -25,9 +25,11 @@ BUFFER_BYTES = 8 << 20
 MAC = "02:00:00:00:00:01"
 """That of node 0.  The nodes use no ARP, so the switch puts the receiver's address into each frame."""
 CLOSED_STATES = ("fin-wait-1", "fin-wait-2", "closing", "last-ack")
+RTO_MAX, RTO_MAX_MS = "ipv4/tcp_rto_max_ms", 1000
+"""TCP's longest wait before a retransmission.  Before Linux 6.15, `faults.switch.retransmissions` keeps this limit."""
 SETTINGS = {
     "ipv4/ip_unprivileged_port_start": 0,
-    "ipv4/tcp_rto_max_ms": 1000,  # since Linux 6.15; without it, TCP stays silent long after a partition
+    RTO_MAX: RTO_MAX_MS,
     "ipv6/conf/eth0/disable_ipv6": 1,
 }
 _libc = ctypes.CDLL(None, use_errno=True)  # os.unshare and os.setns need Python 3.12
@@ -92,6 +94,14 @@ def _run(tool: str, arguments: list[str], script: str, namespace: int) -> str:
     return done.stdout
 
 
+def _limits_back_off() -> bool:
+    """Whether the thread's namespace has our RTO_MAX.  In a container, /proc/sys may be read-only."""
+    try:
+        return int(Path("/proc/sys/net", RTO_MAX).read_text()) <= RTO_MAX_MS
+    except OSError:
+        return False
+
+
 class Port:
     """One end of a veth pair, called `name`.  The other end is eth0 with `addresses` in `namespace`.  Raises OSError.
 
@@ -116,6 +126,7 @@ class Port:
         ip(f"link add {name} mtu {mtu} up type veth peer {peer}", namespace=self.namespace)
         with inside(self.namespace):
             self._configure(addresses, subnets)
+            self.limits_back_off = _limits_back_off()
         self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK)
         self.socket.setsockopt(SOL_PACKET, PACKET_QDISC_BYPASS, 1)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_BYTES)

@@ -1,4 +1,4 @@
-"""Reads TCP segments in Ethernet frames, and makes the resets that end their connections.
+"""Reads TCP segments in Ethernet frames, renews their timestamps, and makes the resets that end their connections.
 
 A kernel accepts a reset only with the sequence number that it expects next (RFC 5961).  A segment has that number for
 both ends, unless other data is under way.  An end that ignores its reset gets one from its peer with the next segment.
@@ -13,8 +13,11 @@ from faults.switch.datagrams import IP, fragment_of
 
 TCP = IP + 20
 PROTOCOL = 6
-SYN, RST = 0x02, 0x04
-_DATA_OFFSET, _FLAGS = TCP + 12, TCP + 13
+FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
+_DATA_OFFSET, _FLAGS, _CHECKSUM, _OPTIONS = TCP + 12, TCP + 13, TCP + 16, TCP + 20
+_NO_OPERATION, _TIMESTAMPS, _TIMESTAMPS_BYTES = 1, 8, 10
+_WRAP = 1 << 32
+_BOTH_HEADERS = struct.Struct("!2xH8x4s4sHHIIBBH")
 _IP_HEADER = struct.Struct("!BBHIBBH4s4s")
 _TCP_HEADER = struct.Struct("!HHIIBBHHH")
 
@@ -30,6 +33,69 @@ class Segment(NamedTuple):
     def turned(self) -> Segment:
         """Return the segment that its receiver would send next."""
         return Segment(self.target, self.source, self.target_port, self.source_port, self.acknowledged, self.sequence)
+
+
+class Ends(NamedTuple):
+    """One direction of a connection."""
+
+    source: bytes
+    target: bytes
+    source_port: int
+    target_port: int
+
+    def turned(self) -> Ends:
+        return Ends(self.target, self.source, self.target_port, self.source_port)
+
+
+class Header(NamedTuple):
+    ends: Ends
+    sequence: int
+    end: int
+    """The number that acknowledges the whole segment.  A SYN or FIN counts as one byte."""
+    acknowledged: int
+    flags: int
+    window: int
+
+
+def header_of(frame: bytes) -> Header | None:
+    """Return None for another protocol, a fragment, or a packet with IP options."""
+    if len(frame) < _OPTIONS or frame[IP] != 0x45 or frame[IP + 9] != PROTOCOL or fragment_of(frame):
+        return None
+    packet_bytes, *ends, sequence, acknowledged, offset, flags, window = _BOTH_HEADERS.unpack_from(frame, IP)
+    length = packet_bytes - _IP_HEADER.size - 4 * (offset >> 4)
+    if flags & (SYN | FIN):
+        length += 1
+    return Header(Ends(*ends), sequence, (sequence + length) % _WRAP, acknowledged, flags, window)
+
+
+def is_before(first: int, second: int) -> bool:
+    """Compare two sequence numbers, which wrap around."""
+    return (first - second) % _WRAP >= _WRAP // 2
+
+
+def with_later_timestamp(frame: bytes, later_ms: int) -> bytes:
+    """Return the segment as Linux would send it so much later (RFC 7323).  One without a timestamp stays as it is."""
+    place = _place_of_timestamp(frame)
+    if place is None:
+        return frame
+    renewed = bytearray(frame)
+    timestamp = int.from_bytes(frame[place : place + 4])
+    struct.pack_into("!I", renewed, place, (timestamp + later_ms) % _WRAP)
+    struct.pack_into("!H", renewed, _CHECKSUM, 0)
+    pseudo_header = frame[IP + 12 : TCP] + struct.pack("!HH", PROTOCOL, len(frame) - TCP)
+    padding = bytes(len(frame) % 2)
+    renewed[_CHECKSUM : _CHECKSUM + 2] = _checksum(pseudo_header + renewed[TCP:] + padding)
+    return bytes(renewed)
+
+
+def _place_of_timestamp(frame: bytes) -> int | None:
+    place, end = _OPTIONS, min(TCP + 4 * (frame[_DATA_OFFSET] >> 4), len(frame))
+    while place + _TIMESTAMPS_BYTES <= end:
+        kind, length = frame[place : place + 2]
+        if kind == _TIMESTAMPS:
+            return place + 2
+        place += 1 if kind == _NO_OPERATION else max(length, 1)
+    return None
 
 
 def data_segment(frame: bytes) -> Segment | None:
@@ -48,12 +114,8 @@ def reset_segment(frame: bytes) -> Segment | None:
 
 
 def _segment(frame: bytes) -> Segment | None:
-    """Return None for another protocol, a fragment, or a packet with IP options."""
-    if len(frame) < TCP + _TCP_HEADER.size or frame[IP] != 0x45 or frame[IP + 9] != PROTOCOL or fragment_of(frame):
-        return None
-    *_, source, target = _IP_HEADER.unpack_from(frame, IP)
-    source_port, target_port, sequence, acknowledged, *_ = _TCP_HEADER.unpack_from(frame, TCP)
-    return Segment(source, target, source_port, target_port, sequence, acknowledged)
+    header = header_of(frame)
+    return Segment(*header.ends, header.sequence, header.acknowledged) if header else None
 
 
 def reset_frame(segment: Segment, sender_mac: bytes) -> bytes:

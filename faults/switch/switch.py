@@ -25,6 +25,7 @@ from faults.switch import interface
 from faults.switch.datagrams import PAYLOAD, fragment_of, is_datagram, with_payload
 from faults.switch.loopback import LoopbackResets
 from faults.switch.ports import Port, mac_of
+from faults.switch.retransmissions import TICK_NS, Retransmissions
 from faults.switch.segments import data_segment, reset_frame
 
 MTU = 1500
@@ -91,6 +92,8 @@ class Switch:
         self._packets_before: dict[str, Counter[Edge]] = {}
         self._resets = Resets()
         self._loopbacks: dict[str, list[LoopbackResets]] = {}  # by the fault
+        self._retransmissions: dict[int, Retransmissions] = {}  # by the port, unless its kernel limits the back-off
+        self._retransmit_at = 0
 
     def add(self, port: int, existing: str) -> str:
         """Make a port, which reaches no other until `route`.  Return the path of its namespace."""
@@ -105,6 +108,8 @@ class Switch:
         self._routes[port] = {
             b: _Route(policy, self._macs[b]) for (a, b), policy in self._policies.items() if a == node
         }
+        if not self.ports[port].limits_back_off:
+            self._retransmissions[port] = Retransmissions(self.ports[port].namespace)
         return f"/proc/{os.getpid()}/fd/{self.ports[port].namespace}"
 
     def route(self, table: list[tuple[int, int, int | None]]) -> None:
@@ -126,6 +131,8 @@ class Switch:
         """
         if silent:
             self._silent.add(port)
+            if port in self._retransmissions:
+                self._retransmissions[port].forget()
             return
         self.ports[port].forget_closed()
         self.ports[port].discard()
@@ -218,18 +225,23 @@ class Switch:
             if self._limit is not None and (place := fragment_of(frame)):
                 self._fragments += place == 0x2000  # the first fragment of a datagram
             elif (node := self._node_at.get(destination, -1)) in routes:
-                self._forward(port, routes[node], frame, now)
+                arrives = self._forward(port, routes[node], frame, now)
+                if port in self._retransmissions:
+                    self._retransmissions[port].sent(frame, now, was_dropped=not arrives)
             elif destination >= b"\xe0" or destination.endswith(b"\xff"):  # multicast or broadcast
                 for route in routes.values():
                     self._forward(port, route, frame, now)
 
-    def _forward(self, port: int, route: _Route, frame: bytes, now: int) -> None:
+    def _forward(self, port: int, route: _Route, frame: bytes, now: int) -> bool:
+        """Return whether the link lets the frame through, now or later."""
         if route.descriptor < 0:
-            return
+            return False
         route.packets += 1
         route.bytes += len(frame)
         policy = route.policy
+        arrives = False
         for at, flip in policy.decide(now, len(frame)):
+            arrives |= flip < 0
             if policy.tampers and is_datagram(frame):
                 route.datagrams += 1
                 for _, payload in policy.tamper(now, [(at, frame[PAYLOAD:])]):
@@ -240,6 +252,7 @@ class Switch:
                 self._send(port, route, frame)
             else:
                 self._delay(at, port, route, frame)
+        return arrives
 
     def _delay(self, at: int, port: int, route: _Route, frame: bytes) -> None:
         if self._waiting_bytes < WAITING_BYTES_MAX:
@@ -256,6 +269,9 @@ class Switch:
             self._delivered_bytes[route.descriptor] += len(frame)
         except OSError:
             self._lost[port] += route.descriptor >= 0
+            return
+        if route.target in self._retransmissions:
+            self._retransmissions[route.target].received(frame, time.monotonic_ns())
 
     def _or_reset(self, port: int, route: _Route, frame: bytes) -> bytes:
         """Return the frame, or the reset that a fault puts in its place.  Its sender gets one over the link back."""
@@ -269,13 +285,28 @@ class Switch:
         return reset_frame(segment, self._macs[sender])
 
     def deliver(self, now: int) -> float | None:
-        """Forward the delayed packets that are due.  Return the seconds until the next one is."""
+        """Forward the delayed packets and the retransmissions that are due.  Return the seconds until the next call."""
         waiting = self._waiting
         while waiting and waiting[0][0] <= now:
             _, _, port, route, frame = heapq.heappop(waiting)
             self._waiting_bytes -= len(frame)
             self._send(port, route, frame)
-        return (waiting[0][0] - now) / 1e9 if waiting else None
+        if not self._retransmissions or all(port.is_idle for port in self._retransmissions.values()):
+            return (waiting[0][0] - now) / 1e9 if waiting else None
+        if now >= self._retransmit_at:
+            self._retransmit(now)
+        next_at = min(waiting[0][0], self._retransmit_at) if waiting else self._retransmit_at
+        return max(next_at - now, 0) / 1e9
+
+    def _retransmit(self, now: int) -> None:
+        self._retransmit_at = now + TICK_NS
+        for port, retransmissions in self._retransmissions.items():
+            for frame in retransmissions.due(now, partial(self._is_cut_off, port)):
+                self._forward(port, self._routes[port][self._node_at[frame[_DESTINATION]]], frame, now)
+
+    def _is_cut_off(self, port: int, destination: bytes) -> bool:
+        route = self._routes[port].get(self._node_at.get(destination, -1))
+        return route is None or route.descriptor < 0 or route.policy.is_cut
 
 
 def _only_tampers(fault: Cut | Link) -> bool:
