@@ -23,7 +23,7 @@ import pytest
 
 from faults.kinds import KINDS, kind_of
 from faults.kinds.link import LinkSpec
-from harness.backends.registry import BACKENDS, has_virtual_time, where_else
+from harness.backends.registry import BACKENDS, has_virtual_time, refusal, where_else
 from harness.explain import summary
 from harness.explain.render import outcome_line
 from harness.fit.fit import Where, plan_for, transports_for
@@ -168,7 +168,9 @@ def check_options(config: pytest.Config) -> None:
         raise pytest.UsageError(*map(plain, (str(error), *getattr(error, "__notes__", ())))) from None
     if problem is not None:
         advice = where_else(where.subject, option="--knhk-backend", only_real=True)
-        raise pytest.UsageError(plain(f"--knhk-subject: {where.subject.name} in the simulator: {problem}; {advice}"))
+        raise pytest.UsageError(
+            plain(f"--knhk-subject: {where.subject.name} in the simulator: {refusal(problem, advice)}")
+        )
 
 
 def where_of_options(config: pytest.Config, transport: str | None = None) -> Where:

@@ -19,6 +19,7 @@ from harness.backends.simulator.lockstep.maelstrom.kind import MAELSTROM_PROGRAM
 from harness.plan.plan import Plan
 from harness.subjects.kinds import ASYNCIO, CLASS, COMPOSE, CONTRACT, MAELSTROM, REFERENCE_MESH, SERVER, SubjectKind
 from harness.subjects.subject import Subject
+from harness.support.container_limits import container_remedy
 from harness.support.system import USE_LINUX, is_linux
 
 
@@ -43,7 +44,7 @@ def _with_advice(backend: BackendKind) -> BackendKind:
 
     def obstacles(plan: Plan, subject: Subject) -> list[str]:
         if reason := backend.setup_obstacle(subject):
-            return [f"{reason}; {where_else(subject)}"]
+            return [refusal(reason, where_else(subject))]
         return backend.obstacles(plan, subject)
 
     return backend._replace(obstacles=obstacles)
@@ -105,6 +106,14 @@ def where_else(subject: Subject, *, option: str = "--backend", only_real: bool =
         return USE_LINUX
     real = next(name for name in hosts if not has_virtual_time(name))
     return f"{option} {real} would run it, but {obstacles[real]}"
+
+
+def refusal(reason: str, advice: str) -> str:
+    """Join the two.  Advice is left out if it would only ask for the same options of a container again."""
+    remedy = container_remedy()
+    if reason.endswith(remedy) and advice.endswith(remedy):
+        return reason
+    return f"{reason}; {advice}"
 
 
 def obstacle_here(backend: str, subject: Subject) -> str | None:

@@ -32,6 +32,7 @@ def without_namespaces(monkeypatch):
     """A Linux machine that forbids user namespaces, and whose Docker engine can start the runner."""
     monkeypatch.setattr(platform, "system", lambda: "Linux")
     monkeypatch.setattr(lockstep, "_why_impossible", lambda: None)
+    monkeypatch.setattr(lockstep, "limit_on_mounts", lambda: None)
     monkeypatch.setattr(isolation, "why_not_isolated", lambda: "not permitted")
     monkeypatch.setattr(namespaces_doctor, "namespaces", lambda: Finding(False, "namespaces", "denied", "allow them"))
     monkeypatch.setattr(registry, "needs_runner", lambda backend, subject: backend == "docker")

@@ -11,6 +11,7 @@ OK = [
     PACKAGES_THERE,
     SYSTEM,
     "processes",
+    "sim servers",
     "UDP relay",
     "Toxiproxy",
     "Docker",
@@ -34,6 +35,7 @@ def test_runs_repeat_exactly_in_the_simulator_alone() -> None:
             PYTHON,
             [
                 "sim",
+                "sim with a server",
                 "sim with a Maelstrom program",
                 "local with the node contract over QUIC",
                 "local with the node contract over TCP",
@@ -46,11 +48,12 @@ def test_runs_repeat_exactly_in_the_simulator_alone() -> None:
         ("runner", ["docker with an adapter", "docker with a compose project"]),
         ("compose", ["docker with a compose project"]),
         ("Toxiproxy", ["local with the node contract over TCP"]),
-        ("virtual time", ["sim with a Maelstrom program"]),
+        ("virtual time", ["sim with a server", "sim with a Maelstrom program"]),
+        ("sim servers", ["sim with a server"]),
         ("images", ["docker"]),
     ],
 )
 def test_doctor_says_which_campaigns_the_findings_make_possible(missing: str | None, impossible: list[str]) -> None:
     told = list(ready_lines(Finding(what != missing, what, "") for what in OK))
-    assert len(told) == 8
+    assert len(told) == 9
     assert [line for line in told if line.endswith("no")] == [f"campaigns on {way}: no" for way in impossible]

@@ -10,6 +10,7 @@ from random import Random
 
 from harness.backends.processors import why_unknown
 from harness.backends.simulator.loop import Loop, do_nothing
+from harness.support.container_limits import limit_on_virtual_time
 
 SLEEP_S = 1000
 SCRIPT = f"sleep {SLEEP_S}; exit 0"
@@ -22,7 +23,9 @@ def why_impossible() -> str | None:
     if machine := why_unknown():
         return f"{NEEDS}, and {machine}"
     problem = _try_a_program()
-    return problem and f"{NEEDS}: {problem}"
+    if problem is None:
+        return None
+    return limit_on_virtual_time() or f"{NEEDS}: {problem}"
 
 
 def _try_a_program() -> str | None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from harness.backends.backend import Backend
 from harness.backends.simulator.kind import SIMULATOR, simulator_obstacles
-from harness.backends.simulator.lockstep.kind import machine_obstacle
+from harness.backends.simulator.lockstep.kind import SIM_SERVERS, VIRTUAL_TIME, machine_obstacle, namespaces_for_servers
 from harness.backends.simulator.lockstep.proxy import LockstepBackend
 from harness.backends.support import DAMAGE, Support, other_protocol, support_of
 from harness.plan.plan import Plan
@@ -38,11 +38,11 @@ def _support(plan: Plan, subject: Subject) -> Support:
 def _setup_obstacle(subject: Subject) -> str | None:
     if reason := machine_obstacle(subject):
         return reason
-    from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
-
-    if reason := why_not_isolated():
-        return f"{subject.name} needs namespaces to run in virtual time ({reason})"
-    return None
+    finding = namespaces_for_servers()
+    if finding.ok:
+        return None
+    reason = f"{subject.name} needs namespaces to run in virtual time ({finding.seen})"
+    return f"{reason}; {finding.remedy}" if finding.remedy else reason
 
 
 def _obstacles(plan: Plan, subject: Subject) -> list[str]:
@@ -60,4 +60,5 @@ SERVERS = SIMULATOR._replace(
     support=_support,
     obstacles=_obstacles,
     setup_obstacle=_setup_obstacle,
+    ready={"sim with a server": (VIRTUAL_TIME, SIM_SERVERS)},
 )
