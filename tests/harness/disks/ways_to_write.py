@@ -20,7 +20,9 @@ FAR = 8 << 20
 PAGE = 4096
 AT_FDCWD, AT_SYMLINK_FOLLOW, RENAME_EXCHANGE = -100, 0x400, 2
 IO_SETUP, IO_GETEVENTS, IO_SUBMIT, AIO_PWRITE, AIO_FSYNC, AIO_FDSYNC = 206, 208, 209, 1, 2, 3
-GETDENTS, CREAT, GETDENTS64, RENAMEAT2, OPENAT2 = 78, 85, 217, 316, 437
+GETDENTS, GETDENTS64, RENAMEAT2, OPENAT2 = 78, 217, 316, 437
+if os.uname().machine == "aarch64":  # it has only the newer call for a listing
+    IO_SETUP, IO_GETEVENTS, IO_SUBMIT, GETDENTS, GETDENTS64, RENAMEAT2 = 0, 4, 2, 61, 61, 276
 KEEP_SIZE, PUNCH_HOLE, COLLAPSE_RANGE, ZERO_RANGE, INSERT_RANGE = 1, 2, 8, 0x10, 0x20
 SYNC_FILE_RANGE_WRITE = 2
 
@@ -544,7 +546,7 @@ def copy_without_a_sync():
 
 @loses("a=old", native=True)
 def creat():
-    os.write(libc.syscall(CREAT, b"b", 0o600), b"new")
+    os.write(libc.creat(b"b", 0o600), b"new")
 
 
 @loses("a=old")

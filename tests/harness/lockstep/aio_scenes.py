@@ -11,6 +11,8 @@ import threading
 import time
 
 SETUP, DESTROY, GET_EVENTS, SUBMIT, CANCEL, PGET_EVENTS = 206, 207, 208, 209, 210, 333
+if os.uname().machine == "aarch64":
+    SETUP, DESTROY, GET_EVENTS, SUBMIT, CANCEL, PGET_EVENTS = 0, 1, 4, 2, 3, 292
 PREAD, PWRITE, FSYNC, FDSYNC, PREADV, PWRITEV = 0, 1, 2, 3, 7, 8
 libc = ctypes.CDLL(None, use_errno=True)
 kept = []

@@ -22,7 +22,8 @@ libc = ctypes.CDLL(None, use_errno=True)
 A_WHILE = 0.01
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
 PRIO_NONE, PRIO_INHERIT = 0, 1
-SYS_FUTEX, SYS_PIDFD_OPEN, P_PIDFD = 202, 434, 3
+SYS_FUTEX = 98 if os.uname().machine == "aarch64" else 202
+SYS_PIDFD_OPEN, P_PIDFD = 434, 3
 
 
 def mask_of(*numbers):

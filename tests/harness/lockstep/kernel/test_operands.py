@@ -13,7 +13,7 @@ from harness.backends.simulator.lockstep.kernel.spins.tracee import Registers
 
 pytestmark = pytest.mark.skipif(
     platform.system() != "Linux" or platform.machine() != "x86_64" or not shutil.which("objdump"),
-    reason="it needs objdump, and Linux on x86-64",
+    reason="it needs objdump and Linux" if platform.machine() == "x86_64" else "it is only for x86-64",
 )
 LINE = re.compile(r"^ *\w+:\t([0-9a-f ]+?) *\t([^#\n]*)", re.MULTILINE)
 OPERAND = re.compile(r"(\w+) (?:PTR|BCST) (?:(\w\w):)?\[?([\w+*-]+)")

@@ -3,12 +3,14 @@ import platform
 import pytest
 
 from harness.backends.simulator.lockstep.kernel import probe, spawn, stuck, watchdog
+from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.program import Stuck
 from tests.harness.lockstep.kernel.supervised import Supervised, needs_virtual_time, python
 
 pytestmark = needs_virtual_time
 
 X32_GETPID = 0x40000000 + 39
+SYSCALL = "import ctypes; ctypes.CDLL(None).syscall"
 
 
 @pytest.mark.parametrize(
@@ -19,11 +21,11 @@ X32_GETPID = 0x40000000 + 39
         ("while True: os.urandom(1), [time.time() for _ in range(1500)]", "loop .* keeps reading the clock"),
         ("os.mkfifo('fifo'); open('fifo')", "blocks in the system call openat"),
         ("os.splice(0, os.pipe()[1], 1)", "blocks in the system call splice"),
-        ("import ctypes; ctypes.CDLL(None).syscall(209, 0, 0, 0)", "uses Linux's native AIO"),
-        ("import ctypes; ctypes.CDLL(None).syscall(202, 0, 11)", "uses a requeue to a futex with priority inheritance"),
-        ("import ctypes; ctypes.CDLL(None).syscall(56, 0x8000, 0)", "uses clone for a sibling"),
+        (f"{SYSCALL}({Call.IO_SUBMIT}, 0, 0, 0)", "uses Linux's native AIO"),
+        (f"{SYSCALL}({Call.FUTEX}, 0, 11)", "uses a requeue to a futex with priority inheritance"),
+        (f"{SYSCALL}({Call.CLONE}, 0x8000, 0)", "uses clone for a sibling"),
         ("os.kill(os.getpid(), 19)", "uses the signal SIGSTOP"),
-        (f"import ctypes; ctypes.CDLL(None).syscall({X32_GETPID})", "32-bit"),
+        (f"{SYSCALL}({X32_GETPID})", "32-bit"),
     ],
 )
 def test_what_cannot_be_followed_ends_the_program_with_its_cause(source, cause, tmp_path, monkeypatch):

@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 
+from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel import spin_waits, stuck, watchdog
 from harness.backends.simulator.lockstep.kernel.program import Stuck
 from harness.backends.simulator.lockstep.kernel.spins import parking
 from tests.harness.lockstep.kernel.supervised import Supervised, needs_virtual_time, output_of
 
-pytestmark = needs_virtual_time
+pytestmark = [needs_virtual_time, pytest.mark.skipif(PROCESSOR.parking_call_at is None, reason="it is only for x86-64")]
 FINISHED_AFTER_US = 30_000
 JAVA = """
 public class Spin {

@@ -1,5 +1,6 @@
 import pytest
 
+from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.host import WALL_START_NS
 from harness.backends.simulator.lockstep.kernel.abi import Call
 from tests.harness.lockstep.kernel.supervised import SECOND, Supervised, needs_virtual_time, output_of, python
@@ -48,14 +49,15 @@ def test_each_kind_of_wait_takes_its_virtual_time():
 
 
 def test_all_ways_to_read_the_wall_clock_agree():
-    source = """
+    seconds = f"libc.syscall({Call.TIME}, None)" if "time" in PROCESSOR.calls else "libc.time(buffer)"
+    source = f"""
 time.sleep(5)
 buffer = ctypes.create_string_buffer(16)
 def seconds_after(result):
     return struct.unpack("qq", buffer.raw)[0]
 print(int(time.time()), libc.time(None), seconds_after(libc.gettimeofday(buffer, None)))
-print(seconds_after(libc.syscall(228, 0, buffer)), libc.syscall(201, None))
-print(seconds_after(libc.syscall(96, buffer, None)))
+print(seconds_after(libc.syscall({Call.CLOCK_GETTIME}, 0, buffer)), {seconds})
+print(seconds_after(libc.syscall({Call.GETTIMEOFDAY}, buffer, None)))
 """
     assert " ".join(output_of(python(LIBC + source))).split() == [str(WALL_START_NS // SECOND + 5)] * 6
 
@@ -138,7 +140,7 @@ def test_a_thread_that_spins_and_reads_the_clock_lets_the_others_run():
 
 @pytest.mark.parametrize(("events", "timeout_ms", "is_held"), [(128, 0, False), (128, 1, True), (64, 0, True)])
 def test_only_the_poll_of_go_that_cannot_block_is_not_held(events, timeout_ms, is_held):
-    source = f"libc.epoll_pwait(libc.epoll_create1(0), bytes(2000), {events}, {timeout_ms}, None)"
+    source = f"libc.syscall({Call.EPOLL_PWAIT}, libc.epoll_create1(0), bytes(2000), {events}, {timeout_ms}, None, None)"
     held = []
 
     def note(tree, thread):

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple
 
+from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel.abi import MILLISECOND, Call
 from harness.backends.simulator.lockstep.kernel.calls import Handler
 from harness.backends.simulator.lockstep.kernel.calls.table import never_restarted
@@ -51,6 +52,8 @@ class IdleLoop:
     def watch(self, handlers: dict[int, Handler]) -> None:
         for number in POLLS:
             handlers[number] = partial(self._poll, handlers[number])
+        if "epoll_wait" not in PROCESSOR.calls:  # the C library then makes the same call as Go's runtime
+            handlers[Call.EPOLL_PWAIT] = partial(self._poll_unless_go, handlers[Call.EPOLL_PWAIT])
         for number in SLEEPS:
             handlers[number] = partial(self._sleep, handlers[number])
 
@@ -61,6 +64,11 @@ class IdleLoop:
                 thread.deadline = rest.due
             elif thread.notice != rest.notice:
                 del self._resting[thread]
+
+    def _poll_unless_go(self, handler: Handler, tree: Tree, thread: Thread) -> int:
+        if thread.process.memory.is_go:
+            return handler(tree, thread)
+        return self._poll(handler, tree, thread)
 
     def _poll(self, handler: Handler, tree: Tree, thread: Thread) -> int:
         rest = self._resting.pop(thread, None)
