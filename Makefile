@@ -21,7 +21,7 @@ INSTALLED := $(VENV)/.installed
 MISSING := $(shell test -x $(VENV_PYTHON) || echo environment)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup campaign simulated handful mutants local quorum nightly examples known-bugs verdicts suites images acceptance order containers toxiproxy test test-all test-times check lint types layers branches format docs clean environment
+.PHONY: help setup campaign simulated handful mutants local quorum nightly examples known-bugs verdicts suites machines guests engines images acceptance order containers toxiproxy test test-all test-times check lint types layers branches format docs clean environment
 
 help: ## this list
 	@echo "make [target] [PYTHON=python3.12] [ARGS='options for pytest']"
@@ -88,6 +88,16 @@ verdicts: $(INSTALLED)-run ## sweep generated subjects, and name each wrong resu
 
 suites: $(INSTALLED)-run ## run tests of CPython and Go on Linux and in virtual time, and compare them (ARGS="go-net -k Timeout")
 	@$(VENV_PYTHON) -u tests/suites/compare.py $(ARGS)
+
+# A failure of a guest does not keep the engines from running.
+machines: ## try other kernels, arm64 and other container engines, for about an hour (root)
+	@$(MAKE) --no-print-directory --keep-going guests engines ARGS=
+
+guests: $(INSTALLED)-parallel ## only the kernels and arm64, in QEMU (ARGS="arm64 --checks etcd")
+	@$(VENV_PYTHON) tests/machines/guests.py $(ARGS)
+
+engines: $(INSTALLED)-parallel toxiproxy ## only the engines (ARGS="podman")
+	@tests/machines/engines $(ARGS)
 
 mutants: $(INSTALLED)-run ## hunt every planted bug in the simulator (ARGS="--jobs 4", or the names of some)
 	$(VENV_PYTHON) -m harness mutants $(ARGS)

@@ -49,6 +49,20 @@ jobs:
       - run: python -m pip install uv
       - run: .ci/run lowest
 
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        stages:
+          - test slow-tests
+          - real-tests acceptance servers campaign
+    steps:
+      - uses: actions/checkout@v7
+      - uses: ./.github/actions/machine
+      - run: sudo --preserve-env=PYTHON,BASE_IMAGE env "PATH=$PATH" .ci/run ${{ matrix.stages }}
+
   macos:
     runs-on: macos-latest
     timeout-minutes: 30

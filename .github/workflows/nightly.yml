@@ -29,6 +29,23 @@ jobs:
           path: store
           if-no-files-found: ignore
 
+  # Other kernels, arm64 and other container engines. The guests have Python 3.11, so their files are built with it.
+  machines:
+    runs-on: ubuntu-latest
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v7
+      - uses: ./.github/actions/machine
+      - run: sudo --preserve-env=PYTHON env "PATH=$PATH" .ci/run machines
+      - if: always()
+        run: sudo chown -R "$USER" .
+      - if: always()
+        uses: actions/upload-artifact@v7
+        with:
+          name: store of machines
+          path: store
+          if-no-files-found: ignore
+
   night:
     runs-on: ubuntu-latest
     timeout-minutes: 350
