@@ -8,6 +8,7 @@ EXPECTED = (
     "its seeds draw too few of them",
     "its licence forbids some uses",
     "names no folder with public histories",
+    "it is only for (x86-64|arm64)",
     "chromium is not installed",
     "loro has no wheels for this Python",
     "etcd [.0-9]+ is not on PATH",  # the stage `servers` fetches it, and then runs that test
