@@ -174,7 +174,9 @@ def test_a_swarm_hits_each_role_that_it_may_and_no_other(tiers):
     assert {node for planned in only for node in planned.fault.nodes} == {3, 4}
 
 
-def test_bundled_campaigns_fit_a_single_server_or_say_why_not(tmp_path):
+def test_bundled_campaigns_fit_a_single_server_or_say_why_not(tmp_path, monkeypatch):
+    # The swarm of this seed has only power losses for a single node, and only root gets those.
+    monkeypatch.setattr("harness.backends.local.disks.why_no_power_loss", lambda: None)
     single = a_server(tmp_path, toml="nodes = 1\nmajority = true")
     for name in ("kills", "pauses", "restarts", "swarm-consensus"):
         plan = bundled(name, single)
