@@ -111,9 +111,11 @@ def where_else(subject: Subject, *, option: str = "--backend", only_real: bool =
 def refusal(reason: str, advice: str) -> str:
     """Join the two.  Advice is left out if it would only ask for the same options of a container again."""
     remedy = container_remedy()
-    if reason.endswith(remedy) and advice.endswith(remedy):
+    if not reason.endswith(remedy):
+        return f"{reason}; {advice}"
+    if advice.endswith(remedy):
         return reason
-    return f"{reason}; {advice}"
+    return f"{reason}. Without these options, {advice}"
 
 
 def obstacle_here(backend: str, subject: Subject) -> str | None:

@@ -151,7 +151,8 @@ def run_program(name: str, *arguments: str | Path) -> None:
 def disk_images() -> Finding:
     """Find out whether this user can mount an image here, by mounting one."""
     if os.geteuid() != 0:
-        return Finding(False, WHAT, "only root can mount them", "run as root for power loss and really full disks")
+        remedy = "run as root for power loss and really full disks; a container also needs --privileged for them"
+        return Finding(False, WHAT, "only root can mount them", remedy)
     directory = None
     try:
         directory = make_run_directory()
