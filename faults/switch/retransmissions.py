@@ -2,8 +2,9 @@
 
 TCP doubles its wait after each loss.  So after a partition it can stay silent for as long as the partition lasted, and
 a correct server misses its deadline.  Since Linux 6.15, `tcp_rto_max_ms` limits the wait.  For an older kernel, the
-switch keeps each segment until its sender has got the acknowledgement.  When a connection has waited for `RTO_MAX_MS`,
-the switch sends the oldest segment again.  The peer's answer ends the back-off, and the kernel sends the rest.
+switch keeps each segment that it has dropped, or whose answer it may drop, until the sender has got the
+acknowledgement.  When a connection has waited for `RTO_MAX_MS`, the switch sends the oldest segment again.  The peer's
+answer ends the back-off, and the kernel sends the rest.
 
 The invariant: the switch sends only what the node's kernel would send later.  So it repeats no reset, no bare
 acknowledgement, no keep-alive, and nothing of a connection that the kernel has given up.  A peer that would never learn
@@ -22,8 +23,9 @@ from typing import NamedTuple
 
 from faults.link import MILLISECOND
 from faults.resets import EPHEMERAL
+from faults.switch import segments
 from faults.switch.ports import RTO_MAX_MS, inside
-from faults.switch.segments import ACK, RST, SYN, Ends, Header, header_of, is_before, with_later_timestamp
+from faults.switch.segments import ACK, RST, SYN, Ends, Header, is_before
 
 TICK_NS = 200 * MILLISECOND
 """How often the switch looks for connections that have waited long enough."""
@@ -45,11 +47,12 @@ class _Sent(NamedTuple):
         """With its old timestamp, the sender would take the whole partition for one round trip."""
         if self.header.flags & SYN and self.header.flags & ACK:
             return self.frame  # a listener may accept only the echo of a timestamp that it has sent
-        return with_later_timestamp(self.frame, (now - self.at) // MILLISECOND)
+        return segments.with_later_timestamp(self.frame, (now - self.at) // MILLISECOND)
 
 
 @dataclass(slots=True)
 class _Connection:
+    ends: Ends
     waits_since: int
     unacknowledged: deque[_Sent] = field(default_factory=deque)
     acknowledged: int = 0
@@ -100,37 +103,43 @@ class Retransmissions:
 
     def __init__(self, namespace: int) -> None:
         self._namespace = namespace
-        self._waiting: dict[Ends, _Connection] = {}
+        self._waiting: dict[bytes, _Connection] = {}
 
     @property
     def is_idle(self) -> bool:
         return not self._waiting
 
-    def sent(self, frame: bytes, now: int, *, was_dropped: bool) -> None:
+    def sent(self, frame: bytes, now: int, *, was_dropped: bool, may_lose_answer: bool) -> None:
         """Note a frame that the node has sent."""
-        header = header_of(frame)
+        key = segments.connection_key(frame)
+        if not (was_dropped or may_lose_answer or key in self._waiting):
+            return  # to read each header would halve the speed of the switch
+        header = segments.header_of(frame)
         if header is None:
             return
         if header.flags & (SYN | RST):  # a SYN may use the ports of an earlier connection
-            self._waiting.pop(header.ends, None)
+            self._waiting.pop(key, None)
+        sent = _Sent(header, frame, now, was_dropped)
         if header.end != header.sequence and not header.flags & RST:
-            self._connection(header.ends, now).keep(_Sent(header, frame, now, was_dropped))
-        elif (connection := self._waiting.get(header.ends)) and connection.is_window_probe(header):
-            connection.window_probe = _Sent(header, frame, now, was_dropped)
+            self._connection(key, header.ends, now).keep(sent)
+        elif key in self._waiting and self._waiting[key].is_window_probe(header):
+            self._waiting[key].window_probe = sent
 
     def received(self, frame: bytes, now: int) -> None:
         """Note a frame that has reached the node."""
-        header = header_of(frame)
+        key = segments.connection_key_of_answer(frame)
+        if key not in self._waiting and not segments.has_zero_window(frame):
+            return
+        header = segments.header_of(frame)
         if header is None:
             return
-        ends = header.ends.turned()
         if header.flags & RST:
-            self._waiting.pop(ends, None)
-        elif header.flags & ACK and (ends in self._waiting or header.window == 0):
-            connection = self._connection(ends, now)
+            self._waiting.pop(key, None)
+        elif header.flags & ACK:
+            connection = self._connection(key, header.ends.turned(), now)
             connection.acknowledge(header, now)
             if not connection.unacknowledged and not connection.has_zero_window:
-                del self._waiting[ends]
+                del self._waiting[key]
 
     def forget(self) -> None:
         self._waiting.clear()
@@ -138,29 +147,30 @@ class Retransmissions:
     def due(self, now: int, is_cut_off: Callable[[bytes], bool]) -> list[bytes]:
         """Return the frames to send again now.  `is_cut_off` says whether that is useless for an IP address."""
         is_crowded = len(self._waiting) > CONNECTIONS_MAX // 2  # then find the closed ones even during a partition
-        overdue = []
-        for ends, connection in self._waiting.items():
+        overdue = {}
+        for key, connection in self._waiting.items():
             if now - connection.waits_since >= WAIT_NS:
                 connection.waits_since = now
-                if is_crowded or not is_cut_off(ends.target):
-                    overdue.append(ends)
+                if is_crowded or not is_cut_off(connection.ends.target):
+                    overdue[key] = connection
         if not overdue:
             return []
         sockets = _open_sockets(self._namespace)
         frames = []
-        for ends in overdue:
+        for key, connection in overdue.items():
+            ends = connection.ends
             if _socket_key(ends.source_port, ends.target, ends.target_port) in sockets:
-                frames += [sent.frame_at(now) for sent in self._waiting[ends].to_repeat()]
+                frames += [sent.frame_at(now) for sent in connection.to_repeat()]
             else:
-                del self._waiting[ends]
+                del self._waiting[key]
         return frames
 
-    def _connection(self, ends: Ends, now: int) -> _Connection:
-        if ends not in self._waiting:
+    def _connection(self, key: bytes, ends: Ends, now: int) -> _Connection:
+        if key not in self._waiting:
             if len(self._waiting) >= CONNECTIONS_MAX:
                 del self._waiting[next(iter(self._waiting))]
-            self._waiting[ends] = _Connection(now)
-        return self._waiting[ends]
+            self._waiting[key] = _Connection(ends, now)
+        return self._waiting[key]
 
 
 def _socket_key(port: int, peer: bytes, peer_port: int) -> tuple[int, bytes, int]:

@@ -16,6 +16,8 @@ PROTOCOL = 6
 FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
 _DATA_OFFSET, _FLAGS, _CHECKSUM, _OPTIONS = TCP + 12, TCP + 13, TCP + 16, TCP + 20
 _NO_OPERATION, _TIMESTAMPS, _TIMESTAMPS_BYTES = 1, 8, 10
+_SOURCE, _TARGET, _ENDS = slice(IP + 12, IP + 16), slice(IP + 16, TCP), slice(IP + 12, TCP + 4)
+_SOURCE_PORT, _TARGET_PORT, _WINDOW = slice(TCP, TCP + 2), slice(TCP + 2, TCP + 4), slice(TCP + 14, TCP + 16)
 _WRAP = 1 << 32
 _BOTH_HEADERS = struct.Struct("!2xH8x4s4sHHIIBBH")
 _IP_HEADER = struct.Struct("!BBHIBBH4s4s")
@@ -66,6 +68,19 @@ def header_of(frame: bytes) -> Header | None:
     if flags & (SYN | FIN):
         length += 1
     return Header(Ends(*ends), sequence, (sequence + length) % _WRAP, acknowledged, flags, window)
+
+
+def connection_key(frame: bytes) -> bytes:
+    """Return the addresses and ports.  This is much faster than `header_of`, and does not check the protocol."""
+    return frame[_ENDS]
+
+
+def connection_key_of_answer(frame: bytes) -> bytes:
+    return frame[_TARGET] + frame[_SOURCE] + frame[_TARGET_PORT] + frame[_SOURCE_PORT]
+
+
+def has_zero_window(frame: bytes) -> bool:
+    return frame[_WINDOW] == b"\0\0"
 
 
 def is_before(first: int, second: int) -> bool:

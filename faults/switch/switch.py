@@ -227,7 +227,8 @@ class Switch:
             elif (node := self._node_at.get(destination, -1)) in routes:
                 arrives = self._forward(port, routes[node], frame, now)
                 if port in self._retransmissions:
-                    self._retransmissions[port].sent(frame, now, was_dropped=not arrives)
+                    at_risk = self._may_lose_answer(port, routes[node])
+                    self._retransmissions[port].sent(frame, now, was_dropped=not arrives, may_lose_answer=at_risk)
             elif destination >= b"\xe0" or destination.endswith(b"\xff"):  # multicast or broadcast
                 for route in routes.values():
                     self._forward(port, route, frame, now)
@@ -304,9 +305,15 @@ class Switch:
             for frame in retransmissions.due(now, partial(self._is_cut_off, port)):
                 self._forward(port, self._routes[port][self._node_at[frame[_DESTINATION]]], frame, now)
 
+    def _may_lose_answer(self, port: int, route: _Route) -> bool:
+        if route.target is None or route.target in self._silent:
+            return True
+        back = self._routes[route.target][port % self._nodes]
+        return back.target != port or not back.policy.plain
+
     def _is_cut_off(self, port: int, destination: bytes) -> bool:
         route = self._routes[port].get(self._node_at.get(destination, -1))
-        return route is None or route.descriptor < 0 or route.policy.is_cut
+        return route is None or route.target is None or route.target in self._silent or route.policy.is_cut
 
 
 def _only_tampers(fault: Cut | Link) -> bool:
