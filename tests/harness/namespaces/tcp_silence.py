@@ -18,6 +18,7 @@ from faults.switch import address, ports
 from faults.switch.switch import Switch
 
 PORT = 7000
+TURN_S = 0.05
 BURST = bytes(range(256)) * 50
 
 
@@ -206,13 +207,15 @@ SILENT = (sender_timed_out, sender_aborted, lasting_loss)
 
 
 async def silence_s(case, pair, wait_s):
-    awaited = await case(pair)
+    """The wait counts turns of the switch, so the time in which a busy machine does not run it is not counted."""
+    awaited = asyncio.create_task(await case(pair))
     healed = time.monotonic()
-    try:
-        await asyncio.wait_for(awaited, wait_s)
-    except TimeoutError:
-        return None
-    return round(time.monotonic() - healed, 2)
+    for _ in range(round(wait_s / TURN_S)):
+        await asyncio.sleep(TURN_S)
+        if awaited.done():
+            awaited.result()
+            return round(time.monotonic() - healed, 2)
+    return None
 
 
 async def measure(fault_s, wait_s):
@@ -224,7 +227,7 @@ async def measure(fault_s, wait_s):
     tasks = {case.__name__: asyncio.create_task(silence_s(case, pair, wait_s)) for case, pair in pairs.items()}
     while not all(task.done() for task in tasks.values()):
         switch.deliver(time.monotonic_ns())
-        await asyncio.sleep(0.02)
+        await asyncio.sleep(TURN_S)
     return {name: task.result() for name, task in tasks.items()}
 
 

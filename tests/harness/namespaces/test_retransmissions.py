@@ -11,7 +11,7 @@ import pytest
 from faults.switch.segments import ACK, FIN, header_of, is_before, with_later_timestamp
 from tests.harness.namespaces.servers_here import needs_namespaces
 
-FAULT_S, WAIT_S = 7.5, 5
+FAULT_S, WAIT_S = 7.5, 4
 """Linux by itself retransmits data after about 7 s, and then after 13 s."""
 
 
