@@ -129,6 +129,13 @@ def own_cache(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.Monk
 
 
 @pytest.fixture
+def children_like_macos(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each Python that the test starts is on macOS: under the imitation, unless the kernel is that of a Mac."""
+    if os.uname().sysname == "Linux":
+        monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent / "machines/like_macos"))
+
+
+@pytest.fixture
 def without_shrinking(monkeypatch: pytest.MonkeyPatch) -> None:
     """Commands in this process keep a failed run, but do not search for its smallest schedule."""
     monkeypatch.setattr(SEARCH, lambda *_: None)

@@ -13,15 +13,17 @@ import sys
 import time
 from collections.abc import Iterable, Iterator
 
+from harness.backends.docker.kind import DOCKER
 from harness.backends.kind import Finding
 from harness.backends.registry import BACKENDS
 from harness.support.places import in_checkout
-from harness.support.system import NO_POSIX, has_posix
+from harness.support.system import NO_POSIX, USE_LINUX, has_posix, is_linux
 
 PYTHON_MIN = (3, 11)
 PACKAGES = ("aioquic", "aiohttp", "cryptography", "docker", "hdrh", "msgspec", "nacl", "toxiproxy")
 TIMER_LATE_MS_MAX = 5.0
 PYTHON, PACKAGES_THERE, SYSTEM = "python", "packages", "system"
+ONLY_ON_LINUX = "servers, their images, compose projects, Maelstrom programs and --backend local need it"
 
 
 def examine() -> Iterator[Finding]:
@@ -33,8 +35,12 @@ def examine() -> Iterator[Finding]:
         return
     yield Finding(True, SYSTEM, platform.system())
     yield _time()
-    for kind in BACKENDS.values():
-        yield from kind.examine()
+    if is_linux():
+        for kind in BACKENDS.values():
+            yield from kind.examine()
+    else:  # no package or setting would help the other backends
+        yield Finding(False, "Linux", ONLY_ON_LINUX, USE_LINUX)
+        yield from DOCKER.examine()
 
 
 def lines(finding: Finding) -> Iterator[str]:

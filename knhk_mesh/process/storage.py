@@ -103,6 +103,7 @@ class Storage:
             tables = self._check(database, agent, network)
             database.execute("PRAGMA journal_mode=WAL")
             database.execute("PRAGMA synchronous=FULL")
+            database.execute("PRAGMA fullfsync=ON")  # on macOS, `fsync` leaves the data in the cache of the drive
             # Lock before anything is written: a locked file, or a schema that exists already, must fail here.
             database.execute("BEGIN IMMEDIATE")
             if not tables:

@@ -1,8 +1,8 @@
 """The process that imports the simulator, and forks for each subject.  That fork then forks the subject's runs.
 
 The standard input of each is a socket, and it ends when that closes.  A subject's first message has `sys.path` and the
-subject.  Each later one asks for a run: it has modules to import, and the descriptors of a `channel`.  If it also
-asks for `spares`, one byte answers whether the run gets any.
+subject.  Each later one asks for a run: it has modules to import, and the descriptors of a `channel`.  One byte
+answers each message that has descriptors.  For a run, it says whether the run gets the `spares` that it may ask for.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from harness.backends.simulator.aio import (
     fence,
     import_effects,
     logs,
+    macos,
     native,
     native_waits,
     processes,
@@ -112,6 +113,7 @@ def install_patches(plan: Plan, subject: Subject, root: Path, spares: Spares) ->
         authorities.install()
     for part in (ambient, thread_calls, logs, file_calls, descriptor_calls, fence, finder, native, openssl, tls):
         part.install()
+    macos.install()
     for part in (processes, procfs, native_waits, databases):  # last, since `undo_corrections` removes later patches
         part.install()
 
@@ -125,7 +127,10 @@ def main(root: Path, runs: dict[int, Path]) -> None:
     spares = Spares(root / "imports")
     install_patches(plan, subject, root, spares)
     lend_names(directories_of(plan, subject))
-    preload(plan, subject, root)
+    import_program = partial(preload, plan, subject, root)
+    imports_before_fork = macos.may_fork_after(import_program)
+    if imports_before_fork:
+        import_program()
     gc.disable()  # `node` collects between steps
 
     while True:
@@ -137,8 +142,8 @@ def main(root: Path, runs: dict[int, Path]) -> None:
         with_spares = False
         if WITH_SPARES in names:
             names.remove(WITH_SPARES)
-            with_spares = spares.prepare(notes, partial(call_before_runs, plan, subject, root))
-            harness.send(bytes([with_spares]))
+            with_spares = imports_before_fork and spares.prepare(notes, partial(call_before_runs, plan, subject, root))
+        harness.send(bytes([with_spares]))
         with our_names():
             for name in names:
                 import_module(name)
@@ -146,7 +151,10 @@ def main(root: Path, runs: dict[int, Path]) -> None:
         gc.freeze()  # a collection in the fork would copy each page that it touches
 
         directory = Path(tempfile.mkdtemp(dir=root))
-        begin = partial(spares.begin_run, with_spares=with_spares)
+        if imports_before_fork:
+            begin = partial(spares.begin_run, with_spares=with_spares)
+        else:
+            begin = partial(preload, plan, subject, directory)
         pid = fork_run(harness, descriptors, subject, directory, begin)
         runs[pid] = directory
         remove_ended(runs)
@@ -164,6 +172,7 @@ def fork_subjects() -> None:
     gc.freeze()
     with socket.socket(fileno=os.dup(0)) as harness, suppress(ConnectionError):
         while descriptors := socket.recv_fds(harness, 1, 2)[1]:
+            harness.send(b"f")
             pid = os.fork()
             is_child = pid == 0
             for descriptor, standard in zip(descriptors, (0, 2), strict=True):

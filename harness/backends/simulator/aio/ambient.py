@@ -23,8 +23,8 @@ from harness.backends.simulator.aio.node import AsyncioNode
 from harness.backends.simulator.aio.patching import patch
 from harness.backends.simulator.aio.threads import read_clock
 
-WALL_CLOCKS = (0, 5, 11)
-"""CLOCK_REALTIME, CLOCK_REALTIME_COARSE and CLOCK_TAI."""
+WALL_CLOCKS = (0, 5, 11) if sys.platform == "linux" else (0,)
+"""CLOCK_REALTIME, and Linux's CLOCK_REALTIME_COARSE and CLOCK_TAI.  On macOS, 5 is a monotonic clock."""
 
 
 def install() -> None:

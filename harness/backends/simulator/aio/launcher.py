@@ -33,7 +33,7 @@ class Launcher:
         """Whether a run with `spares` has had the trace of a run without them."""
         self._socket, theirs = socket.socketpair()
         with theirs:  # the subject's process also gets our standard error
-            socket.send_fds(origin.socket, [b"f"], [theirs.fileno(), 2])
+            _hand_over(origin.socket, b"f", [theirs.fileno(), 2])
         weakref.finalize(self, hang_up, self._socket, os.getpid())
         with Connection(os.dup(self._socket.fileno())) as connection:
             connection.send(([str(Path(entry).absolute()) for entry in sys.path], subject, plan))
@@ -55,13 +55,22 @@ class Launcher:
         words = [*imports, WITH_SPARES] if with_spares else imports
         channel = HarnessEnd()
         try:
-            socket.send_fds(self._socket, [" ".join(words).encode()], channel.descriptors)
-            has_spares = with_spares and self._socket.recv(1) == bytes([True])
+            answer = _hand_over(self._socket, " ".join(words).encode(), channel.descriptors)
         except BaseException:
+            self.is_retired = True  # its answer may still come, and would be taken for that to the next request
             channel.close()
             raise
         channel.handed_over()
-        return channel, has_spares
+        return channel, answer == bytes([True])
+
+
+def _hand_over(connection: socket.socket, request: bytes, descriptors: list[int]) -> bytes:
+    """Send descriptors, and wait for the answer.  macOS can break a socket that is closed while it is on its way."""
+    socket.send_fds(connection, [request], descriptors)
+    try:
+        return connection.recv(1)
+    except ConnectionError:  # the process has ended, which the next use of the sent socket reports
+        return b""
 
 
 _latest: Launcher | None = None

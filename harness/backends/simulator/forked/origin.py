@@ -19,6 +19,8 @@ os.execv(sys.argv[1], sys.argv[1:])
 """
 """Before Python 3.12, the hash of None is its address."""
 ENVIRONMENT = {"PYTHONHASHSEED": "0", "TZ": "UTC", "OPENBLAS_NUM_THREADS": "1"}
+if sys.platform == "darwin":  # Objective-C would end a fork at its first use of a class; see also `aio.macos`
+    ENVIRONMENT["OBJC_DISABLE_INITIALIZE_FORK_SAFETY"] = "YES"
 END_SECONDS = 5
 
 

@@ -25,7 +25,7 @@ from harness.backends.simulator.tcpip.stack import Stack
 from harness.backends.simulator.tcpip.tcp import BUFFER_BYTES, Connection, Keepalive
 
 KEEPALIVE, LINGER = (socket.SOL_SOCKET, socket.SO_KEEPALIVE), (socket.SOL_SOCKET, socket.SO_LINGER)
-KEEPIDLE = option(socket.IPPROTO_TCP, "TCP_KEEPIDLE", 4)
+KEEPIDLE = option(socket.IPPROTO_TCP, "TCP_KEEPALIVE", 4)  # the name of TCP_KEEPIDLE on macOS
 KEEPINTVL = option(socket.IPPROTO_TCP, "TCP_KEEPINTVL", 5)
 KEEPCNT = option(socket.IPPROTO_TCP, "TCP_KEEPCNT", 6)
 USER_TIMEOUT = option(socket.IPPROTO_TCP, "TCP_USER_TIMEOUT", 18)

@@ -25,6 +25,7 @@ from harness.backends.simulator.undo_logs.unsynced import Unsynced
 
 _SYNCS_EACH_WRITE = os.O_SYNC | os.O_DSYNC
 _WRITABLE = os.O_WRONLY | os.O_RDWR
+_RWF_DSYNC, _RWF_SYNC = 2, 4  # conda's Python and that of macOS lack these names
 
 
 class Descriptor:
@@ -45,9 +46,9 @@ class Descriptor:
 
     def write_many(self, number: int, buffers: Any, offset: int | None = None, flags: int = 0) -> int:
         open_flags = self.flags
-        if flags and flags & os.RWF_DSYNC:
+        if flags & _RWF_DSYNC:
             open_flags |= os.O_DSYNC
-        if flags and flags & os.RWF_SYNC:
+        if flags & _RWF_SYNC:
             open_flags |= os.O_SYNC
         return self._write(number, b"".join(buffers), offset, open_flags)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import builtins
 import bz2
 import errno
+import fcntl
 import glob
 import io
 import mmap
@@ -28,6 +29,9 @@ from harness.backends.simulator.aio.disk.file_fence import is_below, is_own, loc
 from harness.backends.simulator.aio.disk.handles import descriptors
 from harness.backends.simulator.aio.node import AsyncioNode, running_node
 from harness.backends.simulator.aio.patching import patch
+
+F_FULLFSYNC, F_BARRIERFSYNC = 51, 85
+"""The commands of `fcntl` that sync a file on macOS.  Python has no name for the second."""
 
 
 class RawFile(io.FileIO):
@@ -193,6 +197,20 @@ def _sync_other(number: int) -> None:
         descriptor.sync_directory(number)
 
 
+def _patch_syncs_of_macos() -> None:
+    """The simulated disk has no cache of its own, so each of these commands is an `fsync`."""
+    real = fcntl.fcntl
+    sync = os.fsync  # a program may replace `os.fsync` by a function that calls `fcntl`
+
+    def control(file: Any, command: int, argument: Any = 0, /) -> Any:
+        if command not in (F_FULLFSYNC, F_BARRIERFSYNC):
+            return real(file, command, argument)
+        sync(file)
+        return 0
+
+    vars(fcntl)["fcntl"] = control
+
+
 def _sync_all(node: AsyncioNode) -> None:
     disk = require_life(node).host.disk
     report_step(node, "sync", str(disk.path), before=True)
@@ -268,6 +286,8 @@ def install() -> None:
         _patch_by_number(name, on_disk=Descriptor.write_many)
     _patch_by_number("fsync", on_disk=Descriptor.fsync, otherwise=_sync_other)
     _patch_by_number("fdatasync", on_disk=Descriptor.fdatasync, otherwise=_sync_other)
+    if sys.platform == "darwin":
+        _patch_syncs_of_macos()
     for name in ("dup", "dup2"):
         _patch_by_number(name, otherwise=partial(_duplicate, getattr(os, name)))
     _patch_by_number("ftruncate", on_disk=Descriptor.truncate)

@@ -54,6 +54,9 @@ _ON_LINKS = ("os.rename", "os.remove", "os.rmdir", "os.mkdir", "os.symlink")
 _CREATIONS = {"os.mkdir": Naming.CREATE, "os.link": Naming.LINK, "os.symlink": Naming.CREATE}
 _REMOVALS = ("os.remove", "os.rmdir")
 _SQLITE_WRITES_NO_FILE = {"mode=memory", "vfs=memdb", "mode=ro", "immutable=1"}
+_NATIVE_SYNCS = {"fsync", "fdatasync", "syncfs", "sync"}
+if sys.platform == "darwin":
+    _NATIVE_SYNCS |= {"fcntl", "sync_volume_np", "fsync_volume_np"}  # `fcntl` has F_FULLFSYNC
 _EVENTS = {*_CHANGES, "sqlite3.connect", "sqlite3.connect/handle", "ctypes.dlsym", "import"}
 collecting = False
 """The garbage collector runs.  A finalizer may then belong to any life, even a dead one."""
@@ -189,7 +192,7 @@ def _note_native_code(node: AsyncioNode, event: str, arguments: tuple[Any, ...])
     elif event == "ctypes.dlsym":
         enter_directory(node)
         symbol = arguments[1]
-        if symbol in ("fsync", "fdatasync", "syncfs", "sync"):
+        if symbol in _NATIVE_SYNCS:
             node.host.disk.native = f"native code syncs ({fence.place()})"
             node.host.disk.native_files.may_sync_any = True
     else:  # an import, which has a file only if it loads an extension

@@ -25,6 +25,7 @@ from harness.backends.simulator.aio import running
 from harness.backends.simulator.aio.fence import refuse
 from harness.backends.simulator.aio.net.blocking import retry_until_ready, write_all
 from harness.backends.simulator.aio.net.buffered import buffered
+from harness.backends.simulator.aio.net.kqueue import Kqueue
 from harness.backends.simulator.aio.net.pipes import Counter, PairEnd, PipeEnd
 from harness.backends.simulator.aio.net.polling import Epoll, Poll, select_
 from harness.backends.simulator.tcpip.endpoint import Endpoint, os_error
@@ -289,6 +290,8 @@ def _replace_makers() -> None:
                 stand_ins[id(real)] = _in_a_node(real, simulated)
     if hasattr(select, "epoll"):
         stand_ins[id(select.epoll)] = Epoll
+    if hasattr(select, "kqueue"):
+        stand_ins[id(select.kqueue)] = Kqueue
 
     selector_classes = [value for value in vars(selectors).values() if isinstance(value, type)]
     modules = [module for name, module in sys.modules.items() if name != "posix"]  # the simulator's way to real calls

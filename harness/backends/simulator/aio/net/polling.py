@@ -43,7 +43,7 @@ def number_of(file: Any) -> int:
     return number
 
 
-def _find(number: int) -> Endpoint | None:
+def find_endpoint(number: int) -> Endpoint | None:
     if number < FIRST_DESCRIPTOR:
         refuse("waits for a real file descriptor")
     if running.node is None:
@@ -69,7 +69,7 @@ def events_of(endpoint: Endpoint | None, wanted: int) -> int:
     return events
 
 
-def _wait(ready: Callable[[], object], endpoints: Iterable[Endpoint | None], end: int | None) -> None:
+def wait_until(ready: Callable[[], object], endpoints: Iterable[Endpoint | None], end: int | None) -> None:
     watched = [endpoint for endpoint in endpoints if endpoint is not None]
     with Held(*watched):
         if time_left(end) == 0 or ready():
@@ -93,15 +93,15 @@ def _count_spin() -> None:
 
 def _poll(wanted: dict[int, int], seconds: float | None, ending: int = -1) -> dict[int, int]:
     """Return the events of each descriptor that has some.  `ending` are those that end the wait if not wanted."""
-    endpoints = {number: _find(number) for number in wanted}
+    endpoints = {number: find_endpoint(number) for number in wanted}
     end = deadline(seconds)
 
     def ready() -> bool:
         return any(events_of(endpoints[number], mask) & (mask | ending) for number, mask in wanted.items())
 
     while True:
-        _wait(ready, endpoints.values(), end)
-        endpoints = {number: _find(number) for number in wanted}  # another thread may have closed one
+        wait_until(ready, endpoints.values(), end)
+        endpoints = {number: find_endpoint(number) for number in wanted}  # another thread may have closed one
         if time_left(end) == 0 or ready():
             break
     found = {number: events_of(endpoints[number], mask) for number, mask in wanted.items()}
@@ -118,7 +118,7 @@ def select_(
     wanted: dict[int, int] = {}
     for group, mask in zip(groups, masks, strict=True):
         for _, number in group:
-            if _find(number) is None:
+            if find_endpoint(number) is None:
                 raise os_error(errno.EBADF)
             wanted[number] = wanted.get(number, 0) | mask
     found = _poll(wanted, seconds, ending=POLLNVAL)
@@ -274,7 +274,7 @@ class Epoll:
     def _target(self, file: Any, *, registered: bool) -> tuple[int, Endpoint]:
         own = self.fileno()
         number = number_of(file)
-        endpoint = _find(number)
+        endpoint = find_endpoint(number)
         if endpoint is None:
             raise os_error(errno.EBADF)
         if number == own:
@@ -305,7 +305,7 @@ class Epoll:
         end = deadline(None if timeout is None or timeout < 0 else timeout)
         with Held(self._kernel):
             while True:
-                _wait(self._kernel.readable, [self._kernel], end)
+                wait_until(self._kernel.readable, [self._kernel], end)
                 found = self._kernel.take(maxevents)
                 if found or time_left(end) == 0:
                     return found
