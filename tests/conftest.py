@@ -10,6 +10,7 @@ nightly run's reach.
 
 import fcntl
 import gc
+import multiprocessing
 import os
 import signal
 import sys
@@ -53,7 +54,11 @@ def chosen_profile(*, environment: Mapping[str, str]) -> str:
 def pytest_configure(config: pytest.Config) -> None:
     """Load the profile before any test module, and so any property, is imported."""
     config.pluginmanager.register(Timing(config))
+    if sys.platform != "linux":
+        config.pluginmanager.import_plugin("tests.without_linux")
     settings.load_profile(chosen_profile(environment=os.environ))
+    # Only a forked worker has the patches of a test.  macOS and Python 3.14 have other defaults.
+    multiprocessing.set_start_method("fork", force=True)
     gc.set_threshold(20_000)
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # numpy's threads spin at the start of each process
 
@@ -71,7 +76,7 @@ def pytest_make_collect_report(collector: pytest.Collector):
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_runtest_makereport(item: pytest.Item):
     report = yield
-    if os.environ.get("CI") == "true":
+    if os.environ.get("CI") == "true" and sys.platform == "linux":  # the jobs on Linux run what other systems skip
         fail_if_unexpected(report, only_quick=item.config.getoption("part") == ["quick"])
     return report
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ctypes
 import os
+import sys
 from pathlib import Path
 
 MS_BIND, MS_PRIVATE, MS_SHARED = 0x1000, 0x40000, 0x100000
@@ -31,6 +32,8 @@ def share(directory: Path) -> None:
 
 def detach(path: Path) -> bool:
     """Unmount `path` and all mounts below it.  Return whether that happened.  A symbolic link is not followed."""
+    if sys.platform != "linux":  # the harness mounts nothing there
+        return False
     try:
         _call("umount2", bytes(path), MNT_DETACH | UMOUNT_NOFOLLOW)
     except OSError:

@@ -12,6 +12,7 @@ import pytest
 import knhk
 from tests.harness.namespaces.servers_here import needs_namespaces
 
+pytestmark = pytest.mark.linux("for the calls and constants that the scenes use")
 FOLDER = Path(__file__).with_name("as_linux")
 SCENES = [
     f"{file.stem.removesuffix('_scenes')}.{name}"

@@ -150,7 +150,11 @@ def test_bad_input_is_one_line_that_names_the_place(run):
         (("--knhk-seeds", "0"), "--knhk-seeds is at least 1"),
         (("--knhk-seed", "-1"), "--knhk-seed at least 0"),
         (("--knhk-subject", "nowhere.toml"), "nowhere.toml: cannot be read"),
-        (("--knhk-subject", str(ROOT / "docs/examples/naive-gset/subject.toml")), "; use --knhk-backend local"),
+        pytest.param(
+            ("--knhk-subject", str(ROOT / "docs/examples/naive-gset/subject.toml")),
+            "; use --knhk-backend local",
+            marks=pytest.mark.linux("for the backend local"),
+        ),
         (("--knhk-replay", "nowhere"), "nowhere"),
     ],
 )

@@ -247,6 +247,7 @@ def test_the_header_says_what_the_deadline_rests_on(outcome: Result) -> None:
         ),
     ],
 )
+@pytest.mark.linux("for the backend local")
 def test_what_real_nodes_cannot_do_is_said_before_anything_runs(fault: str, transport: str, needs: list[str]) -> None:
     text = (
         f'name = "x"\nshows = "y"\n[cluster]\ntransports = ["{transport}"]\n[[workloads]]\ntype = "gset"\n[[faults]]\n'

@@ -430,6 +430,7 @@ def test_mutants_that_are_interrupted_leave_nobody_behind(number, ignoring, laun
             os.kill(int(left), signal.SIGKILL)
 
 
+@pytest.mark.linux("to mark its processes")
 def test_clean_finds_what_mutants_has_started(tmp_path):
     (tmp_path / "launch.py").write_text(f"import os; print(os.environ[{OWNER!r}])")
     assert Launcher(tmp_path).run("nothing", []).stdout.strip() == owner_mark()

@@ -108,6 +108,7 @@ def test_a_failure_is_gone_only_after_both_transports_have_passed(nightly):
 @pytest.mark.parametrize(
     ("seconds", "spent_s", "real_s"), [(1000, 100, 175), (1000, 500, night_sweeps.AFTER_ACCEPTANCE_S), (30, 500, 0)]
 )
+@pytest.mark.linux("for the backend local")
 def test_the_time_of_the_acceptance_test_counts_as_that_of_real_nodes(
     nightly, sweeps, monkeypatch, seconds, spent_s, real_s
 ):

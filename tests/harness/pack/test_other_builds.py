@@ -154,6 +154,7 @@ def test_a_build_of_equal_size_and_time_has_its_own_hash_and_version(tmp_path):
 
 @pytest.mark.skipif(bool(why_not_isolated()), reason=str(why_not_isolated()))
 @pytest.mark.parametrize(("script", "version"), [("echo server v2.1.0", "2.1.0"), ("echo 1.0 starts; sleep 600", "")])
+@pytest.mark.linux("for namespaces")
 def test_a_program_that_is_asked_for_its_version_writes_nothing_and_is_ended(tmp_path, monkeypatch, script, version):
     monkeypatch.setattr(asked_version, "SECONDS", 10 if version else 0.3)
     file = tmp_path / "server"

@@ -163,6 +163,7 @@ def test_test_commands_are_found_before_their_image_is_built(tmp_path, monkeypat
     assert (tmp_path / "client.py").exists() == needs_client
 
 
+@pytest.mark.linux("to examine bind mounts")
 def test_all_refusals_of_a_file_come_at_once(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(binds, "COPY_BYTES_MAX", 1)
     services = {
