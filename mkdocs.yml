@@ -63,6 +63,7 @@ nav:
       - maelstrom.md
       - virtual-time.md
       - virtual-containers.md
+      - compose-keys.md
       - own-mesh.md
       - node-contract.md
   - What to check:

@@ -23,6 +23,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.load import OWN_LOAD, lasted
 from checkers.evidence.spans import Span
 from checkers.exposure import exposure
+from checkers.exposure.ignored_keys import ignored_keys_notes
 from checkers.exposure.spared_files import spared_files, spared_words
 from checkers.history import FIRST_LINE, Complete, Header, History, ObjectEntry, gc_disabled
 from checkers.linear import leases
@@ -150,7 +151,7 @@ def check(history: History, *, names: Sequence[str] | None = None, custom: Mappi
         return Verdict("unknown", [result("run", [], unknown=failures)])
     if any(evidence.told(crashes.START_FAILED)):  # the load never began, so other checkers would only miss evidence
         found = _result(crashes.CHECKER, evidence, crashes.CHECKER.options())
-        return names_for(history).in_verdict(Verdict(found.validity, [found]))
+        return names_for(history).in_verdict(Verdict(found.validity, [found], ignored_keys_notes(history.header)))
     results = _results(history, evidence, asked, custom)
     problems = _problems(evidence, results)
     notes = _left_out(evidence)
@@ -222,13 +223,14 @@ def _results(
 
 
 def _left_out(evidence: Evidence) -> list[Note]:
-    """Return a note for each checker and each fault that the run had to do without."""
+    """Return a note for each checker, fault and compose key that the run had to do without."""
     left_out = sorted(evidence.header.left_out.items())
     checkers = [not_tested(f"{name} was not checked: {why}", checker=name) for name, why in left_out]
     faults = {str(event.evidence["skipped"]) for _, event in evidence.faults if "skipped" in event.evidence}
     notes: list[Note] = [*checkers, *sorted(faults)]
     if spared := spared_files(evidence):
         notes.append(not_tested(spared_words(spared)))
+    notes += map(not_tested, ignored_keys_notes(evidence.header))
     return notes
 
 

@@ -25,6 +25,7 @@ accepted.
       programs    [{name, sha256, version, file, on_path, command}]: the builds that the nodes ran, see `ProgramEntry`
       checks      [{name, options}]
       left_out    {name: reason} of the checks that were not possible
+      ignored_keys  [{key, service, unknown}] of a compose project that the run did not honour; absent if none
       network     {latency_ms, loss} without faults: the greatest one-way latency, including jitter, and the greatest
                   loss
       faults      [{id, fault, required, what, links, nodes, strategy, latency_ms, loss, rate_kb_s}]: `links` or `nodes`
@@ -337,6 +338,14 @@ class FaultEntry(msgspec.Struct, frozen=True):
         return effects._replace(network="degraded") if self.intermittent else effects
 
 
+class IgnoredKey(msgspec.Struct, frozen=True):
+    """A key of a compose project, below its `service` if it has one.  It is `unknown` if the harness lacks it."""
+
+    key: str
+    service: str = ""
+    unknown: bool = False
+
+
 class SubjectEntry(msgspec.Struct, frozen=True):
     """The mesh under test, and the file that describes it; "" for the reference mesh.
 
@@ -411,6 +420,7 @@ class Header(msgspec.Struct, frozen=True, kw_only=True, tag="header", tag_field=
     quorum: QuorumEntry | None = None
     checks: list[CheckEntry] = []
     left_out: dict[str, str] = {}
+    ignored_keys: list[IgnoredKey] | msgspec.UnsetType = msgspec.UNSET
     network: NetworkEntry = NetworkEntry()
     faults: list[FaultEntry] = []
     telemetry: dict[str, Any] = {}

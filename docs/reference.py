@@ -26,6 +26,7 @@ from harness.cli.parser import build_parser
 from harness.outcome.rules import RULES
 from harness.plan.bundled import bundled, large
 from harness.subjects.claims import GUARANTEE, TABLE, Claim, Needs
+from harness.subjects.compose import keys
 from harness.support.places import ROOT
 
 DOCS = ROOT / "docs"
@@ -99,6 +100,23 @@ def _claim_row(when: str, claim: Claim) -> tuple[str, ...]:
 def rules() -> Iterator[str]:
     rows = [(f"`{rule.name}`", rule.when, rule.then, rule.reason, rule.limit.words) for rule in RULES.values()]
     return _table(("rule", "when", "then", "why", "limit for each campaign"), rows)
+
+
+def compose_keys() -> Iterator[str]:
+    for section in keys.TABLE:
+        yield f"## {section.title}\n"
+        yield from _table(("keys", "`docker`", "`sim`", "remark"), map(_compose_key_row, section.rows))
+
+
+def _compose_key_row(row: keys.Row) -> tuple[str, ...]:
+    harmless = _names(str(value).lower() for value in row.harmless if value)
+
+    def cell(effect: keys.Effect) -> str:
+        if harmless and effect in (keys.NAMED, keys.REFUSED):
+            return f"{effect.value}, except for {harmless}"
+        return effect.value
+
+    return _names(row.keys.split()), cell(row.docker), cell(row.sim), row.remark
 
 
 def campaigns() -> Iterator[str]:
@@ -312,6 +330,7 @@ PARTS: dict[str, Callable[[], Iterator[str]]] = {
     "checkers": checkers,
     "claims": claims,
     "commands": commands,
+    "compose keys": compose_keys,
     "nightly workflow": nightly_workflow,
     "rules": rules,
     "faults of unmodified programs": partial(faults, fault_tables.UNMODIFIED),

@@ -75,6 +75,8 @@ class SeedResult(msgspec.Struct, frozen=True):
     """Whether the nodes did not start."""
     refusal: str | None = None
     """What the program did that the backend cannot follow."""
+    ignored_keys: list[str] = []
+    """The lines that name the keys of a compose project that the run did not honour."""
     spared_files: list[str] = []
     """The files that its power losses could not reach."""
     snapshot_sent: bool = False

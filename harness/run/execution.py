@@ -15,6 +15,7 @@ import msgspec
 from checkers.checker import Checker
 from checkers.compose import check
 from checkers.evidence.evidence import Evidence
+from checkers.exposure.ignored_keys import ignored_keys_notes
 from checkers.exposure.lies import HOOK_FAILED, LIED
 from checkers.history import History, HistoryWriter, NodeEvent
 from checkers.names import names_in
@@ -252,6 +253,8 @@ def _execute(
             recorder.flush()
             directory.write_log(log_lines(recorder.history))
         error.args = (names_in(header).in_error(str(error)),)
+        for note in ignored_keys_notes(header):  # there is no verdict, and such a key may be the cause
+            error.add_note(note)
         raise error.as_bad_input(plan.campaign, backend) from None
     finally:
         if stream is not None:

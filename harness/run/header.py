@@ -25,6 +25,7 @@ from harness.project import in_project
 from harness.run.programs.record import programs_on
 from harness.run.recorder import fault_entry
 from harness.run.versions import versions
+from harness.subjects.compose.used_keys import ignored_keys
 from harness.subjects.subject import REFERENCE, Subject
 
 OFFERS = {
@@ -54,6 +55,7 @@ def header_for(
             left_out[checker.name] = f"{subject.name} does not offer {checker.offers} ({OFFERS[checker.offers]})"
     liars = byzantine_seats(plan)
     names = dict(enumerate(names_of(plan.roles)))
+    ignored = ignored_keys(subject.compose_project, simulated=simulated) if subject.compose_project else []
     return Header(
         format=_format_for(plan),
         campaign=plan.campaign,
@@ -71,6 +73,7 @@ def header_for(
         deadline=deadline_on(plan, backend.allowance),
         checks=[check for check in plan.checks if check.name not in left_out],
         left_out=left_out,
+        ignored_keys=ignored or msgspec.UNSET,
         network=network_entry(plan),
         faults=[fault_entry(one) for one in plan.faults],
         capabilities=list(capabilities),

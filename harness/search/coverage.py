@@ -101,6 +101,8 @@ class Coverage(msgspec.Struct):
     """The files that power losses could not reach."""
     named: bool = False
     """Whether the user has named the campaigns."""
+    ignored_keys: list[str] = []
+    """The lines that name the keys of a compose project that runs did not honour."""
 
     def add(self, campaign: str, where: Where, result: SeedResult) -> None:
         """Count a run."""
@@ -113,6 +115,7 @@ class Coverage(msgspec.Struct):
         self.oddities.merge(result.oddities)
         self.kinds_planned.update(result.kinds_planned)
         self.spared_files.update(result.spared_files)
+        self._add_ignored_keys(result.ignored_keys)
         if result.fitted:
             self.fitted.add(campaign)
         if result.peer_messages == 0:
@@ -143,6 +146,7 @@ class Coverage(msgspec.Struct):
         self.lag_runs += other.lag_runs
         self.snapshot_runs += other.snapshot_runs
         self.spared_files |= other.spared_files
+        self._add_ignored_keys(other.ignored_keys)
         self.fitted |= other.fitted
         self.skipped = other.skipped | self.skipped
         self.retries += other.retries
@@ -170,6 +174,7 @@ class Coverage(msgspec.Struct):
             statements.append(Statement(NO_PEER_MESSAGES))
         if self.spared_files:
             statements.append(Statement(spared_words(sorted(self.spared_files))))
+        statements += map(Statement, self.ignored_keys)
         if self.snapshot_runs:
             share = f"{self.snapshot_runs} of {_count(self.lag_runs, 'run')}"
             statements.append(Statement(f"a lagging node showed a sign of a snapshot in {share} with a lag"))
@@ -291,6 +296,9 @@ class Coverage(msgspec.Struct):
 
     def _count_actions(self, actions: dict[str, int]) -> None:
         self.actions = dict(Counter(self.actions) + Counter(actions))
+
+    def _add_ignored_keys(self, lines: list[str]) -> None:
+        self.ignored_keys += [line for line in lines if line not in self.ignored_keys]
 
     def _add_exceptions(self, exceptions: dict[str, list[str]]) -> None:
         for cause, traceback in exceptions.items():

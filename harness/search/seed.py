@@ -15,6 +15,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from checkers.cost.traffic import PEER_MESSAGES
+from checkers.exposure.ignored_keys import ignored_keys_notes
 from checkers.exposure.snapshots import snapshot_was_sent
 from checkers.exposure.spared_files import spared_files
 from checkers.history import FaultEvent, History
@@ -362,6 +363,7 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         peer_messages=_peer_messages(verdict),
         oddities=oddities_of(outcome.evidence, verdict),
         spared_files=spared_files(outcome.evidence),
+        ignored_keys=ignored_keys_notes(outcome.history.header),
         snapshot_sent=snapshot_was_sent(outcome.evidence),
         refusal=_refusal(outcome),
         exceptions={found.cause: traceback_lines(found, run=in_this_run) for found in exceptions_of(outcome.history)},

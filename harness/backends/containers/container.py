@@ -116,15 +116,16 @@ class Container:
             return bool(self._api.inspect_container(self.id)["State"]["Paused"])
 
     def execute(
-        self, command: Sequence[str], *, timeout_s: float, environment: Mapping[str, str] | None = None
+        self, command: Sequence[str], *, timeout_s: float, environment: Mapping[str, str] | None = None, **options: Any
     ) -> Executed:
         """Run a command in the container, with the container's user, variables and working directory.
 
         The engine cannot end such a command.  So after the time-out it runs on, until the container ends.
+        `options` are those of the SDK's `exec_create`, such as another `user`.
         """
         with engine_errors(f"{command[0]} in {self.name}"):
             try:
-                made = self._api.exec_create(self.id, list(command), environment=dict(environment or {}))
+                made = self._api.exec_create(self.id, list(command), environment=dict(environment or {}), **options)
                 stream = self._api.exec_start(made, stream=True)
                 output = _end_of(stream, timeout_s)
                 state = self._api.exec_inspect(made)

@@ -86,10 +86,10 @@ class NodeContainers(Process):
         self._codes: list[int] = []
         self._problem: str | None = None
 
-    def start(self, *, by: Callable[[], None] | None = None) -> None:
+    def start(self) -> None:
         with self._lock:
             for container in self.containers:
-                self._start(container, by)
+                self._start(container)
 
     def _start(self, container: Container, by: Callable[[], None] | None = None) -> None:
         self._before_start()
@@ -102,16 +102,19 @@ class NodeContainers(Process):
         with self._lock:
             if self._wanted and self._policy.allows(code, self.restarts):
                 self.restarts += 1
-                self._awaiting_restart.append(container)
                 self._on_restart(Exit(f"exit {code}: {self.last_words()}", time.monotonic() - self.started_at))
-                timer = threading.Timer(RESTART_DELAY_S, self._restart)
-                timer.daemon = True
-                timer.start()
+                self._start_later(container, RESTART_DELAY_S)
                 return
             self._codes.append(code)
             if code and self._wanted:  # the node crashes as a whole
                 with suppress(HostError):
                     self.signal(signal.SIGKILL)
+
+    def _start_later(self, container: Container, delay_s: float) -> None:
+        self._awaiting_restart.append(container)
+        timer = threading.Timer(delay_s, self._restart)
+        timer.daemon = True
+        timer.start()
 
     def _restart(self) -> None:
         with self._lock:
@@ -172,9 +175,12 @@ class NodeContainers(Process):
             self._wanted = False
             if self._frozen:
                 self.set_frozen(frozen=False)
+        self._let_end(wait_s)
+        self.kill()
+        return self.exit_code() or 0
+
+    def _let_end(self, wait_s: float) -> None:
         self.signal(signal.SIGTERM)
         until = time.monotonic() + wait_s
         for container in self.containers:
             container.wait(max(0, until - time.monotonic()))
-        self.kill()
-        return self.exit_code() or 0

@@ -8,7 +8,7 @@ project.py      the mesh of a project: addresses, names, volumes, and the machin
 shared.py       the parts of that mesh that its machines use
 start.py        the steps from the first container's start until the load
 host.py         the machine of one container, and the requests to it
-service.py      one life of such a container: its restart policy, its health check, and further commands in it
+service.py      one life of such a container: its hooks, restart policy and health check, and further commands in it
 running.py      a container between one start and its end
 definition.py   what a service and its image say about the command, the user and the variables
 files.py        the mounts of a container.  mounts.py reads them from a service

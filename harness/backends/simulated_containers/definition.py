@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import signal
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from harness.backends.containers.compose.definitions import literal
+from harness.backends.containers.compose.definitions import escaped, literal
+from harness.backends.containers.compose.hooks import Hook
 from harness.backends.containers.image_user import GROUP_ID, ID, NAME, resolve
 from harness.backends.simulator.lockstep.environment import WORKERS
 from harness.backends.simulator.lockstep.kernel.container import Ids
@@ -37,12 +37,14 @@ class Definition(NamedTuple):
     def directory(self) -> str:
         return literal(self.spec.get("working_dir", "")) or self.config.get("WorkingDir") or "/"
 
-    @property
-    def stop_signal(self) -> int:
-        name = str(self.spec.get("stop_signal") or self.config.get("StopSignal") or "TERM").upper()
-        if name.isdecimal():
-            return int(name)
-        return getattr(signal, f"SIG{name.removeprefix('SIG')}", signal.SIGTERM)
+    def of_hook(self, hook: Hook) -> Definition:
+        variables = {name: escaped(value) for name, value in hook.environment.items()}
+        changes = {
+            "user": hook.user or self.spec.get("user"),
+            "working_dir": escaped(hook.directory or self.directory),
+            "environment": self.spec.get("environment", {}) | variables,
+        }
+        return self._replace(spec=self.spec | changes)
 
     def ids(self, root: Root) -> Ids:
         """Raises HostError for a user that the image lacks."""

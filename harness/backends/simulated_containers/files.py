@@ -18,6 +18,7 @@ from harness.support import confined
 
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
 LINKS = {"fd": "/proc/self/fd", "stdin": "/proc/self/fd/0", "stdout": "/proc/self/fd/1", "stderr": "/proc/self/fd/2"}
+MODE_OF_TMP = 0o1777
 OF_THE_ENGINE = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 """Docker replaces these, even if the image has a link there."""
 
@@ -33,6 +34,9 @@ class Mount(NamedTuple):
     original: Path | None = None
     """The user's file or directory of which the source is a copy."""
     subpath: str = ""
+    mode: int = MODE_OF_TMP
+    size: int = 0
+    """The mode and the bytes of a file system in memory.  With 0, only the simulator limits its size."""
 
 
 class Files:
@@ -91,7 +95,10 @@ def _furnish(root: Root) -> None:
 def _attach(root: Root, mount: Mount) -> None:
     if mount.source is None:
         point = root.make(mount.target)
-        isolation.mount_memory(point, "mode=1777")
+        options = [f"mode={mount.mode:o}"]
+        if 0 < mount.size < isolation.DIRECTORY_BYTES_MAX:
+            options.append(f"size={mount.size}")
+        isolation.mount_memory(point, *options)
         root.note_mount(point, point)
         return
     source = _provided(mount.source, mount.original)

@@ -5,7 +5,7 @@ The first start has a fixed plan, and no client.  So its files depend only on th
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping
 from hashlib import sha256
 from os import stat_result
 from pathlib import Path
@@ -36,7 +36,7 @@ class _WithoutClients(ProjectMesh):
 
 
 class FirstStart(_WithoutClients):
-    def __init__(self, file: Path, images: Sequence[Image], plan: Plan, subject: Subject, directory: Path) -> None:
+    def __init__(self, file: Path, images: Mapping[str, Image], plan: Plan, subject: Subject, directory: Path) -> None:
         self._times = FileTimes()
         super().__init__(images, plan, subject, directory)
         self._file = file
@@ -80,7 +80,7 @@ class WarmStart(ProjectMesh):
 
     has_another_way_to_start = True
 
-    def __init__(self, file: Path, images: Sequence[Image], plan: Plan, subject: Subject, directory: Path) -> None:
+    def __init__(self, file: Path, images: Mapping[str, Image], plan: Plan, subject: Subject, directory: Path) -> None:
         super().__init__(images, plan, subject, directory)
         self.clock_ahead_ns += DAY_NS
         self._file = file

@@ -21,7 +21,7 @@ from harness.backends.containers.process import Exit
 from harness.backends.local.assertions import VARIABLE
 from harness.backends.simulated_containers.definition import Definition
 from harness.backends.simulated_containers.files import Files, Mount
-from harness.backends.simulated_containers.mounts import network_mounts, secret_mounts, volume_mounts
+from harness.backends.simulated_containers.mounts import memory_mounts, network_mounts, secret_mounts, volume_mounts
 from harness.backends.simulated_containers.running import Running
 from harness.backends.simulated_containers.service import TOO_LATE, Service
 from harness.backends.simulated_containers.shared import SharedParts
@@ -30,12 +30,14 @@ from harness.backends.simulator.host import MakeNode, SansIO
 from harness.backends.simulator.lockstep.environment import environment_for
 from harness.backends.simulator.lockstep.network import Interface
 from harness.backends.simulator.lockstep.servers.clients import ClientProcess
-from harness.backends.simulator.lockstep.servers.host import ServerHost, TellProblem
+from harness.backends.simulator.lockstep.servers.group import ProgramGroup
+from harness.backends.simulator.lockstep.servers.host import ATTEMPT_EVERY_NS, ServerHost, TellProblem
 from harness.backends.simulator.tcpip.udp import DatagramEndpoint
 from harness.plan.commands import Command
 from harness.plan.limits import SECOND
 from harness.subjects.adapter.adapter import READY
 from harness.subjects.adapter.log import PRINT
+from harness.subjects.compose.project import Spec, Step
 from harness.support.errors import NotReady
 
 QUERY_BYTES_MAX = 4096
@@ -48,11 +50,13 @@ class ContainerHost(ServerHost):
 
     def __init__(self, mesh: SharedParts, number: int, make_node: MakeNode, **machine: Any) -> None:
         super().__init__(mesh, mesh.places[number], make_node, **machine)
-        self.member, image = mesh.members[number], mesh.images[number]
+        self.member = mesh.members[number]
+        image = mesh.image_of(self.member)
         self.is_job = number >= mesh.plan.cluster.nodes
         self.definition = Definition(self.member.spec, image.config, hostname_of(self.member))
         self._home = self._place.data.parent
         self.files = Files(self._home, image.root)
+        self.steps_left = mesh.project.steps_of(self.member)
         self.service: Service | None = None
         self.sdk_output: Path | None = None
         self._is_being_checked = False
@@ -96,16 +100,31 @@ class ContainerHost(ServerHost):
         mesh, spec = self._mesh, self.member.spec
         try:
             sdk_mounts, sdk_variables = self._new_sdk_output()
-            mounts = [
-                *network_mounts(self.member, self._place.ip, self._home),
-                *volume_mounts(spec, mesh.storage.mounts_with_stores(self.number), mesh.stores),
-                *secret_mounts(spec, mesh.project.config, self._home),
-                *sdk_mounts,
-            ]
+            mounts = [*self._mounts_for(spec), *sdk_mounts]
         except OSError as error:
             raise NotReady(f"the container {self.member.name} cannot be made: {error}") from None
         variables = environment_for(mesh.plan.scheduling) | sdk_variables
         return Running(self._machine, self.definition, self.files, mounts, variables)
+
+    def make_step(self, step: Step) -> Running:
+        self.make_container().close()  # a new volume gets the files of the service's image, and not of the step's
+        image = self._mesh.images[step.spec["image"]]
+        mounts = [mount._replace(gets_files_of_image=False) for mount in self._mounts_for(step.spec)]
+        (self._home / "step").mkdir(exist_ok=True)
+        files = Files(self._home / "step", image.root)
+        files.wipe()
+        definition = Definition(step.spec, image.config, self.definition.hostname)
+        return Running(self._machine, definition, files, mounts, environment_for(self._mesh.plan.scheduling))
+
+    def _mounts_for(self, spec: Spec) -> list[Mount]:
+        """`spec` is that of the service, or of one of its steps."""
+        mesh = self._mesh
+        return [
+            *network_mounts(self.member, self._place.ip, self._home),
+            *volume_mounts(mesh.storage.mounts_with_stores(self.number), mesh.stores),
+            *memory_mounts(spec),
+            *secret_mounts(spec, mesh.project.config, self._home),
+        ]
 
     def _new_sdk_output(self) -> tuple[list[Mount], dict[str, str]]:
         file = self.sdk_output = Path(self._mesh.assertions.environment(self.number, self._home)[VARIABLE])
@@ -131,7 +150,20 @@ class ContainerHost(ServerHost):
         lost = super().kill(fate, spares_disk=spares_disk)
         if fate == "wipe":
             self.files.wipe()
+            self.steps_left = self._mesh.project.steps_of(self.member)
         return lost
+
+    def _terminate(self, server: ProgramGroup, done: Callable[[], None]) -> None:
+        """The service itself knows how long it may take."""
+        assert isinstance(server, Service)
+        server.terminate()
+        self._loop.at(self._loop.now + ATTEMPT_EVERY_NS, self._await_end, server, done)
+
+    def _await_end(self, service: Service, done: Callable[[], None]) -> None:
+        if service is self._server and self._loop.now < service.must_end_at:
+            self._loop.at(self._loop.now + ATTEMPT_EVERY_NS, self._await_end, service, done)
+        else:
+            done()
 
     def check_health_if_due(self) -> None:
         watch, now = self._mesh.watches.get(self.number), self._loop.now / SECOND

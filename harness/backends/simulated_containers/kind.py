@@ -6,7 +6,6 @@ The supervisor is imported only where it is used, because every command imports 
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
 from functools import partial
 from hashlib import sha256
 from pathlib import Path
@@ -18,8 +17,8 @@ from harness.backends.simulator.lockstep.proxy import LockstepBackend
 from harness.backends.simulator.lockstep.servers.kind import SERVERS
 from harness.backends.support import Support
 from harness.plan.plan import Plan
-from harness.subjects.compose.project import ComposeProject, project_of
-from harness.subjects.compose.refusals import refuse
+from harness.subjects.compose.project import project_of
+from harness.subjects.compose.refusals import refuse, why_not_simulated
 from harness.subjects.images.cache import Image, cache_directory, unpacked
 from harness.subjects.images.directory import cache_errors
 from harness.subjects.subject import Subject
@@ -32,9 +31,8 @@ NO_SANDBOX = (
 WARNED = "warned"
 
 
-def _images_of_project(subject: Subject) -> list[Image]:
-    project = project_of(subject)
-    return [unpacked(project.image_of(member)) for member in (*project.nodes, *project.jobs)]
+def _images_of_project(subject: Subject) -> dict[str, Image]:
+    return {name: unpacked(name) for name in project_of(subject).images().values()}
 
 
 def _make_project(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
@@ -66,17 +64,7 @@ def _containers_obstacle(subject: Subject) -> str | None:
 
 
 def _project_setup_obstacle(subject: Subject) -> str | None:
-    return _containers_obstacle(subject) or next(_unsimulated(project_of(subject)), None)
-
-
-def _unsimulated(project: ComposeProject) -> Iterator[str]:
-    for member in (*project.nodes, *project.jobs):
-        place, networks = f"services.{member.service}", member.spec.get("networks", {})
-        if sum(bool((options or {}).get("ipv4_address")) for options in networks.values()) > 1:
-            yield f"{place}.networks has several addresses, and a simulated container has one"
-        for mount in member.spec.get("volumes", ()):
-            if mount["type"] not in ("volume", "bind", "tmpfs"):
-                yield f"{place}.volumes has a mount of the type {mount['type']}, which the simulator lacks"
+    return _containers_obstacle(subject) or next(why_not_simulated(project_of(subject)), None)
 
 
 def _project_obstacles(plan: Plan, subject: Subject) -> list[str]:

@@ -6,7 +6,7 @@ A job has a machine too, but the simulator does not know it.  Its frames take a 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from itertools import permutations
@@ -49,7 +49,7 @@ NEWEST_API = "1.46"
 class ProjectMesh(SharedParts):
     """Has a machine for each container, and starts them."""
 
-    def __init__(self, images: Sequence[Image], plan: Plan, subject: Subject, directory: Path) -> None:
+    def __init__(self, images: Mapping[str, Image], plan: Plan, subject: Subject, directory: Path) -> None:
         os.umask(UMASK)  # the modes of mount points must not depend on the user's shell
         project = self.project = project_of(subject)
         self.images, self.members = images, (*project.nodes, *project.jobs)
@@ -58,11 +58,12 @@ class ProjectMesh(SharedParts):
         shuffle = stream(plan.seed, "names").shuffle
         self.zone = Zone(names(project, self.members), ips, list(map(hostname_of, self.members)), self._runs, shuffle)
         super().__init__(plan, subject, directory)
-        self.clock_ahead_ns = clock_ahead_of(images)
+        self.clock_ahead_ns = clock_ahead_of(images.values())
         self._add_places_of_jobs()
         self._numbers = {place.name.encode(): place.number for place in self.places}
         self.machines: list[ContainerHost] = []
-        self.storage = Storage(self.members, [image.config for image in images], nodes=len(project.nodes))
+        configs = [self.image_of(member).config for member in self.members]
+        self.storage = Storage(self.members, configs, nodes=len(project.nodes))
         self.stores = {store.name: self._place_of(store) for store in self.storage.stores}
         self.assertions = AssertionFiles(len(project.nodes))
         self.watches = self._make_watches()
@@ -86,7 +87,7 @@ class ProjectMesh(SharedParts):
     def _make_watches(self) -> dict[int, HealthWatch]:
         watches = {}
         for number, member in enumerate(self.members):
-            if check := health_check(member.spec, self.images[number].config, api_version=NEWEST_API):
+            if check := health_check(member.spec, self.image_of(member).config, api_version=NEWEST_API):
                 watches[number] = HealthWatch(check, partial(self._service_of, number), start_s=self.subject.start_s)
         return watches
 

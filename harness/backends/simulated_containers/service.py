@@ -1,15 +1,18 @@
 """One life of a project's container in virtual time, from a start by the harness until its kill.
 
 Its restart policy may start it several times meanwhile.  The first of `programs` is the container's own, and the others
-are visitors: health checks, test commands, and what these have left in the background.
+are visitors: hooks, health checks, test commands, and what these have left in the background.  While a step of
+`pre_start` runs, its container stands in for the service's.  `containers/compose/hooks.py` has the rules.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 from typing import Protocol
 
-from harness.backends.containers.compose.definitions import literal, restart_policy
+from harness.backends.containers.compose import hooks
+from harness.backends.containers.compose.definitions import restart_policy
 from harness.backends.containers.container import OUTPUT_BYTES_MAX, Executed
 from harness.backends.containers.process import RESTART_DELAY_S, Exit
 from harness.backends.simulated_containers.definition import Definition
@@ -18,21 +21,26 @@ from harness.backends.simulator.lockstep.kernel.spawn import CANNOT_RUN
 from harness.backends.simulator.lockstep.servers.group import ProgramGroup
 from harness.backends.simulator.lockstep.servers.host import START_NS_MAX
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
-from harness.plan.limits import SECOND
+from harness.plan.limits import MILLISECOND, SECOND
 from harness.subjects.adapter.log import PRINT
+from harness.subjects.compose.project import Step
 from harness.support.errors import NotReady
 from harness.support.last_words import Output
 
 LOG_LINES_SHOWN = 8
-HOOK_TIMEOUT_S = 600.0
+HEAD_START_NS = 70 * MILLISECOND
+"""An engine takes time to start a program.  So a service runs for a while before its hooks and its dependents."""
 Done = Callable[[Executed], None]
 ENDED_MEANWHILE, TOO_LATE = Executed(None, "its container ended meanwhile"), Executed(None, "its time was over")
 
 
 class Owner(Protocol):
     definition: Definition
+    steps_left: list[Step]
+    """The steps of `pre_start` that have not succeeded yet.  They outlast a kill."""
 
     def make_container(self) -> Running: ...
+    def make_step(self, step: Step) -> Running: ...
     def note_restart(self, exit: Exit) -> None: ...
     def note_end(self, reason: str) -> None:
         """The container has ended by itself, and its policy does not start it again."""
@@ -45,6 +53,10 @@ class Service(ProgramGroup):
         super().__init__()
         self.started_at = 0.0
         self.restarts = 0
+        self.start_awaits: str | None = "its start"
+        self.start_failure: str | None = None
+        self.must_end_at = inf
+        """The end of its grace period, in nanoseconds."""
         self._machine, self._loop, self._owner = machine, machine.loop, owner
         self._running: Running | None = None
         self._visits: dict[NodeProgram, Done] = {}
@@ -63,9 +75,18 @@ class Service(ProgramGroup):
         if self._is_dead or self._is_terminated:
             return
         self.started_at = self._loop.now / SECOND
-        running = self._running = self._owner.make_container()
+        if steps := self._owner.steps_left:
+            self.start_awaits = steps[0].name
+            self._launch(self._owner.make_step(steps[0]))
+            return
+        if not self.restarts:
+            self._after(HEAD_START_NS, self._post_start)
+        self._launch(self._owner.make_container())
+
+    def _launch(self, running: Running) -> None:
+        self._running = running
         try:
-            program = running.launch(self._owner.definition.command, self._first_has_ended)
+            program = running.launch(running.definition.command, self._first_has_ended)
         except NoSuchProgram as error:
             self._printed = Output()
             self._printed.add(str(error))
@@ -74,9 +95,38 @@ class Service(ProgramGroup):
             return
         self._printed = program.printed
         self._add(program)
-        if not self.restarts:  # Compose runs the hooks, and the engine's restart does not
-            for hook in self._owner.definition.spec.get("post_start", ()):
-                self.execute([literal(word) for word in hook["command"]], HOOK_TIMEOUT_S, lambda executed: None)
+
+    def _post_start(self) -> None:
+        def ended(failure: str | None) -> None:
+            if failure and self.is_up() and not lacks_rights:
+                self.start_failure = failure
+            else:
+                self.start_awaits = None
+
+        spec = self._owner.definition.spec
+        commands = hooks.hooks_of(spec, hooks.POST_START)
+        # The simulator grants no further rights, so such a failure may be its own.  The verdict names both keys.
+        lacks_rights = "cap_add" in spec or any(hook.privileged for hook in commands)
+        self.start_awaits = hooks.POST_START
+        self._run_hooks(commands, hooks.POST_START_S_MAX, ended)
+
+    def _run_hooks(self, commands: list[hooks.Hook], seconds: float, done: Callable[[str | None], None]) -> None:
+        """`done` gets one line if a command has failed."""
+        if not commands or not self.is_up():
+            done(None)
+            return
+        hook, *others = commands
+        until = self._loop.now / SECOND + seconds
+
+        def ended(executed: Executed) -> None:
+            if executed.code == 0:
+                self._run_hooks(others, max(0, until - self._loop.now / SECOND), done)
+                return
+            failure = hooks.failure_of(hook.name, executed.code, executed.output)
+            self._machine.log.write(PRINT, f"{failure}\n", self._loop.now)
+            done(failure)
+
+        self.execute(hook.command, seconds, ended, hook=hook)
 
     def _first_has_ended(self, how: str) -> None:
         for visitor in self.programs[1:]:  # the kernel has killed it, so it must not get another turn
@@ -88,6 +138,9 @@ class Service(ProgramGroup):
             return
         self._of_ended_programs = [program.supervised.account() for program in self.programs[:1]]
         self._remove_container()
+        if self._owner.steps_left and not self._is_terminated:
+            self._after_step(code)
+            return
         reason = f"exit {code}: {self._printed.last_words()}"
         if self._is_terminated or not restart_policy(self._owner.definition.spec).allows(code, self.restarts):
             self._code = code
@@ -96,6 +149,14 @@ class Service(ProgramGroup):
         self.restarts += 1
         self._owner.note_restart(Exit(reason, self._loop.now / SECOND - self.started_at))
         self._after(int(RESTART_DELAY_S * SECOND), self._start)
+
+    def _after_step(self, code: int) -> None:
+        if code:
+            self.start_failure = hooks.failure_of(self._owner.steps_left[0].name, code, self._printed.last_words())
+            self._after(int(RESTART_DELAY_S * SECOND), self._start)
+        else:
+            del self._owner.steps_left[0]
+            self.start()
 
     def _remove_container(self) -> None:
         while self.programs:  # process 1 comes last, because it cannot end before the others
@@ -107,7 +168,7 @@ class Service(ProgramGroup):
         for done in visits.values():
             self._after(0, done, ENDED_MEANWHILE)
 
-    def execute(self, command: list[str], timeout_s: float, done: Done) -> None:
+    def execute(self, command: list[str], timeout_s: float, done: Done, *, hook: hooks.Hook | None = None) -> None:
         """As `docker exec`.  The container must be running.  After the time-out, all its processes are killed."""
         assert self._running is not None
         self._forget_ended_visitors()
@@ -123,7 +184,7 @@ class Service(ProgramGroup):
             self._forget_ended_visitors()
 
         try:
-            program = self._running.launch(command, lambda how: self._after(0, end, how), is_visitor=True)
+            program = self._running.launch(command, lambda how: self._after(0, end, how), is_visitor=True, hook=hook)
         except NoSuchProgram as error:
             self._after(0, done, Executed(CANNOT_RUN, str(error)))
             return
@@ -139,8 +200,15 @@ class Service(ProgramGroup):
 
     def terminate(self) -> None:
         self._is_terminated = True
-        if self.programs:
-            self.programs[0].supervised.signal_first(self._owner.definition.stop_signal)
+        commands = hooks.hooks_of(self._owner.definition.spec, hooks.PRE_STOP)
+        self._run_hooks(commands, hooks.PRE_STOP_S_MAX, lambda failure: self._send_stop_signal())
+
+    def _send_stop_signal(self) -> None:
+        definition = self._owner.definition
+        self.must_end_at = self._loop.now
+        if self.is_up():
+            self.must_end_at += hooks.grace_s(definition.spec) * SECOND
+            self.programs[0].supervised.signal_first(hooks.stop_signal(definition.spec, definition.config))
 
     def kill(self) -> None:
         self._is_dead = True
@@ -150,7 +218,7 @@ class Service(ProgramGroup):
         return self._code
 
     def is_up(self) -> bool:
-        return bool(self.programs) and self.programs[0].supervised.is_alive
+        return bool(self.programs) and self.programs[0].supervised.is_alive and not self._owner.steps_left
 
     def is_running(self) -> bool:
         return self.is_up() and not self._is_paused

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from harness.backends.containers.compose.health_watch import HealthWatch
@@ -16,11 +16,11 @@ from harness.subjects.images.cache import Image
 
 
 class SharedParts(ServerMesh):
-    """The containers are known by their numbers, with the jobs after the nodes.  `images` has the image of each."""
+    """The containers are known by their numbers, with the jobs after the nodes.  `images` goes by names."""
 
     project: ComposeProject
     members: Sequence[Container]
-    images: Sequence[Image]
+    images: Mapping[str, Image]
     zone: Zone
     storage: Storage
     stores: dict[str, Path]
@@ -29,6 +29,9 @@ class SharedParts(ServerMesh):
     readiness: Readiness
     start_problem: str | None = "the project has not started"
     """What the load still waits for."""
+
+    def image_of(self, member: Container) -> Image:
+        return self.images[self.project.image_of(member)]
 
     def has_client(self, number: int) -> bool:
         if self.project.commands or number >= len(self.project.nodes):

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from hashlib import sha256
@@ -46,7 +46,7 @@ _found: dict[tuple[int, Path], tuple[ComposeProject, Path | None]] = {}
 
 
 class WarmBackend(LockstepBackend):
-    def __init__(self, plan: Plan, subject: Subject, images: Sequence[Image], file: Path) -> None:
+    def __init__(self, plan: Plan, subject: Subject, images: Mapping[str, Image], file: Path) -> None:
         super().__init__(plan, subject, partial(WarmStart, file, images), folders=[cache_directory()])
         self._images, self._file = images, file
 
@@ -60,7 +60,7 @@ class WarmBackend(LockstepBackend):
         return WarmBackend(self.plan, self.subject, self._images, self._file)
 
 
-def kept_start(plan: Plan, subject: Subject, images: Sequence[Image]) -> Path | None:
+def kept_start(plan: Plan, subject: Subject, images: Mapping[str, Image]) -> Path | None:
     """Return the file with the first start, or None if the project must start cold.  Raises HostError and RunBroken."""
     project, folder = project_of(subject), cache_directory() / STARTS
     key = (id(project), folder)  # the entry keeps the project, so no other one gets its id
@@ -69,7 +69,7 @@ def kept_start(plan: Plan, subject: Subject, images: Sequence[Image]) -> Path | 
     return _found[key][1]
 
 
-def _find_or_make(plan: Plan, subject: Subject, images: Sequence[Image], folder: Path) -> Path | None:
+def _find_or_make(plan: Plan, subject: Subject, images: Mapping[str, Image], folder: Path) -> Path | None:
     digest = _digest_of(subject, images)
     if digest is None:
         return None
@@ -87,7 +87,7 @@ def _find_or_make(plan: Plan, subject: Subject, images: Sequence[Image], folder:
         return file if file.stat().st_size else None
 
 
-def _make(file: Path, plan: Plan, subject: Subject, images: Sequence[Image]) -> None:
+def _make(file: Path, plan: Plan, subject: Subject, images: Mapping[str, Image]) -> None:
     new, folders = file.with_name("new"), [cache_directory()]
     say(f"starting {subject.name} once, to keep its files for later runs", file=sys.stderr)
     try:
@@ -140,11 +140,12 @@ def _fixed_plan(plan: Plan) -> Plan:
     )
 
 
-def _digest_of(subject: Subject, images: Sequence[Image]) -> str | None:
+def _digest_of(subject: Subject, images: Mapping[str, Image]) -> str | None:
     """Return None if the project binds too many files to see whether one has changed."""
     project = project_of(subject)
     members = [member.name for member in (*project.nodes, *project.jobs)]
-    facts = [[image.id for image in images], project.config, members, len(project.nodes), bool(project.commands)]
+    ids = [image.id for image in images.values()]
+    facts = [ids, project.config, members, len(project.nodes), bool(project.commands)]
     digest = sha256(json.dumps([*facts, subject.start_s, _own_code()], sort_keys=True, default=repr).encode())
     for source in sorted(set(_user_files(project))):
         with suppress(OSError):  # the run makes a missing folder, or reports the file

@@ -23,8 +23,7 @@ def is_image(program: ProgramEntry) -> bool:
 def image_names(subject: Subject, backend: str) -> dict[str, str]:
     """Return the image of each service.  A subject that is no compose project counts as one service."""
     if subject.compose_project is not None:
-        project = subject.compose_project
-        return {container.service: project.image_of(container) for container in (*project.nodes, *project.jobs)}
+        return subject.compose_project.images()
     uses_image = backend == "docker" or (has_virtual_time(backend) and subject.kind.has_adapter)
     return {subject.name: subject.image} if subject.image and uses_image else {}
 

@@ -26,6 +26,15 @@ class Container(NamedTuple):
     """The service's definition."""
 
 
+class Step(NamedTuple):
+    """A step of `pre_start`."""
+
+    name: str
+    """Such as "pre_start[0]"."""
+    spec: Spec
+    """The definition of its container, as that of a service.  It has an `image`, but lacks the service's volumes."""
+
+
 @dataclass(frozen=True)
 class ComposeProject:
     name: str
@@ -46,6 +55,34 @@ class ComposeProject:
     def image_of(self, container: Container) -> str:
         """A service that only has `build` gets the name that Compose gives its image."""
         return str(container.spec.get("image") or f"{self.name}-{container.service}")
+
+    def steps_of(self, container: Container) -> list[Step]:
+        """The first copy of a service runs the steps for all copies.  A privileged step could change this machine."""
+        return [
+            Step(f"pre_start[{index}]", self._spec_of_step(entry, container))
+            for index, entry in enumerate(container.spec.get("pre_start", ()))
+            if not entry.get("privileged") and (container.copy == 1 or entry.get("per_replica"))
+        ]
+
+    def _spec_of_step(self, entry: Spec, container: Container) -> Spec:
+        """As in Compose 5.5, a step inherits only variables and mounts.  A secret is a mount if it is a file."""
+        spec = {key: entry[key] for key in ("command", "user", "working_dir") if entry.get(key)}
+        spec["image"] = entry.get("image") or self.image_of(container)
+        spec["environment"] = container.spec.get("environment", {}) | entry.get("environment", {})
+        for section in ("secrets", "configs"):
+            uses = container.spec.get(section, ())
+            spec[section] = [use for use in uses if "file" in self.config[section][use["source"]]]
+        return spec
+
+    def images(self) -> dict[str, str]:
+        """Return the image of each service, and of each step that has another one, such as "api.pre_start[0]"."""
+        images = {}
+        for container in (*self.nodes, *self.jobs):
+            images[container.service] = self.image_of(container)
+            for step in self.steps_of(container):
+                if step.spec["image"] != images[container.service]:
+                    images[f"{container.service}.{step.name}"] = step.spec["image"]
+        return images
 
     def in_build_order(self) -> list[Container]:
         """Return all containers, each after those that it depends on.  Its image may be built from one of theirs."""

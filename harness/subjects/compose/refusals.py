@@ -1,6 +1,6 @@
 """Refuses the services that would reach beyond their cluster, or that the switch cannot connect.
 
-Every other key is left to Compose.  What a run replaces needs no refusal: ports, networks, names and volumes.
+`keys.py` says which keys are refused.  Only binds and addresses need a closer look at their values.
 """
 
 from __future__ import annotations
@@ -10,18 +10,23 @@ from ipaddress import IPv4Address
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from harness.subjects.compose.project import ComposeProject, Container, Spec
+from harness.subjects.compose.keys import LEAVE_OUT, REFUSED
+from harness.subjects.compose.project import ComposeProject, Container
+from harness.subjects.compose.used_keys import uses_in
 from harness.support.errors import BadInput
 
 ENGINE_SOCKETS = tuple(map(PurePosixPath, ("/var/run/docker.sock", "/run/docker.sock")))
 KERNEL_DIRECTORIES = ("/dev", "/proc", "/sys")
-LEAVE_OUT = "leave the service out by `profiles: [unused]`"
 
 
 class Refusal(NamedTuple):
-    key: str
+    place: str
     problem: str
     way_out: str
+
+    @property
+    def message(self) -> str:
+        return f"{self.problem}; in this or a further compose file, {self.way_out}"
 
 
 def check_services(project: ComposeProject, source: str) -> None:
@@ -42,38 +47,36 @@ def refuse(refusals: Iterable[BadInput]) -> None:
 
 def service_refusals(project: ComposeProject, source: str) -> Iterator[BadInput]:
     owners: dict[IPv4Address, str] = {}
+    refusals = list(_refused_keys(project, simulated=False))
     for container in (*project.nodes, *project.jobs):
-        for key, problem, way_out in (*_refusals(container.spec), *_wrong_addresses(container, owners)):
-            message = f"{problem}; in this or a further compose file, {way_out}"
-            yield BadInput(source, f"services.{container.service}.{key}", message)
+        refusals += [*_refused_binds(container), *_wrong_addresses(container, owners)]
+    for refusal in refusals:
+        yield BadInput(source, refusal.place, refusal.message)
 
 
-def _refusals(spec: Spec) -> Iterator[Refusal]:
-    if (mode := spec.get("network_mode", "bridge")) not in ("bridge", "default"):
-        problem = f'"{mode}" gives the service no network of its own for faults to hit'
-        yield Refusal("network_mode", problem, "write `network_mode: bridge` and reach other services by their names")
-    for key in ("pid", "ipc", "uts"):
-        if (shared := spec.get(key, "")) not in ("", "private", "shareable", "none"):
-            problem = f'"{shared}" is shared, and each node must live and die alone'
-            yield Refusal(key, problem, f"write `{key}: !reset null`")
-    if spec.get("volumes_from"):
-        problem = "hides which volumes the service has, so a run cannot replace them"
-        yield Refusal("volumes_from", problem, "name them under `volumes` and write `volumes_from: !reset []`")
-    if spec.get("privileged"):
-        problem = "lets the service reach this machine's disks and network"
-        yield Refusal("privileged", problem, "write `privileged: false` and add what it needs by `cap_add`")
-    if spec.get("devices"):
-        yield Refusal("devices", "are this machine's own, and a run cannot copy them", "write `devices: !reset []`")
-    if spec.get("use_api_socket"):
-        yield Refusal("use_api_socket", "lets the service start containers that no fault reaches", LEAVE_OUT)
-    for key in ("provider", "models"):
-        if spec.get(key):
-            yield Refusal(key, "needs something that runs outside the project's containers", LEAVE_OUT)
-    for mount in spec.get("volumes", ()):
+def why_not_simulated(project: ComposeProject) -> Iterator[str]:
+    """Yield a line for each key that needs real containers."""
+    for refusal in _refused_keys(project, simulated=True):
+        yield f"{refusal.place}: {refusal.message}"
+    for container in (*project.nodes, *project.jobs):
+        networks = container.spec.get("networks", {}).values()
+        if sum(bool((options or {}).get("ipv4_address")) for options in networks) > 1:
+            yield f"services.{container.service}.networks has several addresses, and a simulated container has one"
+
+
+def _refused_keys(project: ComposeProject, *, simulated: bool) -> Iterator[Refusal]:
+    for place, value, row in uses_in(project):
+        if row is not None and row.effect(simulated=simulated) is REFUSED:
+            problem = f'"{value}" {row.remark}' if isinstance(value, str) else row.remark
+            yield Refusal(".".join(place), problem, row.way_out.format(key=place[-1]))
+
+
+def _refused_binds(container: Container) -> Iterator[Refusal]:
+    for mount in container.spec.get("volumes", ()):
         if mount["type"] != "bind":
             continue
         if why := why_no_bind(Path(mount["source"]), read_only=bool(mount.get("read_only"))):
-            yield Refusal("volumes", why, f"remove that entry or {LEAVE_OUT}")
+            yield Refusal(f"services.{container.service}.volumes", why, f"remove that entry or {LEAVE_OUT}")
 
 
 def _wrong_addresses(container: Container, owners: dict[IPv4Address, str]) -> Iterator[Refusal]:
@@ -81,14 +84,14 @@ def _wrong_addresses(container: Container, owners: dict[IPv4Address, str]) -> It
     for network, options in container.spec.get("networks", {}).items():
         if not (given := (options or {}).get("ipv4_address")):
             continue
-        key = f"networks.{network}.ipv4_address"
+        place = f"services.{container.service}.networks.{network}.ipv4_address"
         try:
             owner = owners.setdefault(IPv4Address(given), container.name)
         except ValueError:
-            yield Refusal(key, f'"{given}" is no IPv4 address', "write one such as 172.28.0.5")
+            yield Refusal(place, f'"{given}" is no IPv4 address', "write one such as 172.28.0.5")
             continue
         if owner != container.name:
-            yield Refusal(key, f"{owner} and {container.name} both have {given}", "give each container its own")
+            yield Refusal(place, f"{owner} and {container.name} both have {given}", "give each container its own")
 
 
 def why_no_bind(source: Path, *, read_only: bool) -> str | None:

@@ -99,6 +99,8 @@ class Project:
             containers=[SimpleNamespace(execute=self._execute)],
             started_at=self._loop.now,
             restarts=0,
+            start_awaits=None,
+            lost=None,
             is_running=lambda: True,
             up_for_s=lambda: 1.0,
             exit_code=lambda: self._job_code if number == 2 else None,

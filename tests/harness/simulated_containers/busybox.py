@@ -55,6 +55,7 @@ assumes = { byzantine_and_wiped_max = 1 }
 load = { duration_s = 1 }
 workloads = [{ type = "gset", objects = 1, clients = 1, rate = 12 }]
 """
+PATIENT_CAMPAIGN = CAMPAIGN.replace("deadline_s = 3", "deadline_s = 60")
 SERVE = ["nc", "-ll", "-p", "7000", "-e", "/bin/set-server"]
 STORE = {
     "image": "box",
@@ -65,7 +66,7 @@ STORE = {
 
 
 @cache
-def _programs():
+def programs():
     entries = [file("bin/busybox", Path(BUSYBOX).read_bytes(), mode=0o755)]
     names = subprocess.check_output([BUSYBOX, "--list"], text=True).split()
     entries += [link(f"bin/{name}", "busybox") for name in names if name != "busybox"]
@@ -98,17 +99,21 @@ def after(service, condition):
 class Project:
     """Its service `store` takes the load.  A service `probe` is a job, whose failure fails the start."""
 
-    def __init__(self, directory, monkeypatch):
+    def __init__(self, directory, monkeypatch, *, backend="sim", image="box"):
+        self.backend, self.image = backend, image
         self.directory, self._monkeypatch = directory, monkeypatch
         self.subject = directory / "subject.toml"
         self.offer_image()
 
     def offer_image(self, *entries, **keys):
-        built = image(_programs(), tar(*entries), config={"Env": ["PATH=/bin"]}, **keys)
+        built = image(programs(), tar(*entries), config={"Env": ["PATH=/bin"]}, **keys)
         offer(self.directory, self._monkeypatch, as_tar(saved({"box:latest": built})))
 
     def write(self, services, *, has_client=True, start_s=4):
-        hand_in({"store": STORE} | services, self.directory, self._monkeypatch)
+        services = {"store": STORE} | services
+        if self.backend != "sim":
+            services = {name: spec | {"image": self.image} for name, spec in services.items()}
+        hand_in(services, self.directory, self._monkeypatch)
         keys = {"name": "shop", "compose": "compose.yaml", "start_s": start_s}
         keys["jobs"] = [name for name in services if name == "probe"]
         if has_client:
@@ -119,7 +124,7 @@ class Project:
     def run(self, *faults, seed=1, campaign=CAMPAIGN):
         file = self.directory / "campaign.toml"
         file.write_text(f"{campaign}faults = [{', '.join(faults)}]")
-        return knhk.run(file, seed=seed, backend="sim", subject=self.subject, store=self.directory / "store")
+        return knhk.run(file, seed=seed, backend=self.backend, subject=self.subject, store=self.directory / "store")
 
     def probe(self, text, others=None, **keys):
         self.write({"probe": script(text, **keys), **(others or {})})
@@ -127,7 +132,7 @@ class Project:
 
 
 def log_of(run):
-    log = run.path / "log.txt"
+    log = run.path / ("log.txt" if run.history.header.backend == "sim" else "nodes/store/node.log")
     return log.read_text() if log.exists() else ""
 
 

@@ -1,8 +1,8 @@
 """Runs a compose project on the machines of `containers`.
 
 Compose makes the containers, so most keys of a service need no code here.  What depends on a Docker network or on time
-is ours: addresses and names, the order of the start, health checks, and restart policies.
+is ours: addresses and names, the order of the start, hooks, health checks, and restart policies.
 
-These rules read no clock, and `simulated_containers` follows them too: start_order.py, health_check.py,
+These rules read no clock, and `simulated_containers` follows them too: start_order.py, hooks.py, health_check.py,
 health_watch.py, readiness.py and command_rules.py.
 """

@@ -26,7 +26,7 @@ from harness.backends.namespaces.control import CLIENT_LOG, AdapterControl
 from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.real.hosts import for_all, together
 from harness.subjects.subject import Subject
-from harness.support.errors import NotReady
+from harness.support.errors import HostError, NotReady
 from harness.support.output import say
 
 RESOLV_CONF = Path("/etc/resolv.conf")
@@ -85,6 +85,8 @@ class ComposeControl(AdapterControl):
         while problem_at(time.monotonic()):
             for process in list(self._services.started.values()):  # a thread may be starting another one
                 process.trim_log()
+                if process.lost:
+                    raise HostError(process.lost)
             await asyncio.sleep(ATTEMPT_EVERY_S)
 
     def _may_need_longer(self, node: int) -> bool:

@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from harness.backends.containers.process import NEVER, RestartPolicy
-from harness.subjects.compose.project import ComposeProject, Container, Spec
+from harness.subjects.compose.keys import is_for_compose
+from harness.subjects.compose.project import Container, Spec
 
-OF_THE_NETWORK = ("networks", "ports", "expose", "links", "external_links", "mac_address")
-OF_THE_HOLDER = ("hostname", "domainname", "extra_hosts", "dns", "dns_search", "dns_opt")
-OF_THE_START = ("build", "pull_policy", "profiles", "develop", "depends_on", "restart", "scale", "deploy")
 RESOLVER = "127.0.0.11"
 """Where programs expect the resolver of a Docker network."""
+HOST_GATEWAY = "192.0.2.1"
+"""Stands for this machine.  The address is reserved for examples, and no route leads there."""
 HOSTNAME_CHARACTERS_MAX = 63
 
 
@@ -23,11 +23,6 @@ def literal(text: str) -> str:
 
 def escaped(text: str) -> str:
     return text.replace("$", "$$")
-
-
-def image_of(project: ComposeProject, container: Container) -> str:
-    """A service that only has `build` gets the name that Compose gives its image."""
-    return str(container.spec.get("image") or f"{project.name}-{container.service}")
 
 
 def hostname_of(container: Container) -> str:
@@ -46,19 +41,28 @@ def restart_policy(spec: Spec) -> RestartPolicy:
 
 
 def needs_compose_to_start(spec: Spec) -> bool:
-    """Compose runs the hooks, and writes the configs and secrets that are no files, when it starts a container."""
-    return any(key in spec for key in ("post_start", "configs", "secrets"))
+    """Compose writes the configs and secrets that are no files when it starts a container."""
+    return any(key in spec for key in ("configs", "secrets"))
+
+
+def host_entries(container: Container, ip: str) -> list[tuple[str, str]]:
+    """Return the names and the address of each line that the container's /etc/hosts has beside those of localhost."""
+    spec, hostname = container.spec, hostname_of(container)
+    entries = []
+    for entry in spec.get("extra_hosts", ()):
+        name, _, address = entry.partition("=" if "=" in entry else ":")
+        entries.append((name, HOST_GATEWAY if address == "host-gateway" else address))
+    own_names = f"{hostname}.{spec['domainname']} {hostname}" if "domainname" in spec else hostname
+    return [*entries, (own_names, ip)]
 
 
 def holder_options(container: Container, ip: str) -> dict[str, Any]:
     """Return the SDK's options for the container's holder.  A container in another's network takes these from there."""
     spec, hostname = container.spec, hostname_of(container)
-    extra_hosts = [entry.replace("=", ":", 1) for entry in spec.get("extra_hosts", ())]
-    own_names = f"{hostname}.{spec['domainname']} {hostname}" if "domainname" in spec else hostname
     return {
         "hostname": hostname,
         "domainname": spec.get("domainname"),
-        "extra_hosts": [*extra_hosts, f"{own_names}:{ip}"],
+        "extra_hosts": [f"{names}:{address}" for names, address in host_entries(container, ip)],
         "dns": [RESOLVER],
         "dns_search": spec.get("dns_search", ["."]),  # a dot keeps this machine's domains out
         "dns_opt": ["ndots:0", *spec.get("dns_opt", ())],
@@ -76,8 +80,7 @@ def rewritten(
     labels: Mapping[str, str],
 ) -> Spec:
     """Return the service for one container, `name`, in the network of `holder`.  It has only these `mounts`."""
-    taken_over = (*OF_THE_NETWORK, *OF_THE_HOLDER, *OF_THE_START)
-    kept = {key: value for key, value in spec.items() if key not in taken_over}
+    kept = {key: value for key, value in spec.items() if is_for_compose(key)}
     return kept | {
         "image": image,
         "container_name": name,

@@ -53,7 +53,7 @@ def health_check(spec: Spec, image: Spec, *, api_version: str) -> HealthCheck | 
         command = [*(image.get("Shell") or ("/bin/sh", "-c")), *command]
 
     def seconds(key: str, key_of_image: str) -> float:
-        return _seconds(own.get(key, "")) or inherited.get(key_of_image, 0) / 1e9
+        return seconds_of(own.get(key, "")) or inherited.get(key_of_image, 0) / 1e9
 
     interval_s = seconds("interval", "Interval") or INTERVAL_S
     is_new_engine = tuple(map(int, api_version.split("."))) >= HAS_START_INTERVAL
@@ -68,7 +68,7 @@ def health_check(spec: Spec, image: Spec, *, api_version: str) -> HealthCheck | 
     )
 
 
-def _seconds(duration: str) -> float:
+def seconds_of(duration: str) -> float:
     """Read a duration as Compose prints it, such as "1m30s"."""
     return sum(float(number) * _UNITS_S[unit] for number, unit in _PART_OF_DURATION.findall(duration))
 

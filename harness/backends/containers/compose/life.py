@@ -16,6 +16,10 @@ class Life(Protocol):
     started_at: float
     """When it was last started, also by its policy."""
     restarts: int
+    start_awaits: str | None
+    """What must end before the container counts as started, such as "pre_start[0]"."""
+    start_failure: str | None
+    """One line if that has failed."""
 
     def exit_code(self) -> int | None:
         """Return None unless it has ended for good."""

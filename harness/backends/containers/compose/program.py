@@ -110,26 +110,22 @@ def image_refusals(project: ComposeProject, source: str, *, archives: bool = Fal
     """Yield a refusal for each service whose image is neither there nor built.  Raises BadInput without an engine."""
     missing = _missing_for(_from_engine(project, archives=archives), source, archives=archives)
     unobtainable = missing.difference(_builders(project))
-    for service, image in _wanted(project).items():
+    for owner, image in project.images().items():
         if image in unobtainable:
             problem = f"the engine has no image {image}, and the harness pulls none"
-            yield BadInput(source, f"services.{service}.image", f"{problem}; run `docker compose pull {service}`")
-
-
-def _wanted(project: ComposeProject) -> dict[str, str]:
-    """Return the image of each service, in the order of building."""
-    return {container.service: project.image_of(container) for container in project.in_build_order()}
+            pull = f"docker compose pull {owner}" if owner in project.config["services"] else f"docker pull {image}"
+            yield BadInput(source, f"services.{owner}.image", f"{problem}; run `{pull}`")
 
 
 def _builders(project: ComposeProject) -> dict[str, str]:
-    """Return the service that builds each image."""
-    services = project.config["services"]
-    return {image: service for service, image in _wanted(project).items() if "build" in services[service]}
+    """Return the service that builds each image, in the order of building."""
+    built = [container for container in project.in_build_order() if "build" in container.spec]
+    return {project.image_of(container): container.service for container in built}
 
 
 def _from_engine(project: ComposeProject, *, archives: bool) -> set[str]:
     """Return the images that the engine must have."""
-    return {image for image in _wanted(project).values() if not (archives and is_in_archive(image))}
+    return {image for image in project.images().values() if not (archives and is_in_archive(image))}
 
 
 def _missing_for(images: set[str], source: str, *, archives: bool) -> set[str]:

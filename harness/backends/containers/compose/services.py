@@ -16,20 +16,21 @@ from pathlib import Path
 from typing import Any
 
 from harness.backends.containers.compose import definitions
-from harness.backends.containers.compose.definitions import escaped, hostname_of, image_of
+from harness.backends.containers.compose.definitions import escaped, hostname_of
 from harness.backends.containers.compose.health_check import HealthCheck, health_check
 from harness.backends.containers.compose.names import addresses, names
 from harness.backends.containers.compose.program import compose
+from harness.backends.containers.compose.real_life import Created, RealLife
 from harness.backends.containers.compose.resolver import Resolver, Zone
 from harness.backends.containers.compose.storage import Storage
 from harness.backends.containers.container import Container
 from harness.backends.containers.machines import ContainerMachines
-from harness.backends.containers.process import NodeContainers, OnRestart
+from harness.backends.containers.process import OnRestart
 from harness.backends.docker.engine import engine_errors
 from harness.backends.local.assertions import VARIABLE
 from harness.backends.local.machines import LOG
 from harness.backends.real.hosts import for_all, together
-from harness.subjects.compose.project import ComposeProject, Spec
+from harness.subjects.compose.project import ComposeProject, Spec, Step
 from harness.subjects.compose.secret_values import secrets_of
 
 ASSERTIONS = "/.knhk-assertions.jsonl"
@@ -46,7 +47,7 @@ class Services:
         self._machines, self._project = machines, project
         self.members = (*project.nodes, *project.jobs)
         """The project's containers, by their numbers."""
-        self.started: dict[int, NodeContainers] = {}
+        self.started: dict[int, RealLife] = {}
         """The latest start of each."""
         machines.addresses = addresses(project, self.members)
         ips = [[address.partition("/")[0] for address in own] for own in machines.addresses]
@@ -56,7 +57,7 @@ class Services:
         self._images: list[Spec] = []
         self._holders: dict[int, Any] = {}
         self._namespaces: dict[int, str] = {}
-        self._containers: dict[int, Container] = {}
+        self._created: dict[int, Created] = {}
 
     def is_job(self, number: int) -> bool:
         return number >= len(self._project.nodes)
@@ -74,7 +75,7 @@ class Services:
         return health_check(self.members[number].spec, self._images[number], api_version=api_version)
 
     def _runs(self, number: int) -> bool:
-        return number in self._containers and self._containers[number].runs()
+        return number in self._created and self._created[number].container.runs()
 
     async def prepare(self) -> None:
         """Make the holders and the volumes, and write the project."""
@@ -86,7 +87,7 @@ class Services:
         self._write_project(storage)
 
     def _inspect_images(self) -> list[Spec]:
-        images = [image_of(self._project, member) for member in self.members]
+        images = [self._project.image_of(member) for member in self.members]
         with engine_errors("docker"):
             api = self._machines.workshop.client.api
             configs = {image: api.inspect_image(image).get("Config") or {} for image in set(images)}
@@ -107,6 +108,8 @@ class Services:
 
     def _write_project(self, storage: Storage) -> None:
         services = {self._key(number): self._service(number, storage) for number in range(len(self.members))}
+        for number in range(len(self.members)):
+            services |= self._services_of_steps(number, storage)
         project = {"services": services, "volumes": storage.volumes(), **self._secrets.sections}
         self._file.write_text(json.dumps(project))
 
@@ -125,13 +128,33 @@ class Services:
             environment[OUTPUT_VARIABLE] = OUTPUT
         return definitions.rewritten(
             member.spec,
-            image=image_of(self._project, member),
+            image=self._project.image_of(member),
             name=workshop.name(self._key(number)),
             holder=self._holders[number].id,
             mounts=mounts,
             environment=environment,
             labels=workshop.labels,
         )
+
+    def _services_of_steps(self, number: int, storage: Storage) -> dict[str, Spec]:
+        workshop = self._machines.workshop
+        return {
+            key: definitions.rewritten(
+                step.spec,
+                image=step.spec["image"],
+                name=workshop.name(key),
+                holder=self._holders[number].id,
+                mounts=storage.mounts_of_steps(number),
+                environment={},
+                labels=workshop.labels,
+            )
+            for key, step in self._steps(number).items()
+        }
+
+    def _steps(self, number: int) -> dict[str, Step]:
+        """Return the container's steps of `pre_start`, by their keys in the rewritten project."""
+        steps = self._project.steps_of(self.members[number])
+        return {f"{self._key(number)}-step{index}": step for index, step in enumerate(steps)}
 
     def _key(self, number: int) -> str:
         """The number keeps the second copy of "worker" apart from a service "worker-2"."""
@@ -146,14 +169,23 @@ class Services:
 
     def create(self, *numbers: int) -> None:
         """Make these containers, or all, but start none."""
-        workshop = self._machines.workshop
         numbers = numbers or tuple(range(len(self.members)))
-        self._compose("create", "--no-build", "--pull", "never", *map(self._key, numbers))
+        keys = [key for number in numbers for key in (self._key(number), *self._steps(number))]
+        self._compose("create", "--no-build", "--pull", "never", *keys)
         for number in numbers:
-            name = self.members[number].name
-            with engine_errors(name):
-                id = workshop.client.api.inspect_container(workshop.name(self._key(number)))["Id"]
-            self._containers[number] = self._machines.adopt(id, name=name, log=self.home(number) / LOG)
+            member, own_key = self.members[number], self._key(number)
+            by_compose = definitions.needs_compose_to_start(member.spec)
+            self._created[number] = Created(
+                container=self._adopt(number, own_key, member.name),
+                steps=[self._adopt(number, key, step.name) for key, step in self._steps(number).items()],
+                first_start=partial(self._compose, "start", own_key) if by_compose else None,
+            )
+
+    def _adopt(self, number: int, key: str, name: str) -> Container:
+        workshop = self._machines.workshop
+        with engine_errors(name):
+            id = workshop.client.api.inspect_container(workshop.name(key))["Id"]
+        return self._machines.adopt(id, name=name, log=self.home(number) / LOG)
 
     def serve_names(self) -> None:
         """Call this when the switch has set up the networks."""
@@ -162,22 +194,21 @@ class Services:
             self._resolver.listen(namespace)
         self._resolver.start()
 
-    def launch(self, number: int, on_restart: OnRestart) -> NodeContainers:
+    def launch(self, number: int, on_restart: OnRestart) -> RealLife:
         """Start a container.  Its restart policy holds until the next kill."""
-        spec, is_new = self.members[number].spec, number not in self.started
         if number in self._machines.wiped:
-            self._containers[number].remove()
+            for container in (self._created[number].container, *self._created[number].steps):
+                container.remove()
             self.create(number)
             self._machines.wiped.remove(number)
-            is_new = True
-        process = self.started[number] = NodeContainers(
-            [self._containers[number]],
-            policy=definitions.restart_policy(spec),
+        process = self.started[number] = RealLife(
+            self._created[number],
+            self.members[number].spec,
+            self._images[number],
             before_start=partial(self._renew_assertions, number),
             on_restart=on_restart,
         )
-        by_compose = is_new and definitions.needs_compose_to_start(spec)
-        process.start(by=partial(self._compose, "start", self._key(number)) if by_compose else None)
+        process.start()
         return process
 
     def assertions(self, number: int) -> Path:

@@ -1,5 +1,7 @@
 """Decides when each container of a project starts: as soon as what it `depends_on` is there.  It reads no clock.
 
+A container counts as started when its program runs, and its `pre_start` and `post_start` have ended.
+
 A wait lasts `start_s`.  That for a health check goes on while Compose would wait, which is until the container is
 unhealthy.  Unlike Compose, it does not fail before `start_s`, because our other clusters may slow the container down.
 
@@ -12,11 +14,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from harness.backends.containers.compose.health_watch import HealthWatch
+from harness.backends.containers.compose.hooks import POST_START, PRE_START
 from harness.backends.containers.compose.life import Life
 from harness.subjects.compose.project import Container
 from harness.support.errors import NotReady
 
-HEALTHY, COMPLETED = "service_healthy", "service_completed_successfully"
+STARTED, HEALTHY, COMPLETED = "service_started", "service_healthy", "service_completed_successfully"
+HOOKS_S = 120.0
+"""The hooks of a container's start may together take so long, or `start_s` if that is longer."""
 
 
 @dataclass
@@ -38,16 +43,21 @@ class StartOrder:
     def __init__(self, members: Sequence[Container], watches: Mapping[int, HealthWatch], start_s: float) -> None:
         self._members, self._watches, self._start_s = members, watches, start_s
         self._started: dict[int, Life] = {}
+        self._hooks_until: dict[int, float] = {}
         self._before_start = [self._dependencies_of(member) for member in members]
         self._after_start = [self._own_end(number) for number in range(len(members))]
 
     def _dependencies_of(self, member: Container) -> list[_Wait]:
-        return [
+        waits = [
             _Wait(number, dependency["condition"], dependency.get("required", True))
             for service, dependency in member.spec.get("depends_on", {}).items()
             for number, other in enumerate(self._members)
             if other.service == service
         ]
+        if member.copy > 1 and PRE_START in member.spec:  # the first copy runs the steps
+            first = [other.service for other in self._members].index(member.service)
+            waits.append(_Wait(first, STARTED, required=True))
+        return waits
 
     def _own_end(self, number: int) -> list[_Wait]:
         if self._members[number].role:  # only a job has none
@@ -64,7 +74,21 @@ class StartOrder:
 
     def why_not_over(self, number: int, now: float) -> str | None:
         """For a container that is started.  The start of a job is over only with its end."""
-        return self._first_problem(self._after_start[number], now)
+        return self._problem_of_hooks(number, now) or self._first_problem(self._after_start[number], now)
+
+    def _problem_of_hooks(self, number: int, now: float) -> str | None:
+        life, member = self._started[number], self._members[number]
+        if PRE_START not in member.spec and POST_START not in member.spec:
+            return None
+        if life.start_failure:
+            raise NotReady(f"{member.name} does not start: {life.start_failure}", life.log_tail())
+        awaited = life.start_awaits
+        if awaited is None:
+            return None
+        problem, longest_s = f"{member.name}: {awaited} has not ended", max(self._start_s, HOOKS_S)
+        if now > self._hooks_until.setdefault(number, now + longest_s):
+            raise NotReady(f"{problem} after {longest_s:g} s (raise start_s to wait longer)", life.log_tail())
+        return problem
 
     def _first_problem(self, waits: list[_Wait], now: float) -> str | None:
         """A wait that is over leaves the list."""
@@ -80,7 +104,7 @@ class StartOrder:
 
     def _problem_of(self, wait: _Wait, now: float) -> str | None:
         life, name = self._started.get(wait.number), self._members[wait.number].name
-        if life is None:
+        if life is None or life.start_awaits:
             return "it has not started"
         if wait.until is None:
             wait.until = now + self._start_s

@@ -90,6 +90,14 @@ class Storage:
         """Return the key `volumes` for a container."""
         return [mount if store is None else _redirected(mount, store) for mount, store in self._mounts[number]]
 
+    def mounts_of_steps(self, number: int) -> list[Spec]:
+        """Return the same for its steps of `pre_start`.  A new volume gets the files of only the service's image."""
+        mounts = [dict(mount) for mount in self.mounts(number) if mount["type"] != "tmpfs"]
+        for mount in mounts:
+            if mount["type"] == "volume":
+                mount["volume"] = mount["volume"] | {"nocopy": True}
+        return mounts
+
     def mounts_with_stores(self, number: int) -> list[tuple[Spec, Store | None]]:
         return self._mounts[number]
 
