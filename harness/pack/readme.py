@@ -24,6 +24,7 @@ from harness.run.programs.images import is_image
 from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, messages_if_readable
 from harness.shrink.target import leading_anomaly
 from harness.subjects.images.archives import VARIABLE as ARCHIVES
+from harness.subjects.images.names import name_for_saving
 from harness.support.errors import BadInput
 from harness.support.named import load
 
@@ -112,7 +113,10 @@ def _images(header: Header) -> Iterator[str]:
         "The images are not in this folder, and the harness pulls none. The sender can save them. "
         "An image has all that its build has copied, with any secrets:"
     )
-    yield _code(shlex.join(["docker", "save", "--output", "images.tar", *names]))
+    tags = {name: name_for_saving(name) for name in names}
+    tagging = [shlex.join(["docker", "tag", name, tag]) for name, tag in tags.items() if tag != name]
+    saved = dict.fromkeys([*names, *tags.values()])
+    yield _code(*tagging, shlex.join(["docker", "save", "--output", "images.tar", *saved]))
     if has_virtual_time(header.backend):
         yield "A replay then reads that file, and needs no Docker engine:"
         yield _code(f"export {ARCHIVES}=/path/of/images.tar")

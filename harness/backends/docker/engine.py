@@ -11,12 +11,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-import docker
 from docker.errors import APIError, DockerException, ImageNotFound, NotFound
 from requests import RequestException
 
 from checkers.words import clip
 from harness.backends.docker.sources import LABEL, digest_of_sources
+from harness.support.engine_choice import SOCKET, chosen_context, chosen_engine, engine_client
 from harness.support.errors import HostError
 
 NODE_IMAGE = "knhk-node"
@@ -25,16 +25,14 @@ LIAR_IMAGE = "knhk-liar"
 OWN_IMAGES = (NODE_IMAGE, RELAY_IMAGE, LIAR_IMAGE)
 TIMEOUT_S = 60
 FREEZE_TRIES = 20
-SOCKET = Path("/var/run/docker.sock")
-"""Where an engine listens if DOCKER_HOST is not set."""
 SILENCES = ("filenotfound", "no such file", "refused", "connection aborted", "name or service not known")
 """Parts of the messages, in lower case, by which the library `requests` says that no engine answers."""
 
 
 def connect() -> Any:
-    """Return a client of the Docker engine that DOCKER_HOST names, or of the default one.  Raises HostError."""
+    """Return a client of the Docker engine that the user has chosen.  Raises HostError."""
     try:
-        client = docker.from_env(timeout=TIMEOUT_S)
+        client = engine_client(TIMEOUT_S)
     except (DockerException, OSError) as error:
         raise HostError(f"docker: {reason(error)}") from None
     except (ValueError, ImportError) as error:  # a malformed address, or one that needs a missing package
@@ -42,22 +40,36 @@ def connect() -> Any:
     return client
 
 
+def is_podman(client: Any) -> bool:
+    """Raises the engine's errors."""
+    return any("Podman" in component["Name"] for component in client.version().get("Components") or ())
+
+
 def is_expected() -> bool:
-    """Return whether a Docker engine should answer here: DOCKER_HOST is set, or this user may use the socket."""
-    return bool(os.environ.get("DOCKER_HOST")) or os.access(SOCKET, os.W_OK)
+    """Return whether a Docker engine should answer here: DOCKER_HOST is set, or this user may use its socket.
+
+    A context alone is not enough.  It stays chosen while Docker Desktop does not run.
+    """
+    try:
+        socket = chosen_engine().socket if chosen_context() else SOCKET
+    except HostError:
+        return False
+    return bool(os.environ.get("DOCKER_HOST")) or socket is None or os.access(socket, os.W_OK)
 
 
 def remedy(problem: str) -> str:
     """Return what the user can do to get a Docker engine that answers.
 
-    The text is empty if `problem` is a lack of permission, because `problem` then says what to do.  If DOCKER_HOST is
-    set, the text is about DOCKER_HOST and not about installing an engine.
+    The text is empty if `problem` is a lack of permission, because `problem` then says what to do.  If the user has
+    chosen an engine, the text is about that choice and not about installing an engine.
     """
     named = os.environ.get("DOCKER_HOST")
     if "permission" in problem:
         return ""
     if named:
         return f"DOCKER_HOST is {named}: unset it, or name an engine that answers"
+    if context := chosen_context():
+        return f'start the engine of the context "{context}", or choose another context'
     if SOCKET.exists():
         return f"start dockerd: {SOCKET} exists, but no engine answers there"
     return "on Debian: apt install docker.io, then start dockerd"
@@ -110,8 +122,8 @@ def reason(error: BaseException) -> str:
 
 def _no_answer(said: str) -> str:
     """Return one line about an error that is not an answer of the Docker engine."""
-    lower, named = said.lower(), os.environ.get("DOCKER_HOST")
-    host = f" (DOCKER_HOST is {named})" if named else ""
+    lower, engine = said.lower(), chosen_engine()
+    host = f" ({engine.chosen_by} is {engine.address})" if engine.chosen_by else ""
     if "permission denied" in lower:
         return "permission to use the Docker daemon is denied: join the group docker, or be root"
     if any(one in lower for one in SILENCES):
@@ -123,7 +135,8 @@ def _no_answer(said: str) -> str:
 
 def _bad_address(error: BaseException) -> str:
     said = " ".join(str(error).split())
-    return f"DOCKER_HOST cannot be used: {os.environ.get('DOCKER_HOST', '')!r}: {clip(said, 200)}"
+    engine = chosen_engine()
+    return f"{engine.chosen_by or 'the engine'} cannot be used: {engine.address!r}: {clip(said, 200)}"
 
 
 def how_to_get(image: str) -> str:

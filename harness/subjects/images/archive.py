@@ -16,7 +16,7 @@ import msgspec
 from checkers.words import clip
 from harness.subjects.images.archive_files import ArchiveFiles, open_files
 from harness.subjects.images.configuration import Configuration, Platform, digest_of, read_configuration
-from harness.subjects.images.names import DIGEST, digest_in, short_name
+from harness.subjects.images.names import DIGEST, digest_in, name_for_saving, short_name
 from harness.subjects.images.streams import Damaged, decode
 
 SAVED_INDEX, OCI_INDEX = "manifest.json", "index.json"
@@ -73,7 +73,10 @@ class Archive:
         """Yield each image with this name.  For one that does not fit this machine, yield only its platform."""
         if digest := digest_in(name):
             yield from self._with_digest(digest)
-            return
+        if digest is None or name_for_saving(name) != name:
+            yield from self._with_tag(name_for_saving(name))
+
+    def _with_tag(self, name: str) -> Iterator[StoredImage | Platform]:
         for descriptor in self._indexed:
             if _is_among(name, self._names_of(descriptor)):
                 yield from self._images_below(descriptor)

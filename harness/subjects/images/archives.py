@@ -10,6 +10,7 @@ from pathlib import Path
 
 from harness.subjects.images.archive import OCI_INDEX, SAVED_INDEX, SUFFIX, Archive, StoredImage
 from harness.subjects.images.configuration import Platform, this_platform
+from harness.subjects.images.names import name_for_saving
 from harness.subjects.images.streams import Damaged
 from harness.support.errors import BadInput, require
 
@@ -54,6 +55,14 @@ def _find(name: str, paths: tuple[Path, ...]) -> StoredImage | None:
     if refusal is not None:
         raise refusal
     return None
+
+
+def advice_for_pinned(names: Iterable[str]) -> str:
+    """Return the end of a message about images that no archive has.  It is empty if none of them is pinned."""
+    for name in sorted(names):
+        if (tag := name_for_saving(name)) != name:
+            return f"; `docker save` may drop a digest, so give the pinned image the tag {tag}, and save that"
+    return ""
 
 
 def wrong_platform(platforms: Iterable[Platform]) -> str:

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from checkers.words import clip
-from harness.subjects.images.archives import VARIABLE, named_paths
+from harness.subjects.images.archives import VARIABLE, advice_for_pinned, named_paths
 from harness.subjects.images.configuration import Platform
 from harness.subjects.images.names import DIGEST
 from harness.subjects.images.streams import BYTES_MAX, CHUNK_BYTES
+from harness.support.engine_choice import chosen_engine, engine_client
 from harness.support.errors import HostError
 
 TIMEOUT_S = 60
@@ -55,13 +55,12 @@ def _saved_chunks(image: EngineImage) -> Iterator[bytes]:
 
 @contextmanager
 def _engine(name: str, timeout_s: int) -> Iterator[Any]:
-    import docker
     from docker.errors import APIError, DockerException, NotFound
 
     absent = f"no archive of {VARIABLE} has it, and " if named_paths() else ""
-    advice = f"or name a file from `docker save` in {VARIABLE}"
+    advice = f"or name a file from `docker save` in {VARIABLE}{advice_for_pinned([name])}"
     try:
-        with closing(docker.from_env(timeout=TIMEOUT_S)) as client:
+        with closing(engine_client(TIMEOUT_S)) as client:
             client.api.timeout = timeout_s
             yield client.api
     except NotFound:
@@ -73,8 +72,8 @@ def _engine(name: str, timeout_s: int) -> Iterator[Any]:
     except (DockerException, OSError, ValueError, ImportError) as error:  # the last two come of a wrong DOCKER_HOST
         if "permission denied" in str(error).lower():
             problem = "this user may not use the Docker engine; join the group docker"
-        elif host := os.environ.get("DOCKER_HOST"):
-            problem = f"no Docker engine answers at {host}; correct DOCKER_HOST"
+        elif (engine := chosen_engine()).chosen_by:
+            problem = f"no Docker engine answers at {engine.address}; correct {engine.chosen_by}"
         else:
             problem = "no Docker engine answers; start one"
         raise HostError(f"image {name}: {absent}{problem}, {advice}") from None

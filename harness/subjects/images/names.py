@@ -16,6 +16,16 @@ def short_name(name: str) -> str:
     return f"{name}:latest"
 
 
+def name_for_saving(name: str) -> str:
+    """Return the name under which an image goes into an archive.
+
+    Without containerd's image store, `docker save` writes neither the name nor the digest of `redis@sha256:HEX`.  So
+    such an image first gets the tag `pinned:HEX`.
+    """
+    _, is_pinned, digits = name.partition("@sha256:")
+    return f"pinned:{digits}" if is_pinned else name
+
+
 def digest_in(name: str) -> str | None:
     """Return the digest of `redis@sha256:...`, or of an id.  A tag beside a digest means nothing, as in Docker."""
     if "@" in name:

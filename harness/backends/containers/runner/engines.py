@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import os
 from functools import cache
 from typing import Any
 
-from harness.backends.containers.runner.rights import engine_socket
+from harness.backends.containers.tools import ELSEWHERE
 from harness.backends.docker.engine import connect, engine_errors
+from harness.support.engine_choice import chosen_engine
 from harness.support.errors import HostError
+from harness.support.system import is_linux
 
 
 def engine_info() -> dict[str, Any]:
@@ -28,8 +29,11 @@ def is_desktop(info: dict[str, Any]) -> bool:
 def why_unfit(info: dict[str, Any]) -> str | None:
     """Return one line if an adapter's containers cannot run on this engine, else None."""
     options = " ".join(info.get("SecurityOptions") or ())
-    if engine_socket() is None:
-        return f"the engine is remote ({os.environ['DOCKER_HOST']}); run knhk on its machine, with its socket"
+    engine = chosen_engine()
+    if not is_linux():
+        return ELSEWHERE
+    if engine.socket is None:
+        return f"the engine is remote ({engine.address}); run knhk on its machine, with its socket"
     if "name=rootless" in options:
         return "the engine is rootless, so its containers cannot mount disks; use an engine that runs as root"
     if "name=userns" in options:

@@ -13,6 +13,7 @@ from docker.types import Mount
 from harness.backends.containers.tools import outermost, tool_paths
 from harness.subjects.compose.project import Spec
 from harness.subjects.subject import Subject, previous_of
+from harness.support.engine_choice import client_directory
 from harness.support.errors import BadInput, require
 
 DOCKER_CONFIG = Path("/run/knhk/docker")
@@ -78,7 +79,7 @@ def _can_be_bound(path: Path) -> bool:
 
 def _plugins() -> Iterator[Mount]:
     """Plugins that are installed for all users lie in /usr."""
-    folder = Path(os.environ.get("DOCKER_CONFIG") or "~/.docker").expanduser() / "cli-plugins"
+    folder = client_directory() / "cli-plugins"
     for name in PLUGINS:
         if os.access(folder / name, os.X_OK):
             target = DOCKER_CONFIG / "cli-plugins" / name

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Iterable
 from pathlib import Path
@@ -12,7 +11,7 @@ from docker.types import LogConfig, Mount
 
 from harness.backends.containers.runner.record import LABEL, Record
 from harness.backends.containers.tools import tool_options
-from harness.backends.docker.engine import SOCKET
+from harness.support.engine_choice import chosen_engine
 
 INIT = [sys.executable, "-P", "-m", "harness.backends.containers.runner.init"]
 ENGINE = Path("/run/knhk/docker.sock")
@@ -24,18 +23,10 @@ READ_ONLY_IN_PROC = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sysrq-trigger"
 """The engine's own list, without /proc/sys.  The settings of each node's network lie there."""
 
 
-def engine_socket() -> Path | None:
-    """Return the socket of the engine; None if DOCKER_HOST names another kind of address."""
-    named = os.environ.get("DOCKER_HOST")
-    if not named:
-        return SOCKET
-    return Path("/", named.removeprefix("unix://")) if named.startswith("unix://") else None
-
-
 def make_runner(client: Any, record: Record, mounts: Iterable[Mount]) -> str:
     """Make the container, and return its id.  Raises HostError and the engine's errors."""
     tools = tool_options(client)
-    engine = Mount(str(ENGINE), str(engine_socket()), type="bind")
+    engine = Mount(str(ENGINE), str(chosen_engine().socket), type="bind")
     by_target = {mount["Target"]: mount for mount in (*tools["mounts"], *mounts, engine)}
     host = client.api.create_host_config(
         network_mode="none",

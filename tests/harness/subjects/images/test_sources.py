@@ -81,6 +81,8 @@ def test_equal_layers_may_be_links_in_the_archive(tmp_path, monkeypatch):
         ("registry.test/library/redis:7", "redis:7", False),
         (f"redis@{digest(b'')}", "redis", False),
         ("redis:7", f"redis:7@{digest(b'')}", False),
+        (f"pinned:{digest(b'')[7:]}", f"redis:7@{digest(b'')}", True),
+        (f"pinned:{digest(b'')[7:]}", f"redis:7@{digest(b'newer')}", False),
         ("redis:7", APP.id, True),
     ],
 )
