@@ -120,7 +120,8 @@ def refusal(reason: str, advice: str) -> str:
 
 def obstacle_here(backend: str, subject: Subject) -> str | None:
     """Return one line if a command could not run `subject` on `backend`.  A command starts the runner by itself."""
-    if not has_virtual_time(backend) and not is_linux():
+    needs_only_an_engine = backend == "docker" and not subject.kind.has_adapter
+    if not has_virtual_time(backend) and not needs_only_an_engine and not is_linux():
         return f"real nodes need Linux; {USE_LINUX}"
     if needs_runner(backend, subject):
         return None

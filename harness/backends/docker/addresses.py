@@ -1,8 +1,8 @@
 """The addresses in the networks of a run.
 
 Each run has two networks.  In `mesh`, the nodes talk to each other, through the relay or directly.  In `control`,
-the harness reaches the nodes and the relay, and no fault affects it.  Addresses are fixed, so that a new container of a
-node has the old address.
+the harness's gateway reaches the nodes and the relay, and no fault affects it.  Addresses are fixed, so that a new
+container of a node has the old address.
 """
 
 from __future__ import annotations
@@ -32,13 +32,18 @@ class Subnet(NamedTuple):
 
     @property
     def gateway(self) -> str:
-        """This machine's own address in the subnet."""
+        """The address of the engine's machine in the subnet."""
         return self.host(1)
 
     @property
     def relay(self) -> str:
         """The relay's address in the subnet."""
         return self.host(2)
+
+    @property
+    def tunnel(self) -> str:
+        """The address of the container at the far end of the tunnel."""
+        return self.host(3)
 
     def node(self, number: int) -> str:
         """Return the address of node `number`."""

@@ -1,6 +1,6 @@
 """Examines for the command `doctor` what containers need on this machine.
 
-It asks the Docker engine, and tries a packet filter rule in a test container.
+It asks the Docker engine, sends a request to a test container, and tries a packet filter rule in another.
 """
 
 from __future__ import annotations
@@ -9,8 +9,9 @@ import os
 import subprocess
 from collections.abc import Iterator
 
-from harness.backends.docker.engine import OWN_IMAGES, connect, engine_errors, problem_here, remedy
+from harness.backends.docker.engine import OWN_IMAGES, connect, engine_errors, is_podman, problem_here, remedy
 from harness.backends.docker.filter import try_filter
+from harness.backends.docker.trial import try_control
 from harness.backends.kind import Finding
 from harness.subjects.compose.config import compose_program
 from harness.support.errors import HostError
@@ -28,14 +29,18 @@ def _docker() -> Iterator[Finding]:
         client = connect()
         with engine_errors("docker"):
             version = client.version()["Version"]
+            product = "Podman" if is_podman(client) else "engine"
     except HostError as error:
         yield Finding(False, "Docker", str(error), remedy(str(error)), needed=bool(os.environ.get("DOCKER_HOST")))
         yield Finding(False, "images", "needs Docker")
+        yield Finding(False, "control ports", "needs Docker")
         yield Finding(False, "packet filter", "needs Docker")
         return
-    yield Finding(True, "Docker", f"engine {version}")
+    yield Finding(True, "Docker", f"{product} {version}")
     lacking = problem_here(OWN_IMAGES)
     yield Finding(lacking is None, "images", lacking or "there")
+    problem = "needs the images" if lacking else try_control()
+    yield Finding(problem is None, "control ports", problem or "a container has answered on loopback")
     problem = "needs the images" if lacking else try_filter(client)
     yield Finding(problem is None, "packet filter", problem or "rules can be set in a container's namespace",
                   "campaigns with a packet filter are skipped")  # fmt: skip

@@ -16,10 +16,11 @@ from harness.backends.docker.disks import NODE_DATA
 from harness.backends.docker.engine import LIAR_IMAGE, NODE_IMAGE, RELAY_IMAGE, engine_errors
 from harness.backends.docker.filter import PacketFilter
 from harness.backends.docker.machines import NODE_HOME, DockerMachines, in_threads
+from harness.backends.docker.tunnel import LOOPBACK
 from harness.backends.docker.workshop import archive_of, last_words
 from harness.backends.real.configuration import CONFIG
 from harness.backends.real.contract import ContractControl
-from harness.backends.real.hosts import Hosts, for_all
+from harness.backends.real.hosts import ClockLead, Hosts, for_all
 from harness.backends.real.readiness import node_answers, relay_answers
 from harness.backends.real.udp_relay import make_relay_token, relay_command
 from harness.backends.real.wiring import Relay
@@ -53,7 +54,8 @@ class DockerNetwork(Relay):
         return self._machines.workshop.subnets["mesh"]
 
     def control_address(self, instance: int) -> str:
-        return f"{self._machines.workshop.subnets['control'].node(instance)}:{CONTROL_PORT}"
+        host = self._machines.workshop.subnets["control"].node(instance)
+        return f"{LOOPBACK}:{self._machines.tunnel.publish(host, CONTROL_PORT)}"
 
     def listen(self, instance: int) -> str:
         return f"{self._mesh.node(instance)}:{MESH_PORT}"
@@ -85,7 +87,8 @@ class DockerNetwork(Relay):
             if container.status != "running" or late:
                 raise HostError(f"the relay does not start: {last_words(container)}")
 
-        return await relay_answers(ToxiproxyServer(host, RELAY_API_PORT, token=token), check)
+        port = self._machines.tunnel.publish(host, RELAY_API_PORT)
+        return await relay_answers(ToxiproxyServer(LOOPBACK, port, token=token), check)
 
     def _start_relay_container(self, command: list[str], files: bytes) -> Any:
         """`files` is an archive.  It goes into a volume, because the rest of the container is read-only."""
@@ -142,6 +145,9 @@ class DockerNetwork(Relay):
 
 class DockerControl(ContractControl):
     _machines: DockerMachines
+
+    def clock_lead(self) -> ClockLead:
+        return self._machines.tunnel.clock_lead
 
     def _put(self, instance: int, write: Callable[[Path], None]) -> None:
         self._machines.put(instance, write)

@@ -71,5 +71,5 @@ DOCKER = BackendKind(
     hosts=lambda subject: bool(subject.image) or subject == REFERENCE,
     clean=_clean,
     examine=_examine,
-    ready={"docker": ("Docker", "images")},
+    ready={"docker": ("Docker", "images", "control ports")},
 )

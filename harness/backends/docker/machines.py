@@ -17,11 +17,13 @@ from harness.backends.docker.addresses import Subnet
 from harness.backends.docker.disks import NODE_VOLUME
 from harness.backends.docker.engine import connect, engine_errors, until_frozen
 from harness.backends.docker.leftovers import remove_leftovers
+from harness.backends.docker.tunnel import Tunnel, start_gateway
 from harness.backends.docker.watcher import ContainerWatcher, Life, life_of
 from harness.backends.docker.workshop import Workshop, archive_of, last_words, own_directory
 from harness.backends.real.configuration import DATA
 from harness.backends.real.machines import Machines
 from harness.backends.real.shortage import Shortage
+from harness.backends.real.starvation import Ticks
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError
@@ -39,6 +41,7 @@ class DockerMachines(Machines):
     def __init__(self, plan: Plan, subject: Subject) -> None:
         super().__init__(plan, subject)
         self.container: dict[int, Any] = {}
+        self.tunnel = Tunnel()
         self._workshop: Workshop | None = None
         self._programs: dict[int, tuple[str, list[str] | None]] = {}
         self._wiped: set[int] = set()
@@ -68,11 +71,15 @@ class DockerMachines(Machines):
             await asyncio.to_thread(self._workshop.make_networks)
             self._watcher = ContainerWatcher(self._workshop.client, self._workshop.run)
             await asyncio.to_thread(self._watcher.begin)
+            await asyncio.to_thread(self._open_tunnel)
             yield
         except BaseException:  # also after a cancellation, because its threads continue
             self._workshop.close()
             raise
         self._up = True
+
+    def _open_tunnel(self) -> None:
+        self.tunnel.open(start_gateway(self.workshop))
 
     def _find_disk(self) -> Path | None:
         with engine_errors("docker info"):
@@ -119,12 +126,13 @@ class DockerMachines(Machines):
         self._lives[node] = life_of(container)
 
     def broken(self) -> str | None:
-        """Return one line if the disk is full, or if the relay, a packet filter or the engine's events have failed.
+        """Return one line if the disk is full, or if a container of the harness or the engine's events have failed.
 
         After `stop`, this also reports errors of the engine at the end of the run.
         """
         lacking = self.shortage.look(self._disk)
-        return lacking or (self._watcher.broken() if self._watcher is not None else None) or self._unasked
+        watched = self._watcher.broken() if self._watcher is not None else None
+        return lacking or watched or self.tunnel.broken or self._unasked
 
     def ended(self, node: int) -> str | None:
         how = None if node in self.killed or self._watcher is None else self._watcher.ended(node)
@@ -208,6 +216,9 @@ class DockerMachines(Machines):
     def containers(self) -> frozenset[str]:
         return frozenset(self._workshop.containers if self._workshop else ())
 
+    def remote_processors(self) -> Callable[[], Ticks] | None:
+        return self.tunnel.processor_ticks if self.tunnel.leads_to_other_machine else None
+
     def memory(self) -> dict[int, int]:
         """Return the resident bytes of all processes in each node's container.
 
@@ -240,6 +251,7 @@ class DockerMachines(Machines):
             workshop, self._workshop = self._workshop, None
             if self._watcher is not None:
                 self._watcher.close()
+            self.tunnel.close()
             for line in await asyncio.to_thread(workshop.remove_all):
                 say(f"left behind: {line}", file=sys.stderr)
 

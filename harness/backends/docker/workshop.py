@@ -13,7 +13,7 @@ import secrets
 import tarfile
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +21,7 @@ from docker.errors import APIError, DockerException
 from docker.types import IPAMConfig, IPAMPool, LogConfig
 
 from harness.backends.docker.addresses import Subnet, random_subnet
-from harness.backends.docker.engine import engine_errors, reason
+from harness.backends.docker.engine import engine_errors, is_podman, reason
 from harness.backends.docker.leftovers import RUN, own_labels, remove_owned
 from harness.support.errors import HostError
 from harness.support.last_words import last_words as headline
@@ -29,8 +29,11 @@ from harness.support.last_words import last_words as headline
 USER_ID = 10001
 USER = f"{USER_ID}:{USER_ID}"
 SUBNET_TRIES = 10
+SUBNET_IS_TAKEN = ("overlap", "is already used")
+"""In the words of Docker, and of Podman."""
 PIDS_MAX = 256
 SERVER_PIDS_MAX = 8192
+GATEWAY_MEMORY = "256m"
 ONE_CORE = 1_000_000_000
 KINDS = ("mesh", "control")
 LOG_LINES_READ = 2000
@@ -63,6 +66,10 @@ class Workshop:
         """The labels of everything that this run makes.  `clean` finds leftovers by them."""
         return {**own_labels(), RUN: self.run}
 
+    @cached_property
+    def is_podman(self) -> bool:
+        return is_podman(self.client)
+
     def name(self, what: str) -> str:
         """Return a name for `what` that no other run has."""
         return f"knhk-{self.run}-{what}"
@@ -83,7 +90,7 @@ class Workshop:
                     self.name(kind), driver="bridge", ipam=ipam, labels=self.labels, check_duplicate=True
                 )
             except APIError as error:
-                if "overlap" in str(error).lower():
+                if any(words in str(error).lower() for words in SUBNET_IS_TAKEN):
                     continue
                 raise HostError(f"network {kind}: {reason(error)}") from None
             except DockerException as error:
@@ -172,6 +179,31 @@ class Workshop:
         container = self.client.containers.get(made["Id"])
         self._keep_if_open(partial(container.remove, force=True, v=True))
         return container
+
+    def make_gateway(self, image: str, command: list[str]) -> Any:
+        """Make the container for the far end of the tunnel, but do not start it.  Its input ends with the harness."""
+        self._check_open()
+        network = self.name("control")
+        endpoint = self.client.api.create_endpoint_config(ipv4_address=self.subnets["control"].tunnel)
+        made = self.client.containers.create(
+            image,
+            name=self.name("gateway"),
+            entrypoint=command,
+            stdin_open=True,
+            user=USER,
+            labels={**self.labels, PART: "gateway"},
+            network=network,
+            networking_config={network: endpoint},
+            mem_limit=GATEWAY_MEMORY,
+            pids_limit=PIDS_MAX,
+            cap_drop=["ALL"],
+            security_opt=["no-new-privileges"],
+            read_only=True,
+            log_config=LogConfig(type="none"),  # its output is all that the nodes answer
+        )
+        self._keep_if_open(partial(made.remove, force=True, v=True))
+        self.containers.append(made.id)
+        return made
 
     def remove_all(self) -> list[str]:
         """Remove everything that has this run's label, and close the client.  Return a line for each thing that stays.

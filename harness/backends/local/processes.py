@@ -55,13 +55,17 @@ def owner_mark() -> str:
 
     Everything that a harness makes carries the mark of the harness, so `clean` can find what a killed harness left.
     """
-    pid = int(Path("/proc/self").readlink().name)  # the id in /proc, where other harnesses look
+    pid = os.getpid()
+    if psutil.LINUX:
+        pid = int(Path("/proc/self").readlink().name)  # the id in /proc, where other harnesses look
     return f"{pid}:{started_at(pid)}:{here()}"
 
 
 @cache
 def here() -> str:
     """Return the boot and the PID namespace of this process, "boot:namespace".  A process id is valid only there."""
+    if not psutil.LINUX:  # such a harness runs containers.  Its start time is a date, so the boot does not matter
+        return f"{os.uname().nodename}:0"
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip().replace("-", "")
     namespace = str(Path("/proc/self/ns/pid").readlink()).partition("[")[2].rstrip("]")
     return f"{boot}:{namespace}"
@@ -70,8 +74,14 @@ def here() -> str:
 def started_at(pid: int) -> str | None:
     """Return when process `pid` was started, in the kernel's ticks; None if it has ended.
 
-    psutil gives this time on the wall clock, which may be set while the process lives.
+    psutil gives this time on the wall clock, which may be set while the process lives.  So it serves only on
+    other systems than Linux.
     """
+    if not psutil.LINUX:
+        try:
+            return str(int(psutil.Process(pid).create_time()))
+        except psutil.Error:
+            return None
     fields = _stat(pid)
     return None if fields is None or fields[0] == "Z" else fields[STARTED_FIELD]
 

@@ -152,7 +152,7 @@ class RealBackend:
         self._begun = time.monotonic_ns()
         for event in early:
             observer(*event)
-        for node in range(self._plan.cluster.nodes):  # all nodes share this machine's monotonic clock
+        for node in range(self._plan.cluster.nodes):  # all events are recorded with this machine's monotonic clock
             self._tell(node, "clock", {})
 
     async def _start(self) -> None:
@@ -407,7 +407,8 @@ class RealBackend:
         """Record an event that `node` has reported about itself."""
         is_twin, node = divmod(node, self._plan.cluster.nodes)
         if self._observer is not None and (not is_twin or event.name in TWIN_EVENTS):
-            self._observer(node, event.name, event.monotonic, event.wall, event.data)
+            lead = self._control.clock_lead()
+            self._observer(node, event.name, event.monotonic - lead.monotonic, event.wall - lead.wall, event.data)
 
     def _exported(self, agent: str, monotonic: int, wall: int, data: dict[str, Any]) -> None:
         """Record the telemetry that the node with the id `agent` has sent.  Unknown ids are ignored."""
@@ -517,14 +518,15 @@ class RealBackend:
                 self._tell(0, STOOD_STILL, {"for_ns": late_ns})
 
     async def _see_starvation(self) -> None:
-        """Record when no processor was idle, and whether the run itself caused that.  All nodes share this machine.
+        """Record when no processor was idle, and whether the run itself caused that.  All nodes share one machine.
 
         Raises RunBroken if the harness itself stood still for too long.
         """
         looked = time.monotonic_ns()
         own_load = OwnLoad(looked, self._machines.containers(), self._machines.unseen_processor_ns)
         processors = own_load.processors
-        starvation = Starvation(looked, lambda: processor_ticks(processors=processors))
+        remote = self._machines.remote_processors()
+        starvation = Starvation(looked, remote or (lambda: processor_ticks(processors=processors)))
         while True:
             await asyncio.sleep(EVERY_S)
             before, looked = looked, time.monotonic_ns()
@@ -533,7 +535,8 @@ class RealBackend:
             own_load.follow(self._machines.containers())
             span, own = starvation.look(looked), own_load.fills(looked)
             if span is not None and self._observer is not None:
-                data = {"for_ns": span.lasted, "own": own, "held_up": own_load.held_up}
+                held_up = own_load.held_up or remote is not None  # a process that we cannot see may have waited
+                data = {"for_ns": span.lasted, "own": own, "held_up": held_up}
                 for node in range(self._plan.cluster.nodes):
                     self._observer(node, "starved", span.end, time.time_ns(), data)
 

@@ -71,7 +71,7 @@ class Clocks:
         for _ in range(READINGS_MAX):
             wanted, asked = self._offset(node), time.time_ns()
             try:
-                wall = int((await self._control.status(node))["wall"])
+                wall = int((await self._control.status(node))["wall"]) - self._control.clock_lead().wall
             except (NoAnswer, KeyError, TypeError, ValueError):
                 return False
             answered = time.time_ns()

@@ -39,6 +39,13 @@ class Traffic(NamedTuple):
     answered: int
 
 
+class ClockLead(NamedTuple):
+    """How far the clocks of the nodes' machine are ahead of the harness's clocks (ns), without any skew."""
+
+    monotonic: int = 0
+    wall: int = 0
+
+
 class Network(ABC):
     """The links between the nodes.  Methods that are not async block."""
 
@@ -152,6 +159,9 @@ class NodeControl(ABC):
     @abstractmethod
     async def preset_clock(self, node: int, offset_ns: int) -> None:
         """Do the same for a dead or paused node, just before it runs again."""
+
+    def clock_lead(self) -> ClockLead:
+        return ClockLead()
 
     def take_events(self) -> list[tuple[int, str, int, dict[str, Any]]]:
         """Return the events that nodes have sent unasked since the last call: node, name, monotonic time and data."""

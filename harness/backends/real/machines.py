@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import AbstractAsyncContextManager, closing
 from functools import partial
 from pathlib import Path
@@ -17,6 +17,7 @@ from typing import IO, Any
 
 from faults.roles import names_of
 from harness.backends.real.disk_copy import DiskCopy
+from harness.backends.real.starvation import Ticks
 from harness.plan.plan import Plan, link_limit
 from harness.subjects.subject import Subject, previous_of
 from harness.support.errors import HostError
@@ -163,6 +164,10 @@ class Machines(ABC):
     def containers(self) -> frozenset[str]:
         """Return the ids of the run's containers, if it has any."""
         return frozenset()
+
+    def remote_processors(self) -> Callable[[], Ticks] | None:
+        """If the nodes run on another machine than the harness, return what reads the time of its processors."""
+        return None
 
     def unseen_processor_ns(self) -> int:
         """Return the processor time so far of the run's processes that the harness cannot see.  Does not block."""

@@ -84,7 +84,7 @@ def running(tmp_path: Path):
     try:
         wait_for_the_pause(harness, tmp_path)
         made = of_owner(harness.pid)
-        assert len(made) == 4 + 2 + 7, made  # three nodes and a relay; two networks; six volumes and the relay's
+        assert len(made) == 5 + 2 + 7, made  # three nodes, relay and gateway; two networks; six volumes and the relay's
         yield harness
     finally:
         harness.kill()
@@ -100,11 +100,11 @@ def test_a_harness_that_is_asked_to_end_ends_everything(running: subprocess.Pope
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.parametrize("made", [0, 1, 4, 7, 13])
+@pytest.mark.parametrize("made", [0, 1, 3, 7, 14])
 def test_a_harness_that_is_interrupted_while_it_starts_ends_and_leaves_nothing(
     made: int, number: signal.Signals, tmp_path: Path
 ) -> None:
-    """When `made` things of its run are there: none, a network, the relay, nodes, all; threads are making the next."""
+    """When `made` things of its run are there: none, a network, the gateway, nodes, all; threads make the next."""
     harness = start(tmp_path, LONG_S, PATIENT_HARNESS if made else [sys.executable, "-m", "harness"])
     try:
         if made:

@@ -15,6 +15,7 @@ from faults.kinds.skew import Skew
 from faults.planned import At, PlannedFault
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.faults import RealFaults
+from harness.backends.real.hosts import ClockLead
 from harness.support.errors import HostError
 
 EVIDENCE = {"bites": 1, "bit": 1, "of": 1, "disk": "wipe", "nodes": "1"}
@@ -97,6 +98,10 @@ class Hosts:
         return "exit 1" if node in self.crashed else None
 
 
+MACHINE_AHEAD_NS = 7 * 10**9
+"""The nodes are in a virtual machine with its own clock."""
+
+
 class Run:
     """A fault list to play: what was done, and what each fault was told to have come to."""
 
@@ -126,6 +131,9 @@ class Run:
         self.clocks[node] = self.hosts.clock_files.get(node, 0) if self.reads_clock_file else 0
         self.boot_clocks.append(self.clocks[node])
 
+    def clock_lead(self) -> ClockLead:
+        return ClockLead(wall=MACHINE_AHEAD_NS)
+
     async def preset_clock(self, node: int, offset_ns: int) -> None:
         assert self.hosts.state[node] != "up"
         self.hosts.clock_files[node] = offset_ns
@@ -135,7 +143,7 @@ class Run:
             raise NoAnswer("stands still")
         before_s, after_s = self.slow_s
         await asyncio.sleep(before_s)
-        told = {"wall": time.time_ns() + self.clocks.get(node, 0)}
+        told = {"wall": time.time_ns() + MACHINE_AHEAD_NS + self.clocks.get(node, 0)}
         await asyncio.sleep(after_s)
         return told
 

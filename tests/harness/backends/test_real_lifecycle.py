@@ -59,6 +59,7 @@ class Machines(Hosts):
     def __init__(self) -> None:
         machines = Mock(LocalMachines, plan=plan(), unused_disks=[], idle_disks=[], memory=dict, containers=frozenset)
         machines.unseen_processor_ns.return_value = 0
+        machines.remote_processors.return_value = None
         machines.take_events = list
         machines.configure_mock(name="machines", ended=self.ended, pause=self.pause, paused=lambda node: False)
         control = LocalControl(machines, Mock(control_address="node{}".format))
