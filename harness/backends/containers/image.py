@@ -118,10 +118,10 @@ class ImageContainers:
                 image,
                 command,
                 init=True,  # the first process of a container would ignore SIGTERM
-                network_mode=f"container:{holder.id}",
                 environment=launch.environment,
                 working_dir=launch.directory,
                 mounts=mounts,
+                **holder.joining,
             )
 
     def _places(self, container: Any, data: Path) -> dict[str, Path]:

@@ -77,7 +77,7 @@ IMAGES = BackendKind(
     hosts=lambda subject: bool(subject.image or subject.compose),
     examine=_examine,
     ready={
-        "docker with an adapter": ("Docker", "runner"),
-        "docker with a compose project": ("Docker", "runner", "compose"),
+        "docker with an adapter": ("Docker", "runner", "names"),
+        "docker with a compose project": ("Docker", "runner", "names", "compose"),
     },
 )

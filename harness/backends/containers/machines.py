@@ -32,9 +32,10 @@ from docker.errors import DockerException
 from faults.streams import stream
 from harness.backends.containers.clock import ContainerClock
 from harness.backends.containers.container import Container, Executed
+from harness.backends.containers.holders import joining_options, make_holder
 from harness.backends.containers.inside import NEED_A_SIDECAR, Inside
 from harness.backends.containers.process import NodeContainers
-from harness.backends.containers.tools import SLEEP, holder_pid_mode, namespace_of, tool_options
+from harness.backends.containers.tools import namespace_of
 from harness.backends.containers.volumes import LoopVolume, Seed, Volume
 from harness.backends.damage import damage
 from harness.backends.disk_watch import DiskWatch
@@ -60,6 +61,8 @@ class Holder(NamedTuple):
     id: str
     namespace: str
     """The path of its network namespace."""
+    joining: dict[str, str]
+    """The options of a container in its network."""
 
 
 class ContainerMachines(LocalMachines):
@@ -114,21 +117,13 @@ class ContainerMachines(LocalMachines):
     def make_holder(self, name: str, **options: Any) -> Any:
         """`options` are those of the SDK that belong to a network, such as `hostname` and `dns`."""
         with engine_errors(f"the network of {name}"):
-            options |= tool_options(self.workshop.client)
-            return self.workshop.make_plain_container(
-                f"{name}-network-{next(self._numbers)}",
-                options.pop("image"),
-                SLEEP,
-                network_mode="none",
-                pid_mode=holder_pid_mode(),
-                **options,
-            )
+            return make_holder(self.workshop, f"{name}-network-{next(self._numbers)}", **options)
 
     def start_holder(self, holder: Any) -> Holder:
         """Containers can be made for a holder's network before this call, but not started."""
         with engine_errors(f"container {holder.name}"):
             holder.start()
-        return Holder(holder.id, namespace_of(holder))
+        return Holder(holder.id, namespace_of(holder), joining_options(self.workshop, holder))
 
     def add_volume(self, place: Path, *, of: int | None, seed: Seed | None = None) -> str:
         """Make a volume with its files at `place`, and return its name in the engine.

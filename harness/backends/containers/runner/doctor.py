@@ -18,7 +18,9 @@ from harness.backends.namespaces.doctor import namespaces
 from harness.support.errors import HostError
 from harness.support.places import ROOT
 
-ENGINE, RUNNER, DISKS = "engine", "runner", "runner's disks"
+ENGINE, RUNNER, DISKS, NAMES = "engine", "runner", "runner's disks", "names"
+TESTED_VERSIONS = ("20.10.", "26.", "28.", "5.")
+"""The last is that of Podman."""
 TRY = f"import sys; sys.path.insert(0, {str(ROOT)!r}); from {__name__} import examine_inside; examine_inside()"
 
 
@@ -30,22 +32,24 @@ def examine() -> Iterator[Finding]:
         return
     problem = why_unfit(info)
     yield Finding(problem is None, ENGINE, describe(info), problem or "")
-    if is_root():
+    if problem:
+        yield Finding(False, RUNNER, "needs another engine")
+    elif is_root():
         found = namespaces()
         yield Finding(found.ok, RUNNER, "root needs none" if found.ok else "needs namespaces")
-    elif problem:
-        yield Finding(False, RUNNER, "needs another engine")
+        if found.ok:
+            yield _names()
     else:
         yield from _try_runner()
 
 
 def describe(info: dict[str, Any]) -> str:
-    """Return the facts about an engine, and which of them differ from the engine that the harness is tested on."""
+    """Return the facts about an engine, and which of them differ from the engines that the harness is tested on."""
     version, cgroups = info.get("ServerVersion", "?"), info.get("CgroupVersion", "1")
     security = " ".join(info.get("SecurityOptions") or ())
     untested = {
         "Docker Desktop": is_desktop(info),
-        "this version": not version.startswith("20.10."),
+        "this version": not version.startswith(TESTED_VERSIONS),
         "cgroup v2": cgroups == "2",
         "AppArmor": "name=apparmor" in security,
         "SELinux": "name=selinux" in security,
@@ -70,10 +74,20 @@ def _try_runner() -> Iterator[Finding]:
     if ended.code:
         yield Finding(False, RUNNER, f"ended with {ended.code}: {last_line}", ELSEWHERE)
         return
-    network, disks = (Finding(*fields) for fields in json.loads(last_line))
+    network, disks, names = (Finding(*fields) for fields in json.loads(last_line))
     yield Finding(network.ok, RUNNER, "started, and made a node's network" if network.ok else network.seen)
     yield Finding(disks.ok, DISKS, disks.seen, "power loss needs e2fsprogs, mount and the kernel module loop")
+    yield names
+
+
+def _names() -> Finding:
+    from harness.backends.containers.trial import try_names  # it needs Linux
+
+    problem = try_names()
+    if problem is None:
+        return Finding(True, NAMES, "a container has reached another by its name")
+    return Finding(False, NAMES, problem, "" if ELSEWHERE in problem else ELSEWHERE)
 
 
 def examine_inside() -> None:
-    json.dump([namespaces(), disk_images()], sys.stdout)
+    json.dump([namespaces(), disk_images(), _names()], sys.stdout)
