@@ -1,0 +1,11 @@
+# The project starts only if the job `probe` knows the name of the other service, and its own extra host.
+services:
+  front:
+    image: ${IMAGE:-knhk-base}
+    command: sleep infinity
+    init: true
+  probe:
+    image: ${IMAGE:-knhk-base}
+    depends_on: [front]
+    extra_hosts: ["extra:192.0.2.7"]
+    command: sh -exc "getent hosts front; getent hosts extra"
