@@ -8,7 +8,10 @@ ARG BASE=knhk-base
 FROM ${BASE} AS build
 COPY constraints.txt /build/
 COPY compose /build/compose
-# If compose/wheels contains the packages, the build needs no network.
+# If compose/wheels contains the packages, the build needs no network. Otherwise it needs a compiler, except on x86-64:
+# hdrhistogram has no wheel for arm64.
+RUN ls /build/compose/wheels/*.whl >/dev/null 2>&1 || [ "$(uname -m)" = x86_64 ] || command -v gcc \
+ || (apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev)
 RUN python3 -m venv /opt/knhk \
  && if ls /build/compose/wheels/*.whl >/dev/null 2>&1; \
     then found="--no-index --find-links /build/compose/wheels"; else found=""; fi \
