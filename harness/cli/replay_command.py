@@ -31,7 +31,7 @@ from harness.run.packed import read_packed
 from harness.run.programs.images import image_names, images_on
 from harness.run.programs.record import programs_on
 from harness.run.store import HISTORY, PLAN, RunDirectory, find, read_trace_hash, read_verdict, remove_run
-from harness.run.versions import versions
+from harness.run.versions import changes_since
 from harness.run.where import MAY_DIFFER, NOT_FIXED, is_replayable, predates_corrections, read_replay, where_to
 from harness.search import corpus
 from harness.search.known_bug import best_evidence, entry_of_run
@@ -70,15 +70,12 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
     more: dict[str, object] = {"other_builds": [build._asdict() for build in builds]} if builds else {}
     proof: list[str] = []
     is_other_trace = False
-    if (
-        packed is not None
-        and packed.trace_hash is not None
-        and instead is None
-        and not builds
-        and not _is_edited(run, plan)
-    ):
-        is_other_trace = outcome.trace_hash != packed.trace_hash
-        say(_other_trace(run) if is_other_trace else "the trace hash is that of the packed run")
+    if instead is None and outcome.trace_hash is not None and not _is_edited(run, plan):
+        if packed is not None and packed.trace_hash is not None and not builds:
+            is_other_trace = outcome.trace_hash != packed.trace_hash
+            say(_other_trace(run, "packed") if is_other_trace else "the trace hash is that of the packed run")
+        elif line := _about_stored_trace(run, outcome.trace_hash, where, has_other_builds=bool(builds)):
+            say(line)
     if (builds or is_other_trace) and earlier and not failing_anomalies(outcome.verdict):
         say("the stored seed does not show the failure. That may be only its timing, so other seeds follow")
         before = Tries(packed.tries, packed.failed_tries) if packed is not None and packed.tries else None
@@ -212,16 +209,23 @@ def _try_other_seeds(
     return make_tries(first.plan, earlier, run, before=before), telling
 
 
-def _other_trace(run: Path) -> str:
-    """The adapter's client is a part of the simulation, so even another release of Python can move an event."""
+def _changes_since(run: Path) -> str:
     header = _header_of(run)
-    theirs = header.versions if header is not None else {}
-    causes = [
-        f"{part} is {versions()[part]} here and was {theirs[part]}"
-        for part in ("knhk-harness", "python")
-        if theirs.get(part, versions()[part]) != versions()[part]
-    ]
-    return f"the trace hash is not that of the packed run: {', '.join(causes) or 'a file or a library differs'}"
+    return ", ".join(changes_since(header.versions)) if header is not None else ""
+
+
+def _other_trace(run: Path, kind: str) -> str:
+    return f"the trace hash is not that of the {kind} run: {_changes_since(run) or 'a file or a library differs'}"
+
+
+def _about_stored_trace(run: Path, trace_hash: str, where: Where, *, has_other_builds: bool) -> str | None:
+    stored_hash, changes = read_trace_hash(run), _changes_since(run)
+    if stored_hash is None:  # the run was valid, or is older than 0.7.0
+        may_differ = changes and not where.subject.kind.in_python
+        return f"the trace may differ from that of the stored run: {changes}" if may_differ else None
+    if stored_hash == trace_hash or (has_other_builds and not changes):  # each other build has its own line
+        return None
+    return _other_trace(run, "stored")
 
 
 def _comparison(earlier: Sequence[str], outcome: Result, where: Where) -> list[str]:

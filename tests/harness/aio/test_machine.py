@@ -59,6 +59,7 @@ def test_the_standard_library_may_ask_about_the_machine(tmp_path):
         "import ctypes.util, platform, uuid; from harness.backends.simulator.aio import running; "
         "ctypes.util.find_library('c'), ctypes.util.find_library('none'), platform.processor(), uuid.uuid1(); "
         "platform.architecture(), platform.platform(), tuple(platform.uname()); "
+        "assert os.uname().sysname != 'Linux' or platform.release() == os.uname().release == '6.1.0-knhk'; "
         "assert platform.node() == os.uname().nodename == node.name and os.getenv('PATH') and not running.on_switch"
     )
     assert run_alone(a_program(tmp_path, starting_with(line))).verdict.validity == "valid"

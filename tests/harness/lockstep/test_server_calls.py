@@ -14,6 +14,7 @@ from harness.backends.simulator.lockstep.kernel.decisions.by_flag import BY_FLAG
 from harness.backends.simulator.lockstep.kernel.decisions.rows import Way
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
 from harness.backends.simulator.lockstep.kernel.machine import socket_table
+from harness.backends.simulator.lockstep.kernel.machine.file_attributes import FileAttributes
 from harness.backends.simulator.lockstep.kernel.machine.named_pipes import NamedPipes
 from harness.backends.simulator.lockstep.network import Interface
 from harness.backends.simulator.lockstep.servers import program
@@ -43,7 +44,17 @@ def test_a_machine_holds_exactly_the_calls_that_the_table_gives_it(tmp_path, mon
     disk = Directory(Random(0), place.data, loop, sync_ns_max=0, follows_changes=True)
     monkeypatch.setattr(program, "Program", Mock())
     machine = program.Machine(
-        loop, place, network, disk, Mock(), Mock(), NamedPipes(), Mock(), Random(0), listing_order=Mock()
+        loop,
+        place,
+        network,
+        disk,
+        Mock(),
+        Mock(),
+        FileAttributes(),
+        NamedPipes(),
+        Mock(),
+        Random(0),
+        listing_order=Mock(),
     )
     program.NodeProgram(machine, ["true"], {}, place.data, on_exit=Mock(), inside=Mock()).kill()
     calls = program.Program.call_args.kwargs["calls"]

@@ -10,6 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from harness.backends.simulator.lockstep.kernel.machine.file_attributes import FileAttributes
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTimes
 from harness.backends.simulator.lockstep.kernel.machine.file_identities import FileIdentities
 from harness.backends.simulator.lockstep.kernel.machine.named_pipes import NamedPipes
@@ -53,7 +54,12 @@ class TwoMachines:
             place = cluster_of(2, (), directory, None, {})[number]
             network = Interface(self.loop, place, lan, Random(number), transmit=partial(self._transmit, number))
             disk = Directory(Random(0), place.data, self.loop, sync_ns_max=0, follows_changes=False)
-            files = FileIdentities(disk.path.stat().st_dev, Mock(device=None)), FileTimes(), NamedPipes()
+            files = (
+                FileIdentities(disk.path.stat().st_dev, Mock(device=None, outer_of=str)),
+                FileTimes(),
+                FileAttributes(),
+                NamedPipes(),
+            )
             self.machines.append(Machine(self.loop, place, network, disk, *files, log, Random(0)))
 
     def _transmit(self, sender, agent, frame):

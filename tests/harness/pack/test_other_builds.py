@@ -18,6 +18,7 @@ from harness.pack.tries import Tries, conclusion, tries_needed, variants
 from harness.plan.campaign import campaign_from
 from harness.run.programs.builds import sha256_of, version_of
 from harness.run.programs.record import programs_on
+from harness.run.versions import changes_since, versions
 from harness.subjects.subject import read_subject
 
 ONE_CUT = {
@@ -49,6 +50,23 @@ def test_a_replay_prints_its_schedule_and_does_not_shrink(project, capsys):
     assert "kill" in output and "duplicate-id:" in output and "knhk shrink again/" in output
     assert not list(Path("again").rglob("smallest"))
     assert '"repeated"' not in Path(record["run"], "history.jsonl").read_text()
+
+
+def test_a_replay_with_another_trace_names_the_kernel_and_the_processor(project, capsys, monkeypatch):
+    run, before = project.fail(), dict(versions())
+    monkeypatch.setitem(versions(), "kernel", "Linux 9.9")
+    monkeypatch.setitem(versions(), "processor", "abacus")
+    assert "here and was" not in replayed(run, capsys)[2]
+    (run / "trace-hash.txt").write_text("0" * 32)
+    assert (
+        f"the trace hash is not that of the stored run: kernel is Linux 9.9 here and was {before['kernel']},"
+        f" processor is abacus here and was {before['processor']}"
+    ) in " ".join(replayed(run, capsys)[2].split())
+
+
+def test_the_kernel_of_an_older_run_is_read_from_its_machine():
+    (change,) = changes_since({"machine": "Linux 2.6.32, x86_64, 2 cores"})
+    assert change == f"kernel is {versions()['kernel']} here and was Linux 2.6.32"
 
 
 def test_a_repaired_build_passes_all_tries(project, capsys):

@@ -10,6 +10,7 @@ from functools import cache, partial
 from typing import Any
 
 from harness.backends.simulator.aio.patching import outside, patch
+from harness.backends.simulator.kernel_release import RELEASE, VERSION
 
 
 def _outside(look_up: Callable[..., Any], _node: object, *args: Any, **options: Any) -> Any:
@@ -21,7 +22,9 @@ def install() -> None:
     processor = vars(platform)["_Processor"]
     for owner, name in ((ctypes.util, "find_library"), (platform, "_syscmd_file"), (processor, "from_subprocess")):
         patch(owner, name, partial(_outside, cache(getattr(owner, name))))
-    system, _, *rest = os.uname()
-    patch(os, "uname", lambda node: os.uname_result((system, node.place.name, *rest)))
-    machine = platform.uname()  # the module keeps its first answer
+    system, _, release, version, architecture = os.uname()
+    if system == "Linux":  # elsewhere, libraries would take our release for that of an ancient system
+        release, version = RELEASE, VERSION
+    patch(os, "uname", lambda node: os.uname_result((system, node.place.name, release, version, architecture)))
+    machine = platform.uname()._replace(release=release, version=version)  # the module keeps its first answer
     patch(platform, "uname", lambda node: machine._replace(node=node.place.name))

@@ -63,7 +63,7 @@ def test_exactly_the_held_calls_and_operations_have_handlers():
     assert set(map(name_of, HANDLERS)) == calls_that_are(Way.HELD) | {"set_tid_address"}  # held on arm64 only
     of_passing_calls = [table for number, table in BY_FLAG.items() if BY_CALL[number].way in PASSING]
     held = {name for table in of_passing_calls for name, row in table.choices.values() if row.way is Way.HELD}
-    assert OPERATION_HANDLERS.keys() == held
+    assert OPERATION_HANDLERS.keys() | {"O_DIRECT", "RWF_NOAPPEND"} == held  # `add_newer_flags` has these two
 
 
 def test_a_disk_holds_only_shared_maps():
@@ -75,12 +75,12 @@ def test_a_disk_holds_only_shared_maps():
 
 
 def test_the_filter_does_what_the_table_of_calls_says_in_few_steps():
-    code = bpf.make_filter(frozenset({Call.UNAME}))
+    code = bpf.make_filter(frozenset({Call.STATFS}))
     for number in {*range(600), bpf.FIRST_X32_CALL + Call.GETPID, 0xFFFFFFFF} - BY_FLAG.keys():
         expected = bpf.HOLD
         if number in ABSENT_UNSEEN:
             expected = bpf.FAIL
-        elif name_of(number) in calls_that_are(*PASSING) - {"uname"}:
+        elif name_of(number) in calls_that_are(*PASSING) - {"statfs"}:
             expected = bpf.ALLOW
         action, steps = action_of(code, number)
         assert action == expected, name_of(number)

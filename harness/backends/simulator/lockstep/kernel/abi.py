@@ -11,6 +11,7 @@ from harness.backends.processors import PROCESSOR, PROCESSORS
 
 MICROSECOND, MILLISECOND, SECOND = 10**3, 10**6, 10**9
 P_PIDFD = 3
+MFD_CLOEXEC = 1
 INT, LONG = struct.Struct("<i"), struct.Struct("<q")
 TIME = struct.Struct("<qq")
 """A timespec or a timeval: seconds, and nanoseconds or microseconds."""
@@ -52,6 +53,12 @@ def system_call(call: int, *arguments: int) -> int:
 def open_pidfd(pid: int) -> int:
     """Builds of Python for an old C library, such as conda's, lack `os.pidfd_open` and its relatives."""
     return system_call(Call.PIDFD_OPEN, pid, 0)
+
+
+def file_in_memory() -> int:
+    """The same builds lack `os.memfd_create`."""
+    name = ctypes.create_string_buffer(b"proc")
+    return system_call(Call.MEMFD_CREATE, ctypes.addressof(name), MFD_CLOEXEC)
 
 
 def name_of(number: int) -> str:

@@ -7,7 +7,7 @@ import re
 from typing import NamedTuple
 
 from harness.backends.processors import PAGE_BYTES
-from harness.backends.simulator.lockstep.kernel.abi import as_int
+from harness.backends.simulator.lockstep.kernel.abi import LONG, Call, as_int
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.root import Root
 
@@ -25,6 +25,16 @@ class PathArgument(NamedTuple):
 
 
 FIRST, SECOND, AT = PathArgument(0), PathArgument(1), PathArgument(1, 0)
+OPENS: dict[int, PathArgument] = {Call.OPEN: FIRST, Call.CREAT: FIRST, Call.OPENAT: AT, Call.OPENAT2: AT}
+
+
+def flags_of_open(thread: Thread) -> int:
+    if thread.number == Call.CREAT:
+        return os.O_CREAT | os.O_WRONLY | os.O_TRUNC
+    flags = thread.arguments[OPENS[thread.number].path + 1]
+    if thread.number == Call.OPENAT2:  # the argument is the address of a structure that begins with the flags
+        (flags,) = LONG.unpack(thread.process.memory.read(flags, LONG.size))
+    return flags
 
 
 def read_path(thread: Thread, argument: PathArgument) -> str:
@@ -48,6 +58,17 @@ def reach(thread: Thread, argument: PathArgument, *, follows: bool = False) -> s
         return f"{_start_of(thread, argument)}/{path}"
     path = OWN_PROCESS.sub(f"/proc/{process.pid}/", path)
     return process.tmp.outer_of(path) if process.tmp else path
+
+
+def reach_as_mounted(thread: Thread, argument: PathArgument, *, follows: bool) -> str:
+    """As `reach`, but through the mounts of a container, which may be read-only."""
+    if thread.process.container is None:
+        return reach(thread, argument)
+    root, inner = inner_path(thread, argument)
+    try:
+        return inner and root.outer_of(inner, follows=follows)
+    except OSError:
+        return ""
 
 
 def inner_path(thread: Thread, argument: PathArgument) -> tuple[Root, str]:

@@ -37,13 +37,15 @@ class Kind:
 class Descriptor:
     """Our copy of a program's descriptor.  Both share one open file, and so its flags and its readiness."""
 
-    __slots__ = ("fd", "inode", "is_readable", "is_writable", "kind")
+    __slots__ = ("fd", "inode", "is_readable", "is_writable", "kind", "netlink_datagrams")
 
     def __init__(self, fd: int) -> None:
         status = os.fstat(fd)
         self.fd = fd
         self.inode = status.st_ino
         self.kind = _kind_of(status)
+        self.netlink_datagrams: list[bytes] | None = [] if self.kind == Kind.SOCKET else None
+        """Those that the program has yet to read.  None once we know that this is no socket of `calls/netlink.py`."""
         self.is_readable: Condition = _always
         self.is_writable: Condition = _always
         if self.kind != Kind.FILE:

@@ -72,6 +72,11 @@ def own_id(tid: int, kind: str = "NSpid") -> int:
     return int(found[1]) if found else -1
 
 
+def umask_of(tid: int) -> int:
+    found = re.search(r"\nUmask:\t(\d+)", _read(f"/proc/{tid}/status"))
+    return int(found[1], 8) if found else 0
+
+
 def await_state(pid: int, tid: int, states: tuple[str, ...]) -> Status:
     """Wait while the kernel does a short piece of work for a thread, such as its exit.  Raises TimeoutError."""
     for look in range(int(PATIENCE_S / LOOK_EVERY_S)):

@@ -7,14 +7,15 @@ for the program's earliest deadline.
 from __future__ import annotations
 
 import errno
+import fcntl
 import signal
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from heapq import heappop, heappush
 from random import Random
 from types import MappingProxyType
 
 from harness.backends.simulator.lockstep.kernel import procfs
-from harness.backends.simulator.lockstep.kernel.abi import MICROSECOND, MILLISECOND, name_of
+from harness.backends.simulator.lockstep.kernel.abi import MICROSECOND, MILLISECOND, Call, as_int, name_of
 from harness.backends.simulator.lockstep.kernel.account import Account, account_of
 from harness.backends.simulator.lockstep.kernel.calls import Handler
 from harness.backends.simulator.lockstep.kernel.calls.gate import all_handlers
@@ -43,6 +44,7 @@ __all__ = ["Handler", "Launch", "Program", "Stuck"]
 
 TURN_CALLS = 256
 """After so many held calls at one time, the program must rest.  Otherwise a loop of calls would stop the clock."""
+UNSCHEDULED_MAX = 4096
 REST_MIN_NS, REST_MAX_NS = 250 * MICROSECOND, 16 * MILLISECOND
 """The rest doubles while the program stays busy, so that an endless loop costs few calls a virtual second."""
 LOG_LINES_MIN, LOGGING_TURNS_MAX = 32, 2000
@@ -65,6 +67,9 @@ class Program:
     ours.  `on_absent` gets the name of each absent call or flag that the program uses.  `wake_soon` must lead to a
     `settle`, and is called when another program of the container has sent this one a signal.
 
+    Those of the `calls` that are `unscheduled` never wait.  They are held only so that the real kernel does not show.
+    Their thread keeps its turn, as in a call that passes, so they do not change the schedule of a stored run.
+
     The constructor raises OSError.  A command that cannot be started ends with exit code 127.
     """
 
@@ -77,6 +82,7 @@ class Program:
         on_idle: Callable[[], None],
         on_exit: Callable[[str], None],
         calls: Mapping[int, Handler] = MappingProxyType({}),
+        unscheduled: Iterable[int] = (),
         on_absent: Callable[[str], None] | None = None,
         wake_soon: Callable[[], None] = do_nothing,
     ) -> None:
@@ -91,6 +97,7 @@ class Program:
         self._rest_ns = REST_MIN_NS
         self._lines_logged = self._logging_turns = 0
         self._machine_calls = frozenset(calls)
+        self._unscheduled = frozenset({*unscheduled, Call.FCNTL})
         seccomp_filter = make_filter(self._machine_calls, holds_less=launch.container is not None)
         self._tree = Tree(*spawn(launch, seccomp_filter), random, launch)
         if launch.container:
@@ -284,7 +291,7 @@ class Program:
         draw, stall_share = tree.random.random, self._stall_share
         while ready and self.held_calls < turn_ends_at and tree.ending is None:
             thread = ready.pop(int(draw() * len(ready)) if len(ready) > 1 else 0)
-            answer = thread.answer
+            answer, number = thread.answer, thread.number
             if answer is None and stall_share and thread.deadline is None and draw() < stall_share:
                 stall(tree, thread)
                 answer = WAITS
@@ -298,8 +305,35 @@ class Program:
                 tree.run(thread, answer)
             if tree.after_call is not None:
                 self._end_call(tree.after_call)
+            if thread.number in self._unscheduled and number not in self._unscheduled:
+                self._run_unscheduled(thread)
             if not ready and tree.ending is None:
                 self._wake_others()
+
+    def _run_unscheduled(self, thread: Thread) -> None:
+        """The rest of a longer row of such calls is scheduled after all, so that time passes beside an endless one."""
+        tree, ready = self._tree, self._scheduler.ready
+        for _ in range(UNSCHEDULED_MAX):
+            if not self._is_unscheduled(thread) or thread not in ready or tree.ending is not None:
+                return
+            place = ready.index(thread)
+            del ready[place]
+            try:
+                answer = self._handlers[thread.number](tree, thread)
+            except OSError as error:
+                answer = self._answer_after(error, thread)
+            tree.run(thread, answer)
+            thread.process.held_calls -= 1
+            if thread in ready:
+                ready.remove(thread)
+                ready.insert(place, thread)
+            if tree.after_call is not None:
+                self._end_call(tree.after_call)
+
+    def _is_unscheduled(self, thread: Thread) -> bool:
+        if thread.number == Call.FCNTL:
+            return as_int(thread.arguments[1]) in (fcntl.F_GETFL, fcntl.F_SETFL)
+        return thread.number in self._unscheduled
 
     def _end_call(self, after_call: Callable[[], None]) -> None:
         self._tree.after_call = None

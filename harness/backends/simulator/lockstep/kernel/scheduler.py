@@ -67,6 +67,9 @@ class Scheduler:
             self.catch_up_with(self._shown_in)
         return self._now
 
+    def wall_time(self) -> int:
+        return self.now() + self.wall_offset
+
     def catch_up_with(self, memory: Memory) -> None:
         reading = memory.read_clock()
         if reading > self._now:

@@ -41,6 +41,7 @@ from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
 from harness.backends.simulator.lockstep.kernel.interfaces import NetworkNamespace
 from harness.backends.simulator.lockstep.kernel.isolation import allow_descriptors, unmount
 from harness.backends.simulator.lockstep.kernel.machine.facts import name_hosts
+from harness.backends.simulator.lockstep.kernel.machine.file_attributes import FileAttributes
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTimes
 from harness.backends.simulator.lockstep.kernel.machine.file_identities import FileIdentities
 from harness.backends.simulator.lockstep.kernel.machine.named_pipes import NamedPipes
@@ -116,7 +117,8 @@ class ServerHost(LockstepHost):
             network=self._interface,
             disk=self.disk,
             file_identities=FileIdentities(self.disk.path.stat().st_dev, tmp),
-            file_times=FileTimes(),
+            file_times=mesh.file_times,
+            file_attributes=mesh.file_attributes,
             named_pipes=mesh.named_pipes,
             log=self.log,
             random=self._random,
@@ -439,6 +441,8 @@ class ServerMesh(LockstepMesh):
         self.places = [cluster(self.subjects[node].options, roles=plan.roles, ips=ips)[node] for node in nodes]
         self.agents = [place.name.encode() for place in self.places]
         self.named_pipes = NamedPipes()
+        self.file_times = FileTimes()
+        self.file_attributes = FileAttributes()
         self.lan = Lan(strict=True)
         self.reads = adapter_calls.ready_reads(plan, subject)
         self.idle = adapter_calls.idle_nodes(plan)

@@ -12,9 +12,12 @@ from typing import NamedTuple
 
 from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.lockstep.environment import environment_in
+from harness.backends.simulator.lockstep.kernel.calls import HANDLERS
 from harness.backends.simulator.lockstep.kernel.container import Container
 from harness.backends.simulator.lockstep.kernel.machine import users
 from harness.backends.simulator.lockstep.kernel.machine.facts import Facts
+from harness.backends.simulator.lockstep.kernel.machine.file_attributes import FileAttributes
+from harness.backends.simulator.lockstep.kernel.machine.file_changes import FileChanges
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileFacts, FileTimes
 from harness.backends.simulator.lockstep.kernel.machine.file_identities import FileIdentities
 from harness.backends.simulator.lockstep.kernel.machine.file_steps import Report, report_nothing
@@ -47,6 +50,7 @@ class Machine(NamedTuple):
     disk: Directory
     file_identities: FileIdentities
     file_times: FileTimes
+    file_attributes: FileAttributes
     named_pipes: NamedPipes
     log: Log
     random: Random
@@ -89,6 +93,10 @@ class NodeProgram:
         self._sockets = Sockets(machine.network.pairs, self.wires, of_server=channel is None)
         calls = _client_calls(machine) if channel is not None else _server_calls(machine, ids, inside)
         report = machine.report if channel is None else report_nothing
+        changes = FileChanges(machine.file_identities, machine.file_times)
+        calls = with_disk(calls, machine.disk, changes, self._after, report)
+        scheduled = {*HANDLERS, *self._sockets.calls(calls)}
+        calls = changes.calls(calls) | machine.file_attributes.calls(machine.file_identities.disk_device)
         self._output, their_output = os.pipe()
         os.set_blocking(self._output, False)
         self.wires.watch(self._output, self._log_output)
@@ -109,7 +117,8 @@ class NodeProgram:
                 Random(machine.random.getrandbits(64)),
                 on_idle=self._collect,
                 on_exit=on_exit,
-                calls=self._sockets.calls(with_disk(calls, machine.disk, self._after, report)),
+                calls=self._sockets.calls(calls),
+                unscheduled=calls.keys() - scheduled,
                 on_absent=machine.on_absent,
                 wake_soon=partial(machine.network.wake_soon, self),
             )

@@ -1,10 +1,12 @@
-"""Calls that would tell real facts: random bytes, the time, the use of the processor, and the size of the machine."""
+"""Calls that would tell real facts: random bytes, the time, the use of the processor, the kernel and the machine."""
 
 from __future__ import annotations
 
 import errno
+import os
 import struct
 
+from harness.backends.simulator.kernel_release import RELEASE, VERSION
 from harness.backends.simulator.lockstep.kernel.abi import (
     INT,
     LONG,
@@ -17,6 +19,7 @@ from harness.backends.simulator.lockstep.kernel.abi import (
 )
 from harness.backends.simulator.lockstep.kernel.calls.table import handles
 from harness.backends.simulator.lockstep.kernel.clock_code import TICK_NS
+from harness.backends.simulator.lockstep.kernel.isolation import HOST_NAME
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.scheduler import MONOTONIC_CLOCKS, WALL_CLOCKS
 from harness.backends.simulator.lockstep.kernel.tree import Tree
@@ -30,6 +33,8 @@ RANDOM_BYTES_MAX = 1 << 25
 CLOCK_TICK_NS = 10 * MILLISECOND
 RUSAGE_CHILDREN = -1
 
+NAME_BYTES = 65
+"""The size of each field of a utsname."""
 RUSAGE_BYTES = 144
 TIMES = struct.Struct("<q24x")  # the user's time; no time of the system or of children
 SYSINFO = struct.Struct("<q24xQQ32xH22xI4x")  # uptime, all memory, free memory, processes, the unit of memory
@@ -91,6 +96,18 @@ def times(tree: Tree, thread: Thread) -> int:
     if thread.arguments[0]:
         thread.process.memory.write(thread.arguments[0], TIMES.pack(_cpu_time(thread) // CLOCK_TICK_NS))
     return _read_clock(tree) // CLOCK_TICK_NS
+
+
+@handles(Call.UNAME)
+def uname(tree: Tree, thread: Thread) -> int:
+    return tell_names(thread, HOST_NAME)
+
+
+def tell_names(thread: Thread, host_name: str) -> int:
+    fields = ("Linux", host_name, RELEASE, VERSION, os.uname().machine, "(none)")
+    padded = (field.encode()[: NAME_BYTES - 1].ljust(NAME_BYTES, b"\0") for field in fields)
+    thread.process.memory.write(thread.arguments[0], b"".join(padded))
+    return 0
 
 
 @handles(Call.SYSINFO)

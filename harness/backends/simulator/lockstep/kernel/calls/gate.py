@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from harness.backends.simulator.lockstep.kernel.abi import name_of
+from harness.backends.simulator.lockstep.kernel.calls.newer_flags import add_newer_flags
 from harness.backends.simulator.lockstep.kernel.calls.table import HANDLERS, OPERATION_HANDLERS, Handler
 from harness.backends.simulator.lockstep.kernel.decisions.by_call import BY_CALL, UNKNOWN
 from harness.backends.simulator.lockstep.kernel.decisions.by_flag import BY_FLAG
@@ -28,6 +29,7 @@ def all_handlers(of_the_machine: Mapping[int, Handler]) -> dict[int, Handler]:
             handlers[number] = partial(_check_flags, table, handler)
         else:
             handlers[number] = _by_operation(table, handler)
+    add_newer_flags(handlers)
     return handlers
 
 

@@ -22,6 +22,7 @@ from harness.backends.simulator.lockstep.kernel.abi import (
     as_int,
     failure,
 )
+from harness.backends.simulator.lockstep.kernel.calls import netlink
 from harness.backends.simulator.lockstep.kernel.calls.facts import random_bytes
 from harness.backends.simulator.lockstep.kernel.calls.signalfds import as_seen_by, await_signalfds
 from harness.backends.simulator.lockstep.kernel.calls.table import handles
@@ -42,7 +43,11 @@ DONT_WAIT, WAIT_FOR_ALL, PEEK = int(socket.MSG_DONTWAIT), int(socket.MSG_WAITALL
 def read(tree: Tree, thread: Thread) -> int:
     descriptor = thread.process.descriptor(as_int(thread.arguments[0]))
     if descriptor.kind == Kind.RANDOM and thread.number in (Call.READ, Call.READV):
-        return sum(random_bytes(tree, thread, address, size) for address, size in _buffers(thread))
+        return sum(random_bytes(tree, thread, address, size) for address, size in buffers_of(thread))
+    if descriptor.netlink_datagrams is not None:
+        answer = _read_netlink(thread, descriptor, descriptor.netlink_datagrams)
+        if answer is not None:
+            return answer
     if not _may_block(thread, descriptor):
         return KERNEL
     if _waits_for_all(thread, descriptor):
@@ -54,6 +59,25 @@ def read(tree: Tree, thread: Thread) -> int:
     if may_be_signalfd:
         await_signalfds(tree, thread)
     return _wait(tree, thread, descriptor, is_readable, socket.SO_RCVTIMEO)
+
+
+def _read_netlink(thread: Thread, descriptor: Descriptor, unread: list[bytes]) -> int | None:
+    if thread.number in (Call.ACCEPT, Call.ACCEPT4):
+        return None
+    flags = as_int(thread.arguments[FLAGS_ARGUMENT[thread.number]]) if thread.number in FLAGS_ARGUMENT else 0
+    with _as_socket(descriptor) as ours:
+        if not netlink.is_for_routes(ours):
+            descriptor.netlink_datagrams = None
+            return None
+        datagram = netlink.next_datagram(ours, unread, flags)
+    if datagram is None:
+        return None
+    done = 0
+    for address, size in pieces_of(buffers_of(thread), 0, len(datagram)):
+        thread.process.memory.write(address, datagram[done : done + size])
+        done += size
+    netlink.tell_sender(thread, is_truncated=done < len(datagram))
+    return len(datagram) if flags & socket.MSG_TRUNC else done
 
 
 def _waits_for_all(thread: Thread, descriptor: Descriptor) -> bool:
@@ -92,7 +116,7 @@ def write(tree: Tree, thread: Thread) -> int:
     if has_room and thread.number == Call.WRITE and thread.arguments[2] <= select.PIPE_BUF:  # as for a line of a log
         return KERNEL
     if has_room or descriptor.kind == Kind.PIPE:  # the last page of a pipe may have room, too
-        buffers = _buffers(thread)
+        buffers = buffers_of(thread)
         size = sum(length for _, length in buffers)
         if has_room and (size <= select.PIPE_BUF or not _is_plain_stream(thread, descriptor)):
             return KERNEL
@@ -143,13 +167,13 @@ def _wait(tree: Tree, thread: Thread, descriptor: Descriptor, is_ready: Conditio
     return scheduler.wait(thread, until=is_ready, watched=(descriptor,), interrupted=interrupted)
 
 
-def _buffers(thread: Thread) -> list[tuple[int, int]]:
+def buffers_of(thread: Thread) -> list[tuple[int, int]]:
     """Return the address and the length of each buffer of the call."""
     _, address, count = thread.arguments[:3]
-    if thread.number not in (Call.READV, Call.WRITEV, Call.SENDMSG):
+    if thread.number not in (Call.READV, Call.WRITEV, Call.PWRITEV2, Call.SENDMSG, Call.RECVMSG):
         return [(address, count)]
     memory = thread.process.memory
-    if thread.number == Call.SENDMSG:
+    if thread.number in (Call.SENDMSG, Call.RECVMSG):
         address, count, _ = MESSAGE.unpack(memory.read(address, MESSAGE.size))
     if not 0 <= as_int(count) <= VECTORS_MAX:
         raise failure(errno.EINVAL)

@@ -8,6 +8,7 @@
 
 A call or a flag that the tables lack is absent.  A call may pass only if it cannot wait unnoticed, and if it has no
 effect that a simulated clock, network or disk must know.  Absent is right where programs commonly have another way.
+What passes must also work alike on each kernel since Linux 5.19.  So a newer call or flag is absent, or is emulated.
 
     by_call.py   the table of calls
     by_flag.py   the table of flags and operations

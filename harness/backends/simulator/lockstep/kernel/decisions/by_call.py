@@ -31,8 +31,7 @@ ROWS = (
     held("We follow each birth and end.", "clone fork vfork execve execveat exit exit_group wait4 waitid"),
     held("A new thread or program stands still in one of them.", "arch_prctl gettid rt_sigprocmask set_robust_list"),
     _SET_TID_ADDRESS,
-    held("They would tell real facts.", "getrandom sched_getaffinity sched_setaffinity getcpu"),
-    on_a_machine("It tells the node's name.", "uname"),
+    held("They would tell real facts.", "getrandom sched_getaffinity sched_setaffinity getcpu uname"),
     passes(
         "They tell or set the ids and rights of a process, which repeat.",
         "getpid getppid getpgid getpgrp setpgid getsid setsid capget capset",
@@ -47,10 +46,8 @@ ROWS = (
         """prctl personality unshare getrlimit setrlimit prlimit64 get_robust_list set_thread_area
         get_thread_area modify_ldt kcmp pidfd_open pidfd_getfd process_vm_readv process_vm_writev""",
     ),
-    passes(
-        "They can only forbid more.",
-        "seccomp landlock_create_ruleset landlock_add_rule landlock_restrict_self",
-    ),
+    passes("It can only forbid more.", "seccomp"),
+    absent("Each kernel has other rules, or none.", "landlock_create_ruleset landlock_add_rule landlock_restrict_self"),
     passes(
         "One thread runs at a time, so priorities change nothing.",
         """getpriority setpriority ioprio_get ioprio_set sched_getparam sched_setparam sched_getscheduler
@@ -70,8 +67,8 @@ ROWS = (
     # Memory
     passes(
         "They act at once on the caller's memory.",
-        """brk munmap mremap mprotect madvise mincore mlock mlock2 munlock mlockall munlockall membarrier mseal
-        pkey_alloc pkey_free pkey_mprotect map_shadow_stack memfd_create shmget shmat shmdt shmctl""",
+        """brk munmap mremap mprotect madvise mincore mlock mlock2 munlock mlockall munlockall membarrier
+        pkey_alloc pkey_free pkey_mprotect memfd_create shmget shmat shmdt shmctl""",
     ),
     passes(
         "The place of a page changes only the speed.",
@@ -112,11 +109,11 @@ ROWS = (
     on_a_machine("They make data durable, or would take real memory.", "fsync fdatasync sync syncfs msync fallocate"),
     on_a_machine("Some files of /proc and /sys are made up, and the disk notes a new name.", "open openat"),
     on_a_machine(
-        "If the run can lose power, the disk notes each change of a content.  Some also serve sockets.",
+        "They set the time of a file, and a power loss may undo them.  Some also serve sockets.",
         "pwrite64 pwritev pwritev2 sendfile splice copy_file_range truncate ftruncate mmap",
     ),
     on_a_machine(
-        "If the run can lose power, the disk notes each change of a name.",
+        "They set the time of a directory, and a power loss may undo them.",
         """creat openat2 mkdir mkdirat rmdir link linkat symlink symlinkat unlink unlinkat rename renameat
         renameat2""",
     ),
@@ -126,15 +123,16 @@ ROWS = (
     on_a_machine("The seed draws the order of a server's listings.", "getdents getdents64"),
     passes(
         "They only look, and a file never blocks for long.",
-        """pread64 preadv lseek access faccessat faccessat2 readlink readlinkat
-        getxattr lgetxattr fgetxattr listxattr llistxattr flistxattr""",
+        "pread64 preadv lseek access faccessat faccessat2 readlink readlinkat",
     ),
     passes("It promises nothing durable.", "sync_file_range"),
     on_a_machine("They make named pipes, whose `open` can wait.", "mknod mknodat"),
-    passes(
-        "A power loss keeps the rights, times and attributes of a file.",
-        """chmod fchmod fchmodat fchmodat2 utime utimes futimesat utimensat setxattr
-        lsetxattr fsetxattr removexattr lremovexattr fremovexattr""",
+    passes("A power loss keeps the rights of a file.", "chmod fchmod fchmodat"),
+    on_a_machine("They may give a file the present time.", "utime utimes futimesat utimensat"),
+    on_a_machine(
+        "Files in memory lack a user's attributes before Linux 6.6.",
+        """getxattr lgetxattr fgetxattr listxattr llistxattr flistxattr setxattr lsetxattr fsetxattr removexattr
+        lremovexattr fremovexattr""",
     ),
     passes("They are hints, or the caller's state.", "fadvise64 readahead getcwd chdir fchdir umask"),
     absent("They open a file in a way that the disk does not see.", "name_to_handle_at open_by_handle_at"),
@@ -153,7 +151,8 @@ ROWS = (
     absent(
         "They are new, and programs still know the older way.",
         """open_tree open_tree_attr move_mount fsopen fsconfig fsmount fspick mount_setattr statmount listmount
-        setxattrat getxattrat listxattrat removexattrat process_madvise process_mrelease uretprobe""",
+        setxattrat getxattrat listxattrat removexattrat process_madvise process_mrelease uretprobe fchmodat2 mseal
+        map_shadow_stack""",
     ),
     absent(
         "They are obsolete, or Linux has never had them.",

@@ -20,6 +20,8 @@ from harness.backends.simulator.lockstep.kernel.decisions.rows import (
     refused,
 )
 
+TOO_NEW = "Linux 5.19 lacks it, and a run must not depend on the kernel."
+
 FUTEX = Operations(
     1,
     held(
@@ -81,15 +83,16 @@ PRCTL = Operations(
     passes(
         "They tell or set names and rights.",
         """PR_*_DUMPABLE=3-4 PR_*_KEEPCAPS=7-8 PR_*_NAME=15-16 PR_*_SECCOMP=21-22 PR_CAPBSET_*=23-24 PR_GET_TSC=25
-        PR_*_SECUREBITS=27-28 PR_*_NO_NEW_PRIVS=38-39 PR_GET_TID_ADDRESS=40 PR_CAP_AMBIENT=47 PR_*_MDWE=65-66
-        PR_GET_AUXV=0x41555856 PR_SET_VMA=0x53564d41 PR_SET_PTRACER=0x59616d61""",
+        PR_*_SECUREBITS=27-28 PR_*_NO_NEW_PRIVS=38-39 PR_GET_TID_ADDRESS=40 PR_CAP_AMBIENT=47
+        PR_SET_VMA=0x53564d41 PR_SET_PTRACER=0x59616d61""",
     ),
     passes(
         "They change only the real speed.",
         """PR_*_TIMERSLACK=29-30 PR_MCE_KILL*=33-34 PR_*_THP_DISABLE=41-42 PR_*_SPECULATION_CTRL=52-53
-        PR_*_IO_FLUSHER=57-58 PR_*_MEMORY_MERGE=67-68""",
+        PR_*_IO_FLUSHER=57-58""",
     ),
     passes("They tell or set the processor's state.", PROCESSOR.own_prctls),
+    absent(TOO_NEW, "PR_*_MDWE=65-66 PR_*_MEMORY_MERGE=67-68 PR_GET_AUXV=0x41555856", errno.EINVAL),
     absent(
         "They would hide calls or memory from us.",
         "PR_SET_TSC=26 PR_SET_MM=35 PR_SET_SYSCALL_USER_DISPATCH=59",
@@ -100,20 +103,21 @@ ARCH_PRCTL = Operations(
     0,
     passes(
         "They tell or set the processor's state.",
-        "ARCH_*_FS_OR_GS=0x1001-0x1004 ARCH_*_CPUID=0x1011-0x1012 ARCH_*_XCOMP_*=0x1021-0x1025"
-        " ARCH_CET_STATUS=0x3001 ARCH_SHSTK_*=0x5001-0x5005",
+        "ARCH_*_FS_OR_GS=0x1001-0x1004 ARCH_*_CPUID=0x1011-0x1012 ARCH_*_XCOMP_*=0x1021-0x1025 ARCH_CET_STATUS=0x3001",
     ),
+    absent(TOO_NEW, "ARCH_SHSTK_*=0x5001-0x5005", errno.EINVAL),
     absent("A new vDSO would have the real clocks.", "ARCH_MAP_VDSO_*=0x2001-0x2003", errno.EINVAL),
 )
 MMAP = Flags(
     3,
     passes(
         "They choose the kind and the place of the memory.",
-        """MAP_SHARED=1 MAP_PRIVATE=2 MAP_DROPPABLE=8 MAP_FIXED=0x10 MAP_ANONYMOUS=0x20 MAP_32BIT=0x40 MAP_ABOVE4G=0x80
+        """MAP_SHARED=1 MAP_PRIVATE=2 MAP_FIXED=0x10 MAP_ANONYMOUS=0x20 MAP_32BIT=0x40 MAP_ABOVE4G=0x80
         MAP_GROWSDOWN=0x100 MAP_DENYWRITE=0x800 MAP_EXECUTABLE=0x1000 MAP_LOCKED=0x2000 MAP_NORESERVE=0x4000
         MAP_POPULATE=0x8000 MAP_NONBLOCK=0x10000 MAP_STACK=0x20000 MAP_FIXED_NOREPLACE=0x100000
         MAP_HUGE_MASK=0xfc000000""",
     ),
+    absent(TOO_NEW, "MAP_DROPPABLE=8", errno.EINVAL),
     absent("The result would depend on the real machine's pool of huge pages.", "MAP_HUGETLB=0x40000", errno.ENOMEM),
     absent("Data would become durable without a call.", "MAP_SYNC=0x80000", errno.EOPNOTSUPP),
 )
@@ -121,18 +125,21 @@ MADVISE = Operations(
     2,
     passes(
         "They act at once on the caller's memory.",
-        "MADV_NORMAL_TO_DONTNEED=0-4 MADV_FREE_TO_COLLAPSE=8-25 MADV_GUARD_*=102-103",
+        "MADV_NORMAL_TO_DONTNEED=0-4 MADV_FREE_TO_DONTNEED_LOCKED=8-24",
     ),
+    absent(TOO_NEW, "MADV_COLLAPSE=25 MADV_GUARD_*=102-103", errno.EINVAL),
     absent("They would take pages from the real machine.", "MADV_HWPOISON=100 MADV_SOFT_OFFLINE=101", errno.EPERM),
 )
 FCNTL = Operations(
     1,
     held("The kernel may then send signals by itself.", "F_SETOWN=8 F_SETOWN_EX=15 F_SETLEASE=1024 F_NOTIFY=1026"),
     held("They wait for a lock.", "F_SETLKW=7 F_OFD_SETLKW=38"),
+    held("They tell or set O_DIRECT.  F_SETFL cannot set O_SYNC.", "F_GETFL=3 F_SETFL=4"),
+    absent(TOO_NEW, "F_DUPFD_QUERY=1027 F_CREATED_QUERY=1028", errno.EINVAL),
     passes(
-        "They return at once.  F_SETFL cannot set O_SYNC.",
-        """F_DUPFD=0 F_GETFD=1 F_SETFD=2 F_GETFL=3 F_SETFL=4 F_GETLK=5 F_SETLK=6 F_GETOWN=9 F_SETSIG=10 F_GETSIG=11
-        F_GETOWN_EX=16 F_OFD_GETLK=36 F_OFD_SETLK=37 F_GETLEASE=1025 F_DUPFD_QUERY=1027 F_CREATED_QUERY=1028
+        "They return at once.",
+        """F_DUPFD=0 F_GETFD=1 F_SETFD=2 F_GETLK=5 F_SETLK=6 F_GETOWN=9 F_SETSIG=10 F_GETSIG=11
+        F_GETOWN_EX=16 F_OFD_GETLK=36 F_OFD_SETLK=37 F_GETLEASE=1025
         F_DUPFD_CLOEXEC=1030 F_*PIPE_SZ=1031-1032 F_*_SEALS=1033-1034 F_*_RW_HINT=1035-1036""",
     ),
 )
@@ -160,6 +167,7 @@ IOCTL = Operations(
 )
 
 OPEN_FLAGS = (
+    held("Files in memory lack it before Linux 6.6.", "O_DIRECT={O_DIRECT}".format_map(PROCESSOR.open_flags)),
     on_a_machine(
         "The disk follows them.",
         """O_ACCMODE=3 O_CREAT=0x40 O_EXCL=0x80 O_TRUNC=0x200 O_APPEND=0x400 O_DSYNC=0x1000 O_NOFOLLOW={O_NOFOLLOW}
@@ -168,16 +176,14 @@ OPEN_FLAGS = (
     passes(
         "They make nothing durable, and give no file a name.",
         """O_NOCTTY=0x100 O_NONBLOCK=0x800 O_ASYNC=0x2000 O_NOATIME=0x40000 O_CLOEXEC=0x80000 O_TMPFILE=0x400000
-        O_DIRECT={O_DIRECT} O_LARGEFILE={O_LARGEFILE} O_DIRECTORY={O_DIRECTORY}""".format_map(PROCESSOR.open_flags),
+        O_LARGEFILE={O_LARGEFILE} O_DIRECTORY={O_DIRECTORY}""".format_map(PROCESSOR.open_flags),
     ),
 )
-TRANSFER_FLAGS = Flags(
-    5,
-    on_a_machine("The disk follows them.", "RWF_DSYNC=2 RWF_SYNC=4 RWF_APPEND=0x10 RWF_NOAPPEND=0x20"),
+TRANSFER_FLAGS = (
+    on_a_machine("The disk follows them.", "RWF_DSYNC=2 RWF_SYNC=4 RWF_APPEND=0x10"),
     passes("They change only the real speed.", "RWF_HIPRI=1 RWF_NOWAIT=8"),
     absent("A file in memory is its own cache.", "RWF_DONTCACHE=0x80", errno.EOPNOTSUPP),
     absent("The disk may tear any write.", "RWF_ATOMIC=0x40", errno.EOPNOTSUPP),
-    error=errno.EOPNOTSUPP,
 )
 RENAME = Flags(
     4,
@@ -199,8 +205,16 @@ BY_FLAG: dict[int, Flags | Operations] = {
     Call.IOCTL: IOCTL,
     Call.OPEN: Flags(1, *OPEN_FLAGS),
     Call.OPENAT: Flags(2, *OPEN_FLAGS),
-    Call.PREADV2: TRANSFER_FLAGS,
-    Call.PWRITEV2: TRANSFER_FLAGS,
+    Call.PREADV2: Flags(5, *TRANSFER_FLAGS, error=errno.EOPNOTSUPP),
+    Call.PWRITEV2: Flags(
+        5, *TRANSFER_FLAGS, held("Linux lacks it before 6.9.", "RWF_NOAPPEND=0x20"), error=errno.EOPNOTSUPP
+    ),
+    Call.MEMFD_CREATE: Flags(
+        1,
+        passes("They are the kernel's matter.", "MFD_CLOEXEC=1 MFD_ALLOW_SEALING=2"),
+        absent("The result would depend on the real machine's pool of huge pages.", "MFD_HUGETLB=4", errno.EINVAL),
+        absent(TOO_NEW, "MFD_NOEXEC_SEAL=8 MFD_EXEC=0x10", errno.EINVAL),
+    ),
     Call.RENAMEAT2: RENAME,
     Call.MSYNC: Flags(
         2, on_a_machine("It is a sync.", "MS_SYNC=4"), passes("They do nothing.", "MS_ASYNC=1 MS_INVALIDATE=2")

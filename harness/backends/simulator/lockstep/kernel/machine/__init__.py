@@ -12,8 +12,11 @@ aio_contexts.py   native AIO, whose reads, writes and syncs aio_requests.py carr
 file_names.py     those that change its name
 listings.py       the order of the names in a directory
 facts.py          the host name, and the files of /proc and /sys that would tell real figures
+kernel_settings.py   those that would tell the kernel's release and settings
 socket_lists.py   the sockets that /proc/net shows
 file_facts.py     the times of files, and the free space.  file_identities.py has their devices and inodes
+file_changes.py   the calls that set these times
+file_attributes.py   extended attributes
 named_pipes.py    the `open` of a named pipe
 users.py          the pretended users of a container
 """

@@ -16,6 +16,7 @@ from harness.backends.simulator.lockstep.kernel.abi import Call, failure
 from harness.backends.simulator.lockstep.kernel.calls.streams import IO_VECTOR, VECTORS_MAX
 from harness.backends.simulator.lockstep.kernel.decisions.by_flag import BY_FLAG
 from harness.backends.simulator.lockstep.kernel.decisions.rows import Flags
+from harness.backends.simulator.lockstep.kernel.machine.file_changes import FileChanges
 from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, Storage, answer_of, opened
 from harness.backends.simulator.lockstep.kernel.machine.syncs import Outcome, Syncs
 from harness.backends.simulator.lockstep.kernel.machine.writes import (
@@ -52,7 +53,8 @@ class Request(NamedTuple):
 
 
 class AioRequests:
-    def __init__(self, disk: Storage, writes: Writes, syncs: Syncs) -> None:
+    def __init__(self, disk: Storage, writes: Writes, syncs: Syncs, changes: FileChanges) -> None:
+        self._changes = changes
         self._disk = disk
         self._writes = writes
         self._syncs = syncs
@@ -101,6 +103,7 @@ class AioRequests:
             self._disk.may_fail_to_write()
             self._disk.will_write(file, offset, length)
         written = write_for(thread, descriptor.fd, buffers, offset)
+        self._changes.note_write(tree, descriptor.fd)
         if file is None or not flags & os.O_DSYNC:
             return Outcome(written)
         return self._writes.sync_written(tree, descriptor, file, flags, range(offset, offset + written))

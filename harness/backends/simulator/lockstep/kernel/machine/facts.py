@@ -6,7 +6,6 @@ lengths of those answers.  So a program that opens such a file of /proc or /sys 
 
 from __future__ import annotations
 
-import ctypes
 import errno
 import os
 import re
@@ -16,20 +15,18 @@ from uuid import UUID
 
 from harness.backends.processors import PAGE_BYTES, PROCESSOR
 from harness.backends.simulator.lockstep.kernel import isolation
-from harness.backends.simulator.lockstep.kernel.abi import Call, system_call
+from harness.backends.simulator.lockstep.kernel.abi import Call, file_in_memory
 from harness.backends.simulator.lockstep.kernel.calls import Handler
-from harness.backends.simulator.lockstep.kernel.calls.facts import MEMORY_BYTES, PROCESSORS
+from harness.backends.simulator.lockstep.kernel.calls.facts import MEMORY_BYTES, PROCESSORS, tell_names
 from harness.backends.simulator.lockstep.kernel.machine.file_identities import DISK_MINOR
+from harness.backends.simulator.lockstep.kernel.machine.kernel_settings import KERNEL_SETTINGS
 from harness.backends.simulator.lockstep.kernel.machine.socket_lists import socket_list
 from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pairs
 from harness.backends.simulator.lockstep.kernel.process import Process, Thread
 from harness.backends.simulator.lockstep.kernel.seccomp import KERNEL
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
-NAME_BYTES = 65
-"""The size of each field of a utsname."""
 PATH_BYTES_MAX = 64
-MFD_CLOEXEC = 1
 RESIDENT_PAGES = 8192
 _MEMORY_KIB = MEMORY_BYTES >> 10
 _IDLE = "0 0 0 0 0 0 0 0 0 0"
@@ -37,6 +34,7 @@ MOUNTS = f"/dev/root / ext4 rw 0 0\ntmpfs {isolation.DIRECTORY} tmpfs rw 0 0\n"
 MOUNT_INFO = f"1 1 0:1 / / rw - ext4 /dev/root rw\n2 1 0:{DISK_MINOR} / {isolation.DIRECTORY} rw - tmpfs tmpfs rw\n"
 IO_COUNTS = ("rchar", "wchar", "syscr", "syscw", "read_bytes", "write_bytes", "cancelled_write_bytes")
 OF_THE_MACHINE = {
+    **KERNEL_SETTINGS,
     "/proc/loadavg": "0.00 0.00 0.00 1/1 1\n",
     "/proc/cpuinfo": PROCESSOR.cpu_info,
     **{f"/sys/devices/system/cpu/{name}": f"0-{PROCESSORS - 1}\n" for name in ("online", "possible", "present")},
@@ -70,11 +68,23 @@ OF_EACH_PROCESS = {
 OF_A_PROCESS = re.compile(r"/proc/(self|\d+)((?:/task/\d+)?)/(\w+)")
 OF_THE_NETWORK = re.compile(r"/proc/(?:self/|\d+/)?net/(\w+)")
 NEW_UUID = "/proc/sys/kernel/random/uuid"
-MISSING = ("/sys/fs/cgroup/", "/proc/pressure/")
-STAT_FIGURES = dict.fromkeys((*range(10, 18), 22, 39, 42), 0) | {24: RESIDENT_PAGES}
-"""By the numbers in proc(5): page faults, processor times, the start time, the last processor, delays, and the size."""
+MISSING = ("/sys/fs/cgroup/", "/proc/pressure/", "/proc/config.gz", "/sys/kernel/mm/transparent_hugepage/hugepages-")
+STAT_FIGURES = dict.fromkeys((*range(10, 18), 22, 39, 42), 0) | {23: RESIDENT_PAGES * PAGE_BYTES, 24: RESIDENT_PAGES}
+"""By the numbers in proc(5): page faults, processor times, the start time, the last processor, delays, and sizes."""
 FIRST_AFTER_NAME = 3
-STATUS_FIGURE = re.compile(r"^((?:Vm|Rss)\w+|\w+_ctxt_switches|SigQ):\s+\d+", re.MULTILINE)
+REAL_STATUS = """Name Umask State Tgid Pid PPid TracerPid Uid Gid Groups NStgid NSpid NSpgid NSsid Threads SigPnd ShdPnd
+    SigBlk SigIgn SigCgt CapInh CapPrm CapEff CapBnd CapAmb NoNewPrivs Seccomp"""
+"""The other lines of a process's status differ between runs or kernels.  They are fixed, or left out."""
+MEMORY_STATUS = "VmPeak VmSize VmLck VmPin VmHWM VmRSS RssAnon RssFile RssShmem VmData VmStk VmExe VmLib VmPTE VmSwap"
+FIXED_STATUS = {
+    **dict.fromkeys(MEMORY_STATUS.split(), "0 kB"),
+    **dict.fromkeys(("Ngid", "Mems_allowed_list", "voluntary_ctxt_switches", "nonvoluntary_ctxt_switches"), "0"),
+    "FDSize": "256",
+    "SigQ": "0/65536",
+    "Cpus_allowed": f"{(1 << PROCESSORS) - 1:x}",
+    "Cpus_allowed_list": f"0-{PROCESSORS - 1}",
+    "Mems_allowed": "00000001",
+}
 
 
 def name_hosts(directory: Path, addresses: Mapping[str, str]) -> None:
@@ -91,11 +101,7 @@ class Facts:
         self.calls: dict[int, Handler] = {Call.UNAME: self._uname, Call.OPEN: self._open, Call.OPENAT: self._open}
 
     def _uname(self, tree: Tree, thread: Thread) -> int:
-        real = os.uname()
-        fields = (real.sysname, self._host_name, real.release, real.version, real.machine, "(none)")
-        padded = (field.encode()[: NAME_BYTES - 1].ljust(NAME_BYTES, b"\0") for field in fields)
-        thread.process.memory.write(thread.arguments[0], b"".join(padded))
-        return 0
+        return tell_names(thread, self._host_name)
 
     def _open(self, tree: Tree, thread: Thread) -> int:
         thread.yields = 0  # Erlang yields before each file that it opens, and does not wait for anything then
@@ -114,7 +120,7 @@ class Facts:
             content = _fixed_content(path, thread.process)
         if content is None:
             return KERNEL
-        copy = _file_in_memory()
+        copy = file_in_memory()
         try:
             os.pwrite(copy, content.encode(), 0)
             return tree.give_descriptor(thread, copy, close_on_exec=bool(flags & os.O_CLOEXEC))
@@ -122,10 +128,11 @@ class Facts:
             os.close(copy)
 
 
-def _file_in_memory() -> int:
-    """Builds of Python for an old C library, such as conda's, lack `os.memfd_create`."""
-    name = ctypes.create_string_buffer(b"proc")
-    return system_call(Call.MEMFD_CREATE, ctypes.addressof(name), MFD_CLOEXEC)
+def _line_of_status(real: str) -> str:
+    name = real.partition(":")[0]
+    if name in FIXED_STATUS:
+        return f"{name}:\t{FIXED_STATUS[name]}\n"
+    return f"{real}\n" if name in REAL_STATUS.split() else ""
 
 
 def _fixed_content(path: str, caller: Process) -> str | None:
@@ -142,7 +149,7 @@ def _fixed_content(path: str, caller: Process) -> str | None:
     except OSError:
         return None
     if name == "status":
-        return STATUS_FIGURE.sub(r"\1:\t0", real)
+        return "".join(map(_line_of_status, real.split("\n")))
     head, _, rest = real.rpartition(") ")
     fields = (str(STAT_FIGURES.get(number, field)) for number, field in enumerate(rest.split(), FIRST_AFTER_NAME))
     return f"{head}) {' '.join(fields)}\n"

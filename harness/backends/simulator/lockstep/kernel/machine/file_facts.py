@@ -2,7 +2,8 @@
 
 The kernel would tell real figures, which differ in each run.  So we make the call ourselves, and correct its answer.
 
-A file's time is the virtual time at which a program first saw its last change.  That is never earlier than the change.
+A file's time is the virtual time of its last change, which `file_changes.py` reports.  If the harness has made or
+resized the file, it is the time at which a program first saw that.
 A time that the program has set itself stays.  `file_identities.py` says which files keep their real figures.
 """
 
@@ -14,13 +15,14 @@ import os
 import stat
 import struct
 import time
+from pathlib import Path
 from typing import NamedTuple
 
 from harness.backends.processors import PROCESSOR
 from harness.backends.processors.processor import Stat
 from harness.backends.simulator.lockstep.kernel.abi import SECOND, Call, as_int, system_call
 from harness.backends.simulator.lockstep.kernel.calls import Handler
-from harness.backends.simulator.lockstep.kernel.machine.file_identities import FileIdentities, Identity
+from harness.backends.simulator.lockstep.kernel.machine.file_identities import DISK_MINOR, FileIdentities, Identity
 from harness.backends.simulator.lockstep.kernel.paths import (
     AT,
     AT_EMPTY_PATH,
@@ -48,13 +50,17 @@ STATFS = struct.Struct("<qqQQQQQ8xqqq32x")
 
 
 class Seen(NamedTuple):
-    real_ns: int
-    size: int
+    """`size` is None until a program has looked at the changed file."""
+
+    size: int | None
     virtual_ns: int
 
 
 class FileTimes:
-    """The virtual times of the files, for all programs and lives of one machine."""
+    """The virtual times of the files.  One serves all machines of a run, because two containers may share a volume.
+
+    A file's key is `key_on_disk`, or else its identity.  A file of the real machine has None.
+    """
 
     def __init__(self) -> None:
         self._begun_ns = time.time_ns() - CLOCK_LAG_NS
@@ -64,13 +70,31 @@ class FileTimes:
         """Whether the kernel has set the file's time during this run."""
         return self._begun_ns <= status.st_mtime_ns <= time.time_ns()
 
-    def of(self, identity: Identity, status: os.stat_result, *, now: int) -> int:
-        if not self.is_real(status):
-            return status.st_mtime_ns
-        seen = self._seen.get(identity)
-        if seen is None or (seen.real_ns, seen.size) != (status.st_mtime_ns, status.st_size):
-            seen = self._seen[identity] = Seen(status.st_mtime_ns, status.st_size, now)
-        return seen.virtual_ns
+    @staticmethod
+    def key_on_disk(status: os.stat_result) -> Identity:
+        """Unlike the file's identity, it is the same for all containers."""
+        return Identity(DISK_MINOR, status.st_ino)
+
+    def note_change(self, key: Identity | None, now: int) -> None:
+        if key is not None:
+            self._seen[key] = Seen(None, now)
+
+    def note_rename(self, old_key: Identity | None, new_key: Identity | None) -> None:
+        """A key that is made from the path changes with it, and the time must follow."""
+        if old_key is None or new_key is None or old_key == new_key:
+            return
+        self._seen.pop(new_key, None)
+        if old_key in self._seen:
+            self._seen[new_key] = self._seen.pop(old_key)
+
+    def of(self, file: File, *, now: int) -> int:
+        if not self.is_real(file.status):
+            return file.status.st_mtime_ns
+        key = self.key_on_disk(file.status) if file.identity.minor == DISK_MINOR else file.identity
+        seen = self._seen.get(key)
+        changed_at = seen.virtual_ns if seen is not None and seen.size in (None, file.size) else now
+        self._seen[key] = Seen(file.size, changed_at)
+        return changed_at
 
 
 class File(NamedTuple):
@@ -90,6 +114,7 @@ class FileFacts:
         self._identities = identities
         self._times = times
         self._ids = ids
+        self._proc_device = Path("/proc").stat().st_dev
         self.calls: dict[int, Handler] = {
             **dict.fromkeys((Call.STAT, Call.LSTAT, Call.FSTAT, Call.NEWFSTATAT), self._stat),
             Call.STATX: self._statx,
@@ -156,6 +181,9 @@ class FileFacts:
         if status.st_dev == self._identities.disk_device:
             identity = self._identities.on_disk(status.st_ino)
             return File(identity, status, status.st_nlink, status.st_size, status.st_blocks)
+        if status.st_dev == self._proc_device and (path := str(Path(link).readlink())).endswith("/fd"):
+            # Since Linux 6.2, its size is the number of descriptors.  Prometheus's client then does not list them.
+            return File(self._identities.by_path(path), status, status.st_nlink, 0, 0)
         if not self._identities.goes_by_path(status):
             return None
         path = os.readlink(link)  # noqa: PTH115
@@ -175,8 +203,7 @@ class FileFacts:
         return self._ids or (status.st_uid, status.st_gid)
 
     def _time(self, tree: Tree, file: File) -> tuple[int, int]:
-        now = tree.scheduler.now() + tree.scheduler.wall_offset
-        return divmod(self._times.of(file.identity, file.status, now=now), SECOND)
+        return divmod(self._times.of(file, now=tree.scheduler.wall_time()), SECOND)
 
 
 def _statfs(tree: Tree, thread: Thread) -> int:

@@ -6,18 +6,25 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-from harness.backends.simulator.lockstep.kernel.abi import LONG, Call
+from harness.backends.simulator.lockstep.kernel.abi import Call
 from harness.backends.simulator.lockstep.kernel.machine.file_steps import FileSteps
 from harness.backends.simulator.lockstep.kernel.machine.storage import ALL_BYTES, OpenFile, Storage
 from harness.backends.simulator.lockstep.kernel.machine.writes import Watcher
-from harness.backends.simulator.lockstep.kernel.paths import AT, FIRST, SECOND, PathArgument, reach
+from harness.backends.simulator.lockstep.kernel.paths import (
+    AT,
+    FIRST,
+    OPENS,
+    SECOND,
+    PathArgument,
+    flags_of_open,
+    reach,
+)
 from harness.backends.simulator.lockstep.kernel.process import Thread
 from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 RENAME_EXCHANGE = 2
 
 
-OPENS: dict[int, PathArgument] = {Call.OPEN: FIRST, Call.CREAT: FIRST, Call.OPENAT: AT, Call.OPENAT2: AT}
 CREATES: dict[int, PathArgument] = {
     Call.MKDIR: FIRST,
     Call.MKDIRAT: AT,
@@ -49,7 +56,7 @@ class FileNames:
             }
 
     def _open(self, tree: Tree, thread: Thread) -> None:
-        flags = _flags_of_open(thread)
+        flags = flags_of_open(thread)
         if not flags & (os.O_CREAT | os.O_TRUNC) or flags & os.O_PATH:
             return
         is_exclusive = flags & os.O_CREAT and flags & os.O_EXCL
@@ -95,15 +102,6 @@ class FileNames:
             swaps = thread.number == Call.RENAMEAT2 and bool(thread.arguments[4] & RENAME_EXCHANGE)
             self._steps.around_call(tree, "rename", target if self._disk.has(target) else source)
             self._disk.will_rename(source, target, swaps=swaps)
-
-
-def _flags_of_open(thread: Thread) -> int:
-    if thread.number == Call.CREAT:
-        return os.O_CREAT | os.O_WRONLY | os.O_TRUNC
-    flags = thread.arguments[OPENS[thread.number].path + 1]
-    if thread.number == Call.OPENAT2:  # the argument is the address of a structure that begins with the flags
-        (flags,) = LONG.unpack(thread.process.memory.read(flags, LONG.size))
-    return flags
 
 
 def _path_of(thread: Thread, argument: PathArgument, *, follows: bool = False) -> str:

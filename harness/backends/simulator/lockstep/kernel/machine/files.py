@@ -8,6 +8,7 @@ from harness.backends.simulator.lockstep.kernel.calls import HANDLERS, Handler
 from harness.backends.simulator.lockstep.kernel.machine.aio_contexts import AioContexts
 from harness.backends.simulator.lockstep.kernel.machine.aio_requests import AioRequests
 from harness.backends.simulator.lockstep.kernel.machine.allocations import Allocations
+from harness.backends.simulator.lockstep.kernel.machine.file_changes import FileChanges
 from harness.backends.simulator.lockstep.kernel.machine.file_names import FileNames
 from harness.backends.simulator.lockstep.kernel.machine.file_steps import FileSteps, Report
 from harness.backends.simulator.lockstep.kernel.machine.storage import Storage
@@ -19,13 +20,17 @@ from harness.backends.simulator.lockstep.kernel.tree import Tree
 
 
 def with_disk(
-    calls: Mapping[int, Handler], disk: Storage, after: Callable[[int, Callable[[], None]], None], report: Report
+    calls: Mapping[int, Handler],
+    disk: Storage,
+    changes: FileChanges,
+    after: Callable[[int, Callable[[], None]], None],
+    report: Report,
 ) -> dict[int, Handler]:
     """Return `calls` and the handlers of the disk, which sees a call first.  `Syncs` explains `after`."""
     steps = FileSteps(report)
     syncs = Syncs(disk, steps, after)
     writes = Writes(disk, steps, syncs)
-    aio = AioContexts(AioRequests(disk, writes, syncs), steps, after)
+    aio = AioContexts(AioRequests(disk, writes, syncs, changes), steps, after)
     watchers = writes.watchers | Allocations(disk).watchers | FileNames(disk, steps).watchers
     usual = {**HANDLERS, **calls}
     watched = {number: _watched(watcher, usual.get(number)) for number, watcher in watchers.items()}

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from harness.backends.simulator.lockstep.kernel.abi import LONG, Call, as_int
+from harness.backends.simulator.lockstep.kernel.calls.newer_flags import AT_POSITION, RWF_APPEND, RWF_NOAPPEND
 from harness.backends.simulator.lockstep.kernel.calls.streams import IO_VECTOR, VECTORS_MAX
 from harness.backends.simulator.lockstep.kernel.machine.file_steps import FileSteps
 from harness.backends.simulator.lockstep.kernel.machine.storage import (
@@ -31,9 +32,7 @@ Watcher = Callable[[Tree, Thread], int | None]
 """A handler that returns None if the call shall go on as usual."""
 
 WRITES: tuple[int, ...] = (Call.WRITE, Call.WRITEV, Call.PWRITE64, Call.PWRITEV, Call.PWRITEV2)
-AT_POSITION = (1 << 64) - 1
-"""The offset -1 of `pwritev2`."""
-RWF_DSYNC, RWF_SYNC, RWF_NOWAIT, RWF_APPEND, RWF_NOAPPEND = 2, 4, 8, 0x10, 0x20
+RWF_DSYNC, RWF_SYNC, RWF_NOWAIT = 2, 4, 8
 MAP_SYNC = 0x80000
 """Only persistent memory has it, so such a map fails."""
 WRITE_BYTES_MAX = 0x7FFFF000
