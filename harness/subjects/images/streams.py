@@ -10,7 +10,7 @@ import zlib
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from io import BufferedIOBase, BufferedReader
-from typing import IO, TypeVar, cast
+from typing import IO, Self, TypeVar, cast
 
 import msgspec
 
@@ -111,11 +111,22 @@ def decompressed(file: BufferedReader) -> Iterator[BufferedIOBase]:
             raise Damaged(f"the compressed data is damaged ({error})") from None
 
 
+class _StrictHeader(tarfile.TarInfo):
+    """`tarfile` takes a wrong header for the end of the archive, and would drop all later files without a word."""
+
+    @classmethod
+    def fromtarfile(cls, tar: tarfile.TarFile) -> Self:
+        try:
+            return super().fromtarfile(tar)
+        except tarfile.InvalidHeaderError as error:  # type: ignore[attr-defined]
+            raise tarfile.ReadError(str(error)) from None
+
+
 @contextmanager
 def opened_tar(reader: ForwardReader) -> Iterator[tarfile.TarFile]:
     """Names are read as UTF-8, so that they do not depend on the user's locale."""
     try:
-        with tarfile.open(fileobj=cast(IO[bytes], reader), mode="r:", encoding="utf-8") as tar:
+        with tarfile.open(fileobj=cast(IO[bytes], reader), mode="r:", encoding="utf-8", tarinfo=_StrictHeader) as tar:
             yield tar
     except (tarfile.TarError, ValueError, IndexError, OverflowError, RecursionError) as error:
         # `tarfile` lets the last four escape for some wrong headers.

@@ -129,6 +129,7 @@ def header_with_size(type, size):
         (header_with_size(tarfile.XHDTYPE, 1 << 32), "a header has a size"),
         (header_with_size(tarfile.REGTYPE, 1 << 50), "GiB"),
         (tar(file("b"))[:512] + header_with_size(tarfile.REGTYPE, -512), "layer 1"),
+        (tar(file("b"))[:512] + b"no header" * 100, "invalid header"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
