@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness.backends.containers.compose.health_check import HealthCheck
 from harness.backends.containers.compose.health_watch import HealthWatch
+from harness.backends.containers.compose.real_life import RealLife
 from harness.backends.containers.container import Executed
-from harness.backends.containers.process import NodeContainers
 from harness.support.errors import HostError
 
 LOOK_EVERY_S = 0.05
@@ -21,7 +21,7 @@ EXEC_S = 0.5
 class HealthMonitor(HealthWatch):
     """Call `start`, and `stop` in any case."""
 
-    def __init__(self, check: HealthCheck, latest: Callable[[], NodeContainers | None], *, start_s: float) -> None:
+    def __init__(self, check: HealthCheck, latest: Callable[[], RealLife | None], *, start_s: float) -> None:
         super().__init__(check, latest, start_s=start_s)
         self._latest_process = latest
         self._thread = ThreadPoolExecutor(1)  # a check that hangs must not hold up the threads in which faults run
@@ -39,7 +39,7 @@ class HealthMonitor(HealthWatch):
             executed = await asyncio.get_running_loop().run_in_executor(self._thread, self._execute, process)
             self.record(health, executed, begun_at=begun_at, ended_at=time.monotonic())
 
-    def _execute(self, process: NodeContainers) -> Executed:
+    def _execute(self, process: RealLife) -> Executed:
         try:
             return process.containers[0].execute(self.check.command, timeout_s=self.check.timeout_s + EXEC_S)
         except HostError as error:  # a fault may hit the container at this moment
