@@ -124,6 +124,7 @@ def test_writes_fail_for_a_server_with_its_own_user():
             assert Path(f"/proc/{server.pid}/limits").read_text().partition("Max file size")[2].split()[0] == limit
 
 
+@pytest.mark.linux("for the backend local")
 def test_a_copy_leaves_out_zeros_and_restores_them(tmp_path):
     (data := tmp_path / "data").mkdir()
     files = {"empty": b"", "plain": b"x", "wal": b"a" + bytes(3_000_000) + b"b" + bytes(200_000), "zeros": bytes(99)}
