@@ -32,6 +32,7 @@ from docker.errors import DockerException
 from faults.streams import stream
 from harness.backends.containers.clock import ContainerClock
 from harness.backends.containers.container import Container, Executed
+from harness.backends.containers.foreign_images import require_runnable
 from harness.backends.containers.holders import joining_options, make_holder
 from harness.backends.containers.inside import NEED_A_SIDECAR, Inside
 from harness.backends.containers.process import NodeContainers
@@ -145,6 +146,7 @@ class ContainerMachines(LocalMachines):
         """Return the handle of a container that has the workshop's labels."""
         if id not in self.workshop.containers:
             self.workshop.containers.append(id)
+        require_runnable(self.workshop, id)
         return Container(self.workshop.client.api, id, name=name, log=log)
 
     def tell(self, node: int, name: str, data: dict[str, Any]) -> None:
