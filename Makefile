@@ -180,6 +180,10 @@ define prepare_real_nodes
 @touch $(INSTALLED)-parallel
 endef
 
+# The set-up must not see the modules that a user has put on PYTHONPATH for the runs.
+environment $(INSTALLED): export PYTHONPATH :=
+$(INSTALLED)-%: export PYTHONPATH :=
+
 # Two installers must not write to .venv at once.
 .NOTPARALLEL:
 

@@ -65,12 +65,12 @@ jobs:
 
   macos:
     runs-on: macos-latest
-    timeout-minutes: 30
-    env: { PYTHON: python3.11 }
+    timeout-minutes: 45
+    env: { PYTHON: python3.13 }
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
-        with: { python-version: "3.11" }
+        with: { python-version: "3.13" }
       - run: |
           brew install bash coreutils
           echo "$(brew --prefix coreutils)/libexec/gnubin" >> "$GITHUB_PATH"
