@@ -1,4 +1,4 @@
-# The project starts only if the job `probe` knows the name of the other service, and its own extra host.
+# The project starts only if the job `probe` knows the name of the other service, and its extra host and host name.
 services:
   front:
     image: ${IMAGE:-knhk-base}
@@ -8,4 +8,4 @@ services:
     image: ${IMAGE:-knhk-base}
     depends_on: [front]
     extra_hosts: ["extra:192.0.2.7"]
-    command: sh -exc "getent hosts front; getent hosts extra"
+    command: sh -exc "getent hosts front; getent hosts extra; test $$(hostname) = probe"

@@ -19,6 +19,7 @@ from harness.subjects.compose.project import ComposeProject
 from harness.subjects.compose.refusals import refuse
 from harness.subjects.compose.secret_values import secrets_of
 from harness.subjects.images.archives import VARIABLE as ARCHIVES
+from harness.subjects.images.archives import advice_for_pinned
 from harness.subjects.images.cache import is_in_archive
 from harness.support.activity import doing
 from harness.support.errors import BadInput, HostError
@@ -137,6 +138,7 @@ def _missing_for(images: set[str], source: str, *, archives: bool) -> set[str]:
         problem = str(error)
         if archives:
             problem = f"no archive in {ARCHIVES} has {clip(', '.join(sorted(images)), 300)}; {problem}"
+            problem += advice_for_pinned(images)
         raise BadInput(source, "", problem) from None
 
 

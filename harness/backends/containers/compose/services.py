@@ -24,6 +24,7 @@ from harness.backends.containers.compose.real_life import Created, RealLife
 from harness.backends.containers.compose.resolver import Resolver, Zone
 from harness.backends.containers.compose.storage import Storage
 from harness.backends.containers.container import Container
+from harness.backends.containers.holders import joining_options
 from harness.backends.containers.machines import ContainerMachines
 from harness.backends.containers.process import OnRestart
 from harness.backends.docker.engine import engine_errors
@@ -126,7 +127,7 @@ class Services:
             mounts.append({"type": "tmpfs", "target": OUTPUT, "tmpfs": {"size": OUTPUT_BYTES_MAX}})
             mounts.append(assertions | {"target": f"{OUTPUT}/sdk.jsonl"})
             environment[OUTPUT_VARIABLE] = OUTPUT
-        return definitions.rewritten(
+        service = definitions.rewritten(
             member.spec,
             image=self._project.image_of(member),
             name=workshop.name(self._key(number)),
@@ -135,6 +136,7 @@ class Services:
             environment=environment,
             labels=workshop.labels,
         )
+        return service | joining_options(workshop, self._holders[number])
 
     def _services_of_steps(self, number: int, storage: Storage) -> dict[str, Spec]:
         workshop = self._machines.workshop
