@@ -16,6 +16,8 @@ OK = [
     "Toxiproxy",
     "Docker",
     "images",
+    "control ports",
+    "names",
     "namespaces",
     "runner",
     "compose",
@@ -51,6 +53,8 @@ def test_runs_repeat_exactly_in_the_simulator_alone() -> None:
         ("virtual time", ["sim with a server", "sim with a Maelstrom program"]),
         ("sim servers", ["sim with a server"]),
         ("images", ["docker"]),
+        ("control ports", ["docker"]),
+        ("names", ["docker with an adapter", "docker with a compose project"]),
     ],
 )
 def test_doctor_says_which_campaigns_the_findings_make_possible(missing: str | None, impossible: list[str]) -> None:

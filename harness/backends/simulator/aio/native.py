@@ -21,6 +21,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NoReturn
 
+from harness.backends.processors import PROCESSOR, PROCESSORS
 from harness.backends.simulator.aio import fence
 from harness.backends.simulator.aio.after_import import after_import
 from harness.support.system import local_backend
@@ -30,8 +31,6 @@ CAPABILITY_VERSION = 0x20080522
 PARENT_DEATH_SIGNAL, NO_NEW_PRIVS = 1, 38
 SET_FILTER, NEW_LISTENER, RECEIVE, SEND = 1, 8, 0xC0502100, 0xC0182101
 ALLOW, NOTIFY, FAIL = 0x7FFF0000, 0x7FC00000, 0x00050000 | errno.EACCES
-SYSTEM_CALLS = {"x86_64": (0xC000003E, 41, 317), "aarch64": (0xC00000B7, 198, 277)}
-"""For each machine, its AUDIT_ARCH and the numbers of `socket` and `seccomp`."""
 AF_PACKET = 17
 LINE = "native code opens a real socket{}, which the simulator cannot control; native sockets need " + local_backend()
 THREAD_LINE = f"a native thread wakes the program, which the simulator cannot control; {local_backend()} can run it"
@@ -158,7 +157,7 @@ def _let_bind_succeed() -> None:
 
 def _deny_sockets() -> None:
     """Another process answers and counts the calls.  A signal would kill, because native threads block signals."""
-    if os.uname().machine not in SYSTEM_CALLS:
+    if os.uname().machine not in PROCESSORS:
         return
     _libc.prctl(NO_NEW_PRIVS, *map(ctypes.c_ulong, (1, 0, 0, 0)))
     listener = _filter_sockets(NOTIFY, NEW_LISTENER)
@@ -172,11 +171,11 @@ def _deny_sockets() -> None:
 
 
 def _filter_sockets(action: int, flags: int) -> int:
-    machine, socket_call, seccomp = SYSTEM_CALLS[os.uname().machine]
+    socket_call, seccomp = PROCESSOR.calls["socket"], PROCESSOR.calls["seccomp"]
     load, jump_if_equal, answer = 0x20, 0x15, 0x06
     program = (  # the operation, how many to skip if true and if false, and the operand
         (load, 0, 0, 4),
-        (jump_if_equal, 0, 6, machine),
+        (jump_if_equal, 0, 6, PROCESSOR.audit_arch),
         (load, 0, 0, 0),
         (jump_if_equal, 0, 4, socket_call),
         (load, 0, 0, 16),  # the first argument
