@@ -37,6 +37,8 @@ def stopped_after(process: subprocess.Popen[str]) -> Iterator[subprocess.Popen[s
 @contextmanager
 def relay_process(*options: str) -> Iterator[tuple[subprocess.Popen[str], int]]:
     """The relay in a process of its own, and the port of its API."""
+    if sys.platform != "linux":
+        pytest.skip("needs Linux for the relay's timers")
     command = [sys.executable, "-m", "faults.relay_udp", "--listen", "127.0.0.1:0", *options]
     with stopped_after(subprocess.Popen(command, stdout=subprocess.PIPE, text=True)) as process:
         assert process.stdout is not None

@@ -165,6 +165,7 @@ def test_the_runner_writes_only_where_the_user_may(tmp_path, monkeypatch):
     ("host", "security", "word"),
     [("tcp://127.0.0.1:1", "", "remote"), ("", "name=rootless", "rootless"), ("", "name=userns", "remaps")],
 )
+@pytest.mark.linux("for the runner")
 def test_an_engine_that_cannot_serve_is_named(monkeypatch, host, security, word):
     monkeypatch.delenv("DOCKER_HOST", raising=False)
     assert engines.why_unfit(TESTED) is None

@@ -31,6 +31,7 @@ def replay(path: Path, *options: str) -> int:
 
 
 @pytest.mark.parametrize("name", ["", "plan.json"])
+@pytest.mark.linux("for the backend local")
 def test_a_run_of_another_mesh_is_never_replayed_with_ours(stored: Path, capsys, name: str) -> None:
     capsys.readouterr()
     assert replay(stored / name if name else stored) == 2

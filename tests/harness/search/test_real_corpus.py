@@ -32,6 +32,7 @@ def runs(monkeypatch):
     return letters
 
 
+@pytest.mark.linux("for the backend local")
 def test_replays_are_counted_and_decide_the_number_of_runs(runs, tmp_path):
     path = tmp_path / "bug.json"
     path.write_bytes(msgspec.json.encode(REAL))
