@@ -54,6 +54,8 @@ CPU_INFO = (
     "processor\t: 0\nBogoMIPS\t: 2000.00\nFeatures\t: fp asimd\nCPU implementer\t: 0x41\nCPU architecture: 8\n"
     "CPU variant\t: 0x0\nCPU part\t: 0xd0c\nCPU revision\t: 0\n\n"
 )
+SMAPS = "00010000-1000000000000 rw-p 00000000 00:00 0\nShared_Dirty:          4 kB\n"
+"""Redis starts only if a page that it has written is dirty after a fork, because kernels before 5.10 could lose it."""
 
 # The virtual clocks.  DATA of `clock_code.py` lies in front of them.
 TICK = bytes.fromhex(  # stores the new time plus x12 at x1, with its fraction in units of x13 nanoseconds
@@ -199,6 +201,7 @@ ARM64 = Processor(
     own_prctls="PR_SVE_*_VL=50-51 PR_PAC_RESET_KEYS=54 PR_GET_TAGGED_ADDR_CTRL=56 PR_PAC_*_KEYS=60-61 PR_SME_*=63-64",
     pack_stat=_pack_stat,
     cpu_info=CPU_INFO,
+    smaps=SMAPS,
     vdso_prefix="__kernel_",
     jump=_jump,
     virtual_clocks={"tick": TICK, "clock_gettime": CLOCK_GETTIME, "gettimeofday": GETTIMEOFDAY, "getrandom": GETRANDOM},

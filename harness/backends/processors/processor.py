@@ -69,6 +69,8 @@ class Processor(NamedTuple):
     pack_stat: Callable[[Stat], bytes]
     cpu_info: str
     """What a simulated program reads in /proc/cpuinfo."""
+    smaps: str
+    """What it reads in /proc/PID/smaps."""
 
     vdso_prefix: str
     jump: Callable[[int, int], bytes]

@@ -173,6 +173,7 @@ X86_64 = Processor(
     pack_stat=_pack_stat,
     # Without the flag constant_tsc, a program does not take the cycle counter for a clock.
     cpu_info="processor\t: 0\nmodel name\t: virtual\ncpu MHz\t\t: 2000.000\nflags\t\t: fpu sse sse2\n\n",
+    smaps="",
     vdso_prefix="__vdso_",
     jump=_jump,
     virtual_clocks={

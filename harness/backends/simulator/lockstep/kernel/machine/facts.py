@@ -56,7 +56,7 @@ OF_THE_MACHINE = {
 }
 OF_EACH_PROCESS = {
     "statm": f"{RESIDENT_PAGES} {RESIDENT_PAGES} 0 0 0 0 0\n",
-    "smaps": "",
+    "smaps": PROCESSOR.smaps,
     "smaps_rollup": "",
     "schedstat": "0 0 0\n",
     "io": "".join(f"{name}: 0\n" for name in IO_COUNTS),
