@@ -64,7 +64,8 @@ def output_under_compose(project, files):
     try:
         compose(*words, "up", "--detach", "--pull", "never")
         wait_for(lambda: "serving" in compose(*words, "logs", "store"))
-        compose(*words, "restart", "--no-deps", "store")
+        compose(*words, "stop", "store")  # the `restart` of Compose 2.40.1 runs no hooks
+        compose(*words, "start", "store")
         wait_for(lambda: compose(*words, "logs", "store").count("serving") == 2)
         return compose(*words, "logs", "store")
     finally:

@@ -53,7 +53,8 @@ is_fork = False
 
 
 def rename_system():
-    sysconfig.get_config_vars()  # this and the two imports must still see Linux
+    sysconfig.get_config_vars()  # this and the three imports must still see Linux
+    importlib.import_module("ctypes.util")
     importlib.import_module("uuid")
     with suppress(ImportError):
         importlib.import_module("psutil").LINUX = False
