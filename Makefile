@@ -90,7 +90,7 @@ suites: $(INSTALLED)-run ## run tests of CPython and Go on Linux and in virtual 
 	@$(VENV_PYTHON) -u tests/suites/compare.py $(ARGS)
 
 # A failure of a guest does not keep the engines from running.
-machines: ## try other kernels, arm64 and other container engines, for about an hour (root)
+machines: ## try other kernels, arm64 and other container engines, for some hours (root)
 	@$(MAKE) --no-print-directory --keep-going guests engines ARGS=
 
 guests: $(INSTALLED)-parallel ## only the kernels and arm64, in QEMU (ARGS="arm64 --checks etcd")
