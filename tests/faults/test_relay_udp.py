@@ -34,6 +34,8 @@ from harness.backends.local.ports import free_ports
 from tests.faults.relays import Endpoint, relay, relay_process
 from tests.waiting import PATIENCE_S, wait_for
 
+pytestmark = pytest.mark.linux("for the relay's timers")
+
 QUANTILE_999 = 3.2905
 COUNT = 4000
 
