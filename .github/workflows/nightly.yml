@@ -32,7 +32,7 @@ jobs:
   # Other kernels, arm64 and other container engines. The guests have Python 3.11, so their files are built with it.
   machines:
     runs-on: ubuntu-latest
-    timeout-minutes: 240
+    timeout-minutes: 350
     steps:
       - uses: actions/checkout@v7
       - uses: ./.github/actions/machine

@@ -13,6 +13,8 @@ from typing import NamedTuple
 import knhk
 
 PARTITION = {"fault": "partition", "shape": "isolate-one", "start_s": 0.3, "duration_s": 1}
+# If the leader of etcd is cut off, nothing succeeds until the others have elected a new one. That takes up to 2 s.
+LONG_PARTITION = PARTITION | {"duration_s": 2.5}
 POWER_LOSS = {"fault": "kill", "disk": "lose-unsynced", "nodes": [0], "start_s": 1.4, "duration_s": 0.2}
 SKEW = {"fault": "skew", "mode": "offset", "offset_ms": 3_600_000, "nodes": [0], "start_s": 0.5, "duration_s": 1}
 REAL_FAULTS = (
@@ -48,10 +50,10 @@ MAELSTROM = {
 CHECKS = {
     "mesh": Check(None),
     "asyncio": Check("async-set/subject.toml"),
-    "etcd": Check("etcd/subject.toml", (PARTITION, POWER_LOSS)),
+    "etcd": Check("etcd/subject.toml", (LONG_PARTITION, POWER_LOSS | {"start_s": 3.5}), seconds=4, rate=10),
     "sentinel": Check("sentinel/subject.toml"),
     "postgres": Check("postgres/subject.toml", (POWER_LOSS,)),
-    "image": Check("etcd/image.toml", (PARTITION, SKEW)),
+    "image": Check("etcd/image.toml", (LONG_PARTITION, SKEW), seconds=4, rate=10),
     **MAELSTROM,
     "go-broadcast-bug": Check("maelstrom/build/go-broadcast-bug.toml", finds="lost-write"),
     "local": Check("etcd/subject.toml", REAL_FAULTS, backend="local", seconds=10, rate=5),
@@ -75,7 +77,8 @@ def problem_of(result, check):
     found = sorted({anomaly.name for checker in result.verdict.results for anomaly in checker.anomalies})
     is_expected = check.finds in found if check.finds else result.verdict.validity == "valid"
     if not is_expected:
-        return f"it is {result.verdict.validity}, with the anomalies {found}"
+        notes = [note for part in (result.verdict, *result.verdict.results) for note in part.notes]
+        return f"it is {result.verdict.validity}, with the anomalies {found} and the notes {notes}"
     if len(result.plan.faults) < len(check.faults):
         return "a fault was left out"
     return None
@@ -87,7 +90,7 @@ def carry_out(name, *, repeats):
         result = run(name, check)
         problem = problem_of(result, check)
         if repeats and result.trace_hash and knhk.replay(result, store="store").trace_hash != result.trace_hash:
-            problem = problem or "its replay has another trace"
+            problem = "its replay has another trace" + (f", and {problem}" if problem else "")
     except Exception as error:  # the other checks shall still run
         return {"check": name, "problem": f"{type(error).__name__}: {error}", "trace": None}
     return {"check": name, "problem": problem, "trace": result.trace_hash}

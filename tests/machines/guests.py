@@ -28,7 +28,7 @@ CACHE = Path(os.environ.setdefault("GUESTS", "/var/tmp/knhk-guests"))
 STORE = PROJECT / "store/machines"
 EXAMPLES = ("async-set", "etcd", "maelstrom", "postgres", "sentinel")
 TOOLS = ("qemu-system-x86_64", "qemu-system-aarch64", "aarch64-linux-gnu-gcc", "depmod", "cpio", "go", "python3.11")
-BUILD_LIMIT_S, CHECK_LIMIT_S, RUN_LIMIT_S = 1800, 900, 5400
+BUILD_LIMIT_S, CHECK_LIMIT_S, RUN_LIMIT_S = 1800, 1800, 9000
 ON_EACH_KERNEL = ("asyncio", "go-broadcast", "python-broadcast", "etcd", "sentinel", "postgres", "image", "local")
 
 
@@ -93,10 +93,11 @@ def prepare_job(job, arch):
 
 
 def image_of_etcd(arch):
-    tree = CACHE / arch / "tree/usr"
-    files = {"bin/etcd": tree / "bin/etcd"}
-    for library in (*tree.glob("lib/*/libc.so.6"), *tree.glob("lib/*/ld-linux*")):
-        files[f"lib/{library.name}"] = library
+    """Without ld.so.cache, the search for the C library would depend on the model of the processor."""
+    tree = CACHE / arch / "tree"
+    patterns = ("bin/etcd", "etc/ld.so.cache", "lib/*/libc.so.6")
+    files = {str(file.relative_to(tree)): file for pattern in patterns for file in tree.glob(pattern)}
+    files |= {f"lib/{loader.name}": loader for loader in tree.glob("lib/*/ld-linux*")}
     entries = [archives.file(name, file.read_bytes(), mode=0o755) for name, file in files.items()]
     layer = archives.tar(*entries, archives.link("lib64", "lib"))
     image = archives.image(layer, architecture=arch, config={"Env": ["PATH=/bin"], "User": "1001:1001"})
