@@ -1,5 +1,7 @@
 """Each node of an asyncio program has its own environment and its own monotonic clock."""
 
+import subprocess
+import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -63,6 +65,15 @@ def test_the_standard_library_may_ask_about_the_machine(tmp_path):
         "assert platform.node() == os.uname().nodename == node.name and os.getenv('PATH') and not running.on_switch"
     )
     assert run_alone(a_program(tmp_path, starting_with(line))).verdict.validity == "valid"
+
+
+def test_the_simulator_starts_in_a_python_that_cannot_search_for_libraries():
+    code = (
+        "import sys; sys.modules['ctypes.util'] = None; "
+        "from harness.backends.simulator.aio import lookups; lookups.install()"
+    )
+    ended = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
+    assert ended.returncode == 0, ended.stderr
 
 
 def test_the_monotonic_clock_survives_a_kill_and_starts_anew_after_a_power_loss(tmp_path):

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import ctypes.util
+import importlib
 import os
 import platform
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cache, partial
 from typing import Any
 
@@ -19,8 +20,10 @@ def _outside(look_up: Callable[..., Any], _node: object, *args: Any, **options: 
 
 
 def install() -> None:
-    processor = vars(platform)["_Processor"]
-    for owner, name in ((ctypes.util, "find_library"), (platform, "_syscmd_file"), (processor, "from_subprocess")):
+    lookups = [(platform, "_syscmd_file"), (vars(platform)["_Processor"], "from_subprocess")]
+    with suppress(ImportError):  # it needs ctypes.macholib for macOS, and not every build of Python has that
+        lookups.append((importlib.import_module("ctypes.util"), "find_library"))
+    for owner, name in lookups:
         patch(owner, name, partial(_outside, cache(getattr(owner, name))))
     system, _, release, version, architecture = os.uname()
     if system == "Linux":  # elsewhere, libraries would take our release for that of an ancient system
