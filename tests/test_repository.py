@@ -143,7 +143,7 @@ def unshipped_data(root: Path) -> list[str]:
 def loose_requirements(root: Path) -> list[str]:
     """Requirements without a pin that satisfies them in `constraints.txt`, and its lines that pin nothing."""
     lines = (line.strip() for line in (root / "constraints.txt").read_text().splitlines())
-    pins = [line for line in lines if line and not line.startswith("#")]
+    pins = [line.partition(";")[0] for line in lines if line and not line.startswith("#")]
     unpinned = [pin for pin in pins if not re.fullmatch(r"[\w.-]+==[\w.+!-]+", pin)]
     versions = {canonical(name): version for name, _, version in (pin.partition("==") for pin in pins)}
     table = project(root)["project"]
