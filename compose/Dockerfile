@@ -9,9 +9,11 @@ FROM ${BASE} AS build
 COPY constraints.txt /build/
 COPY compose /build/compose
 # If compose/wheels contains the packages, the build needs no network. Otherwise it needs a compiler, except on x86-64:
-# hdrhistogram has no wheel for arm64.
-RUN ls /build/compose/wheels/*.whl >/dev/null 2>&1 || [ "$(uname -m)" = x86_64 ] || command -v gcc \
- || (apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev)
+# hdrhistogram has no wheel for arm64. The images of Python have its headers, and Debian has them in a package.
+RUN if ls /build/compose/wheels/*.whl >/dev/null 2>&1 || [ "$(uname -m)" = x86_64 ]; then exit 0; fi; \
+    command -v gcc || missing="gcc libc6-dev"; \
+    [ -e "$(python3 -c 'import sysconfig; print(sysconfig.get_path("include"))')/Python.h" ] || missing="$missing python3-dev"; \
+    [ -z "$missing" ] || (apt-get update && apt-get install --yes --no-install-recommends $missing)
 RUN python3 -m venv /opt/knhk \
  && if ls /build/compose/wheels/*.whl >/dev/null 2>&1; \
     then found="--no-index --find-links /build/compose/wheels"; else found=""; fi \
