@@ -8,6 +8,7 @@ container of a node has the old address.
 from __future__ import annotations
 
 import secrets
+from ipaddress import IPv4Address
 from typing import NamedTuple
 
 MESH_PORT = 7000
@@ -53,6 +54,15 @@ class Subnet(NamedTuple):
 def random_subnet() -> Subnet:
     """Return one of 512 subnets at random.  It may be in use, and Docker then refuses it."""
     return Subnet(30 + secrets.randbelow(2), secrets.randbelow(256))
+
+
+def endpoint_at(address: str) -> dict[str, str]:
+    """Return the options that give a container this address in a network, and a MAC address that follows from it.
+
+    Podman would draw a new MAC address at each start, and announce it only once.  A peer that misses that keeps sending
+    to the old one, so the node would stay cut off for many seconds after its fault has ended.
+    """
+    return {"ipv4_address": address, "mac_address": "02:42:" + IPv4Address(address).packed.hex(":")}
 
 
 def proxy_port(source: int, target: int) -> int:

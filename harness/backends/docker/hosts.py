@@ -11,7 +11,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from faults.toxiproxy import ToxiproxyServer
-from harness.backends.docker.addresses import CONTROL_PORT, MESH_PORT, RELAY_API_PORT, Subnet, proxy_port
+from harness.backends.docker.addresses import CONTROL_PORT, MESH_PORT, RELAY_API_PORT, Subnet, endpoint_at, proxy_port
 from harness.backends.docker.disks import NODE_DATA
 from harness.backends.docker.engine import LIAR_IMAGE, NODE_IMAGE, RELAY_IMAGE, engine_errors
 from harness.backends.docker.filter import PacketFilter
@@ -118,7 +118,7 @@ class DockerNetwork(Relay):
         with engine_errors(f"node {node}"):
             network = self._machines.workshop.client.networks.get(name)
             if connected:
-                network.connect(container, ipv4_address=self._mesh.node(node))
+                network.connect(container, **endpoint_at(self._mesh.node(node)))
             else:
                 network.disconnect(container, force=True)
         if self._is_connected(node) != connected:

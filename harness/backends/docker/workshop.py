@@ -20,7 +20,7 @@ from typing import Any
 from docker.errors import APIError, DockerException
 from docker.types import IPAMConfig, IPAMPool, LogConfig
 
-from harness.backends.docker.addresses import Subnet, random_subnet
+from harness.backends.docker.addresses import Subnet, endpoint_at, random_subnet
 from harness.backends.docker.engine import engine_errors, is_podman, reason
 from harness.backends.docker.leftovers import RUN, own_labels, remove_owned
 from harness.support.errors import HostError
@@ -148,7 +148,7 @@ class Workshop:
         """
         self._check_open()
         api = self.client.api
-        endpoint = api.create_endpoint_config(ipv4_address=address(self.subnets["mesh"]))
+        endpoint = api.create_endpoint_config(**endpoint_at(address(self.subnets["mesh"])))
         host = api.create_host_config(
             binds={volume: {"bind": place, "mode": "rw"} for volume, place in (mounts or {}).items()},
             mem_limit=memory,
@@ -175,7 +175,7 @@ class Workshop:
         )
         self.containers.append(made["Id"])
         control = address(self.subnets["control"])
-        api.connect_container_to_network(made["Id"], self.name("control"), ipv4_address=control)
+        api.connect_container_to_network(made["Id"], self.name("control"), **endpoint_at(control))
         container = self.client.containers.get(made["Id"])
         self._keep_if_open(partial(container.remove, force=True, v=True))
         return container
