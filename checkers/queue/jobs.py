@@ -114,6 +114,8 @@ def _wrong_effects(queue: Queue, options: JobOptions) -> Iterator[Anomaly]:
         if (read := job.repeated_by) is not None and not options.repeats:
             sent = sum(op.invoked_at < read.number for op in job.submissions)
             what = f"{job.id} was done {times(queue.copies(job, read))}{_by(job, read)}, and submitted {times(sent)}"
+            if sent > 1:
+                what += " under the same id"
             yield _anomaly(REPEATED, job, what, [read])
 
 

@@ -125,13 +125,19 @@ def _log_row(words: EventWords, line: Line, text: str) -> Row:
 
 
 def _operation_lines(words: EventWords, anomaly: Anomaly, id: str) -> set[int]:
-    """Return the cited lines, and those of the job's submissions, of the first read with its effect, and the heal."""
+    """Return the cited lines, and those of the job's submissions, of the first read with its effect, and the heal.
+
+    If no read has an effect, the last final read shows how long the harness has waited for one.
+    """
     lines = set(anomaly.events)
-    if job := Queue(words.evidence, anomaly.data["object"]).jobs.get(id):
+    queue = Queue(words.evidence, anomaly.data["object"])
+    if job := queue.jobs.get(id):
         for op in job.submissions[:SUBMISSIONS_SHOWN]:
             lines.update((op.invoked_at, op.completed_at))
         if job.shown_by is not None:
             lines.add(job.shown_by.number)
+        elif final_reads := [read for read in queue.reads if read.final]:
+            lines.add(final_reads[-1].number)
     heal = words.evidence.begun("heal")
     if heal is not None and heal < max(lines, default=0):
         lines.add(heal)

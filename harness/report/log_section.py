@@ -63,8 +63,9 @@ def _table(rows: Sequence[Row], begin_ns: int) -> Markup:
 def _row(row: Row, begin_ns: int) -> Markup:
     """The times are those of the diagram above, which count from the start of the run."""
     when = tag("td", f"{(row.at_ns + begin_ns) / 1e9:.3f} s", class_="number")
-    text = Markup("\n".join([joined(row.text), *(joined(f"    {line}") for line in row.stack)]))
-    return tag("tr", when, tag("td", text), class_="fatal" if row.is_fatal else row.kind)
+    text = Markup("\n".join([joined(row.text), *(joined(f"    {frame}") for frame in row.stack)]))
+    line = tag("td", f"line {row.number}" if row.number else "", class_="soft")
+    return tag("tr", line, when, tag("td", text), class_="fatal" if row.is_fatal else row.kind)
 
 
 def whole_log(title: str, log: Sequence[str], address: str) -> Markup:

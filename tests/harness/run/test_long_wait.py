@@ -5,9 +5,12 @@ import pytest
 from msgspec.structs import replace
 
 from checkers.long_wait import LONG_WAIT
+from harness.explain.event_words import EventWords
+from harness.explain.job_trail import trail_of
 from harness.explain.schedule import size
 from harness.plan.limits import SECOND
 from harness.plan.plan import LongWait
+from harness.report.marks import marks_of
 from harness.shrink import shrink
 from tests.harness.run.brokers import OWN_TYPE, RESET, Case, anomalies, case
 
@@ -43,6 +46,15 @@ def test_a_write_that_never_comes_is_lost(tmp_path, type) -> None:
     checker, loss = LOSSES[type]
     run = case(tmp_path, type=type, drops=True).run()
     assert names_of(run, checker) == {loss} and "waited until 7200 s" in run.verdict.notes[0]
+
+
+def test_the_way_of_a_lost_job_and_its_diagram_have_only_the_last_read_of_the_wait(tmp_path) -> None:
+    run = case(tmp_path, type="job-queue", drops=True).run()
+    lost = anomalies(run)["job-queue/lost-job"]
+    rows = trail_of(EventWords(run.history), lost, [], None, count=10).rows
+    assert [row.at_ns > 7200 * SECOND for row in rows if row.at_ns > 60 * SECOND] == [True]
+    late_marks = [mark for mark in marks_of(run.evidence, lost) if mark.t > 60 * SECOND]
+    assert late_marks and all(mark.t > 7200 * SECOND for mark in late_marks)
 
 
 @pytest.mark.parametrize("type", ["gset", "gcounter", "job-queue"])
