@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from checkers.evidence.evidence import Evidence
 from checkers.history import FIRST_LINE
 from faults.middlebox.http_choice import HIT
 from harness.explain.event_words import EventWords
@@ -22,7 +23,8 @@ def around(words: EventWords, cited: list[int]) -> list[int]:
     operations = {one.completed_at: one.invoke for one in words.operations.values()}
     compared = {operations[line].object for line in cited if line in operations and operations[line].final}
     until = max(cited, default=len(evidence.events) + FIRST_LINE)
-    finals = [line for line, one in operations.items() if one.final and one.object in compared]
+    finals = {line for line, one in operations.items() if one.final and one.object in compared}
+    finals -= repeated_final_reads(evidence)
     shown = set(cited[:LINES_SHOWN])
     if len(shown.union(finals)) <= LINES_SHOWN:
         shown.update(finals)
@@ -44,6 +46,13 @@ def around(words: EventWords, cited: list[int]) -> list[int]:
         if len(shown.union(group)) <= LINES_SHOWN:
             shown.update(group)
     return sorted(shown)
+
+
+def repeated_final_reads(evidence: Evidence) -> set[int]:
+    """Return the lines of the long wait's dozens of reads, except the last for each node and object."""
+    reads = [op for op in evidence.recovery if op.final]
+    last = {(op.node, op.object): op.number for op in reads}
+    return {op.number for op in reads}.difference(last.values())
 
 
 def fault_lines(words: EventWords, cited: list[int]) -> dict[str, list[int]]:

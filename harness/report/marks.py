@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator
 from typing import Any, NamedTuple
 
 import msgspec
@@ -22,6 +22,7 @@ from faults.planned import PlannedFault
 from faults.roles import Role
 from harness.backends.simulator.backend import CLIENT_LATENCY_NS
 from harness.backends.simulator.messages import Message
+from harness.explain.event_choice import repeated_final_reads
 from harness.explain.event_words import lasting_skews
 from harness.explain.lies import told_lies
 from harness.explain.values import effects_words, remarks, set_of, set_words, value_words
@@ -75,8 +76,9 @@ def marks_of(evidence: Evidence, anomaly: Anomaly | None) -> list[Mark]:
     """The events for the sequence diagram, in the order of their times.  Those that `anomaly` names have numbers."""
     numbers = set(anomaly.events) if anomaly is not None else set()
     data = anomaly.data if anomaly is not None else {}
-    sent = (*evidence.operations, *evidence.unfinished, *_with_short_wait(evidence.recovery, numbers))
-    asked = [op for op in sent if not op.invoke.is_probe]
+    sent = (*evidence.operations, *evidence.unfinished, *evidence.recovery)
+    repeats = repeated_final_reads(evidence) - numbers
+    asked = [op for op in sent if not op.invoke.is_probe and op.number not in repeats]
     named = [op for op in asked if not numbers.isdisjoint(_numbers(op))]
     is_small = sum(op.invoke.by_client and not op.invoke.final for op in asked) <= OPERATIONS_MAX
     if is_small:
@@ -101,13 +103,6 @@ def marks_of(evidence: Evidence, anomaly: Anomaly | None) -> list[Mark]:
     marks += _lies(evidence, end)
     marks += _heals(evidence, until=max((mark.t for mark in marks), default=end))
     return sorted(marks, key=lambda mark: (mark.t, mark.line))
-
-
-def _with_short_wait(recovery: Sequence[Operation], cited: set[int]) -> list[Operation]:
-    """The long wait repeats the final reads dozens of times.  Keep the last of each, and those that are cited."""
-    last_reads = {(op.node, op.object): op.number for op in recovery if op.final}
-    kept = cited.union(last_reads.values())
-    return [op for op in recovery if not op.final or not kept.isdisjoint(_numbers(op))]
 
 
 def _with_decision(mark: Mark, fork: dict[str, Any]) -> Mark:
