@@ -32,7 +32,7 @@ SHOWN_BY_AN_ANSWER = {
     "last_writes": ("unexplained-read",),
     "owned_keys": ("missing-key", "stale-key", "undeleted-key", "diverged-key"),
     "quorum": ("stable-write-lost",),
-    "recovery": ("not-recovered",),
+    "recovery": ("not-recovered", "stuck"),
     "register": ("unequal-registers",),
     "set_full": ("lost",),
     "transactions": ("lost-write",),

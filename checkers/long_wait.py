@@ -6,6 +6,7 @@ The checker that has found the loss then judges the history again, with the last
     `late`    the checker no longer finds a loss.  The anomaly names the `deadline_s` that would allow the delay
     `stuck`   the loss stays, and no node shows any of the new writes of `recovery`.  This needs no long wait
 
+A system can also stop after its last job, and so lose nothing.  Then only `recovery` has an anomaly to call `stuck`.
 Any other loss keeps the name that its checker has given it.  An invalid result never becomes valid here.
 
 Cannot see: a write that comes after the wait; whether a user's workload is stuck, because only its checker can tell
@@ -26,6 +27,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
 from checkers.history import FIRST_LINE, RECOVERY, History
+from checkers.service import recovery
 from checkers.service.new_writes import Lag, is_read, lags
 from checkers.verdict import Anomaly, CheckResult
 
@@ -63,6 +65,8 @@ def with_late_and_stuck(history: History, evidence: Evidence, results: list[Chec
     for found in results:
         if arrived_ns is not None and losses(found, evidence):
             found = _after_the_wait(found, judge(with_last_reads(history), found.checker), evidence, arrived_ns)
+        if arrived_ns is None and found.checker == recovery.NAME:  # a system that was late may be late again
+            found = _with_stuck_recovery(found, evidence)
         told_apart.append(found)
     notes = _notes(evidence, told_apart, arrived_ns)
     return Judged([_with_stuck(found, evidence) for found in told_apart], notes)
@@ -151,6 +155,15 @@ def _with_stuck(found: CheckResult, evidence: Evidence) -> CheckResult:
             words = f"no new {lag.write.action} took effect within {lag.waited_ns / 1e9:.0f} s either"
             found = _renamed(found, of_its_type, Anomaly(STUCK, words, [lag.write.number, lag.reads[0].number]))
     return found
+
+
+def _with_stuck_recovery(found: CheckResult, evidence: Evidence) -> CheckResult:
+    unrecovered = [anomaly for anomaly in found.anomalies if anomaly.name == recovery.NOT_RECOVERED]
+    if not unrecovered:
+        return found
+    unshown = {lag.write.number for lag in lags(evidence) if _is_standstill(lag, evidence)}
+    stuck = [anomaly for anomaly in unrecovered if unshown.intersection(anomaly.events)]
+    return _renamed(found, stuck, Anomaly(STUCK, "no node shows any of them", [])) if stuck else found
 
 
 def _is_standstill(lag: Lag, evidence: Evidence) -> bool:

@@ -5,6 +5,7 @@ import pytest
 from msgspec.structs import replace
 
 from checkers.long_wait import LONG_WAIT
+from harness.explain.event_choice import around
 from harness.explain.event_words import EventWords
 from harness.explain.job_trail import trail_of
 from harness.explain.schedule import size
@@ -53,6 +54,7 @@ def test_the_way_of_a_lost_job_and_its_diagram_have_only_the_last_read_of_the_wa
     lost = anomalies(run)["job-queue/lost-job"]
     rows = trail_of(EventWords(run.history), lost, [], None, count=10).rows
     assert [row.at_ns > 7200 * SECOND for row in rows if row.at_ns > 60 * SECOND] == [True]
+    assert rows[-1].number in around(EventWords(run.history), lost.events)
     late_marks = [mark for mark in marks_of(run.evidence, lost) if mark.t > 60 * SECOND]
     assert late_marks and all(mark.t > 7200 * SECOND for mark in late_marks)
 
@@ -60,6 +62,15 @@ def test_the_way_of_a_lost_job_and_its_diagram_have_only_the_last_read_of_the_wa
 @pytest.mark.parametrize("type", ["gset", "gcounter", "job-queue"])
 def test_a_system_that_does_no_new_work_either_is_stuck(tmp_path, type) -> None:
     assert names_of(case(tmp_path, type=type, fault=RESET, halts=True).run(), LOSSES[type][0]) == {"stuck"}
+
+
+def test_a_system_that_stops_after_its_last_job_is_stuck_too(tmp_path) -> None:
+    kill = '{ fault = "kill", role = "worker", start_s = 0.7, duration_s = 0.1 }'
+    halting = case(tmp_path, type="job-queue", fault=kill, halts=True)
+    early = tuple(op for op in halting.plan.operations if op.at_ns < SECOND // 2)
+    idle = halting._replace(plan=replace(halting.plan, operations=early))
+    assert list(anomalies(idle.run())) == ["recovery/stuck"]
+    assert list(anomalies(with_wait(idle, msgspec.UNSET).run())) == ["recovery/not-recovered"]
 
 
 def test_the_limit_of_work_ends_each_replay_at_the_same_place(tmp_path) -> None:
