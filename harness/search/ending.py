@@ -92,7 +92,11 @@ def omissions_of(ledger: Ledger) -> list[Omission]:
 
 
 def problem_lines(totals: SweepTotals) -> Iterator[str]:
-    yield from (f"failed, but not shrunk to the end: {run}" for run in totals.unshrunk)
+    for run in totals.unshrunk:
+        yield f"failed, but not shrunk to the end: {run}"
+        if anomaly := totals.unshrunk_anomalies.get(run):
+            directory = totals.kept_whole.get(run)
+            yield f"  {anomaly}: {knhk('show', Path(directory)) if directory else 'not stored'}"
     yield from (f"left out, because its nodes did not start: {seed}" for seed in totals.not_started[:SEEDS_SHOWN])
     if _shows_unfinished(totals):
         yield from _unfinished(totals)

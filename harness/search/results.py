@@ -150,6 +150,8 @@ class SweepTotals:
     real_runs: int = 0
     full_runs: int = 0
     """The runs on real nodes, and those of them in which outside load filled the machine."""
+    unshrunk_anomalies: dict[str, str] = field(default_factory=dict)
+    """The main anomaly of each invalid run in `unshrunk`.  No other failure has it, so each is a distinct one."""
 
     @property
     def exit_code(self) -> int:
@@ -237,7 +239,7 @@ class SweepTotals:
 
     @property
     def distinct_failures(self) -> int:
-        return len(self.failures.keys() - self.only_unknown)
+        return len(self.failures.keys() - self.only_unknown) + len(self.unshrunk_anomalies)
 
     @property
     def rate(self) -> float:

@@ -288,6 +288,8 @@ class Triage:
 
     def _note_unshrunk(self, failed: _Failed) -> None:
         self.totals.unshrunk.append(failed.name)
+        if failed.run.main_anomaly:
+            self.totals.unshrunk_anomalies[failed.name] = failed.run.main_anomaly
         if failed.run.kept is not None:
             self.totals.kept_whole[failed.name] = failed.run.kept
 

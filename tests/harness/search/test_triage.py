@@ -18,6 +18,7 @@ from harness.plan.reading import read_lines
 from harness.run.store import COUNTED, Counted
 from harness.search import shrink_time
 from harness.search import triage as triage_module
+from harness.search.ending import problem_lines
 from harness.search.likeness import Shape
 from harness.search.results import SweepTotals
 from harness.search.shrink_time import ShrinkTime
@@ -136,6 +137,16 @@ def test_crashes_at_one_place_need_no_shrink(sweep, has_place, stays):
     sweep.fail(causes=["KeyError a.py:1"], **crash)
     assert sweep.fail(causes=["KeyError a.py:1"], **crash).exists() == stays
     assert sweep.fail(causes=["KeyError a.py:2"], **crash).exists()
+
+
+def test_another_anomaly_is_a_distinct_failure_although_no_time_was_left_to_shrink_it(sweep):
+    sweep.fail("kill")
+    sweep.shrink_next(shape("kill"))
+    stuck = sweep.fail("kill", anomalies=["recovery/stuck"])
+    sweep.fail("kill", anomalies=["recovery/stuck"])
+    totals = sweep.end()
+    assert totals.distinct_failures == 2
+    assert any("recovery/stuck" in line and stuck.name in line for line in problem_lines(totals))
 
 
 def test_a_run_with_a_further_anomaly_stays(sweep):
