@@ -22,7 +22,7 @@ from msgspec.structs import replace
 
 from checkers.history import CheckEntry
 from checkers.values import last_writes
-from faults.kinds import kind_of
+from faults.kinds import TOLERANCES, kind_of
 from faults.kinds.custom import Custom
 from faults.kinds.leave import Leave
 from faults.kinds.reactive import ReactiveFault
@@ -184,7 +184,7 @@ def _plan_for(campaign: Campaign, seed: int, where: Where, source: str, outline:
             plan = with_stale_reads(plan, subject)
         if campaign.is_bundled:
             plan = without_unclaimed(plan, subject)
-        plan = _tolerated(plan, subject)
+        plan = _tolerated(plan, campaign, subject)
         unsuited = why_unsuited(campaign, subject) or why_too_few_nodes(plan, subject) or plan.unsuited
         unsuited = unsuited or why_no_majority_stays(plan, subject) or why_no_quorum_stays(plan, subject)
         plan = replace(plan, unsuited=unsuited)
@@ -260,8 +260,12 @@ def _may_draw(capability: str, campaign: Campaign, plan: Plan, where: Where) -> 
     return _can_do(capability, plan, where)
 
 
-def _tolerated(plan: Plan, subject: Subject) -> Plan:
-    """Leave out the faults that the subject does not claim to tolerate.  A required one makes the plan impossible."""
+def _tolerated(plan: Plan, campaign: Campaign, subject: Subject) -> Plan:
+    """Leave out the faults that the subject does not claim to tolerate.  A required one makes the plan impossible.
+
+    So does the fault of a claim's own short run, which is not required only because it may have nothing to hit.
+    """
+    tested = {word for word, claim in TOLERANCES.items() if campaign.is_bundled and campaign.name in claim.runs}
     needed_tolerance = {  # by the fault's id, the word that the subject's `tolerates` lacks
         planned.id: word for planned in plan.faults if (word := _missing_tolerance(planned, plan, subject))
     }
@@ -271,7 +275,7 @@ def _tolerated(plan: Plan, subject: Subject) -> Plan:
     for planned in plan.faults:
         if planned.id not in needed_tolerance:
             faults.append(planned)
-        elif planned.required:
+        elif planned.required or needed_tolerance[planned.id] in tested:
             faults.append(planned)
             required_tolerances.add(needed_tolerance[planned.id])
         else:

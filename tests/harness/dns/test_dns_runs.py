@@ -5,10 +5,12 @@ from pathlib import Path
 import pytest
 
 import knhk
+from faults.kinds import TOLERANCES
 from harness.backends.dns.service import NO_LOOK_UPS
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
 from harness.fit import dns_caches
 from harness.fit.fit import Where, plan_for
+from harness.fit.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
@@ -111,6 +113,13 @@ def test_the_opening(tmp_path, no_caches, campaign, variant, is_found):
     subject = subject_of(tmp_path, variant)
     plan = plan_for(read_campaign(bundled_file(campaign)), 0, Where("sim", subject), source=campaign)
     assert bool(anomalies(execute(plan, subject=subject, repeat=False))) == is_found
+
+
+@pytest.mark.parametrize(("word", "name"), [(word, name) for word, claim in TOLERANCES.items() for name in claim.runs])
+def test_the_short_run_of_a_claim_is_skipped_without_its_word(tmp_path, word, name):
+    where = Where("sim", subject_of(tmp_path, "correct", tolerates=""))
+    obstacles = campaign_obstacles(read_campaign(bundled_file(name)), where, source=name)
+    assert f'store does not have tolerates = ["{word}"] in its file' in obstacles
 
 
 def test_a_script_needs_the_word(tmp_path):
