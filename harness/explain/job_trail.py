@@ -156,7 +156,10 @@ class _Stay(NamedTuple):
 
 
 def _faults_by_distance(words: EventWords, anomaly: Anomaly, stays: Sequence[_Stay]) -> list[list[int]]:
-    """Return the lines of each fault.  First come those that were in force on a node while the job was seen there."""
+    """Return the lines of each fault.  First come those that were in force on a node while the job was seen there.
+
+    But the fault that follows the job's last trace comes before all, because the job may have moved on unseen.
+    """
     entries = {entry.id: entry for entry in words.evidence.header.faults}
     faults = fault_lines(words, anomaly.events)
 
@@ -168,7 +171,9 @@ def _faults_by_distance(words: EventWords, anomaly: Anomaly, stays: Sequence[_St
         gaps = (max(0, in_force.begin - stay.at_ns, stay.at_ns - in_force.end) for stay in on_its_nodes or stays)
         return not on_its_nodes, min(gaps, default=0)
 
-    return [faults[id] for id in sorted(faults, key=distance)]
+    last_seen_ns = max((stay.at_ns for stay in stays), default=0)
+    following = next((id for id, lines in faults.items() if words.event(lines[0]).t >= last_seen_ns), None)
+    return [faults[id] for id in sorted(faults, key=lambda id: (id != following, distance(id)))]
 
 
 def _http_errors(evidence: Evidence, messages: Sequence[Message]) -> list[int]:

@@ -59,6 +59,14 @@ def test_the_way_of_a_lost_job_and_its_diagram_have_only_the_last_read_of_the_wa
     assert late_marks and all(mark.t > 7200 * SECOND for mark in late_marks)
 
 
+def test_the_way_has_the_fault_after_the_last_trace_although_the_job_was_not_seen_on_its_node(tmp_path) -> None:
+    kill = '{ fault = "kill", nodes = [1], start_s = 0.4, duration_s = 0.01 }'
+    pauses = '{ fault = "pause", nodes = [0], start_s = 0.5, duration_s = 0.01, every_s = 0.05, times = 6 }'
+    run = with_wait(case(tmp_path, type="job-queue", drops=True, fault=f"{kill}, {pauses}"), msgspec.UNSET).run()
+    trail = trail_of(EventWords(run.history), anomalies(run)["job-queue/lost-job"], [], None, count=10)
+    assert any("kill node 1" in row.text for row in trail.rows)
+
+
 @pytest.mark.parametrize("type", ["gset", "gcounter", "job-queue"])
 def test_a_system_that_does_no_new_work_either_is_stuck(tmp_path, type) -> None:
     assert names_of(case(tmp_path, type=type, fault=RESET, halts=True).run(), LOSSES[type][0]) == {"stuck"}
