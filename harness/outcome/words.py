@@ -44,7 +44,7 @@ def _failed_line(ledger: Ledger, distinct_failures: int) -> str:
     if distinct_failures:
         line += f"; distinct failures: {distinct_failures}"
     if distinct_failures > 1:
-        line += ", whose smallest schedules differ but which may have one cause"
+        line += ", which may have one cause"
     return line
 
 
