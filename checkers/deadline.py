@@ -32,12 +32,14 @@ SHOWN_BY_AN_ANSWER = {
     "last_writes": ("unexplained-read",),
     "owned_keys": ("missing-key", "stale-key", "undeleted-key", "diverged-key"),
     "quorum": ("stable-write-lost",),
-    "recovery": ("not-recovered", "stuck"),
+    "recovery": ("not-recovered",),
     "register": ("unequal-registers",),
     "set_full": ("lost",),
     "transactions": ("lost-write",),
 }
 """More time may mend these anomalies, if they cite a request that the harness made when the time was over."""
+RENAMED = {("recovery", "stuck"): "not-recovered"}
+"""The checker's own name for an anomaly that `checkers.long_wait` has renamed without waiting for it."""
 SHOWN_BY_THE_END = {"convergence": ("late",), "log": ("lost-entry",), "queue": ("lost",)}
 """These rest on all final requests together, and need not cite any.  So may each anomaly of a user's checker."""
 LONG_STILL = 0.5
@@ -56,9 +58,10 @@ def deadline_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[s
     shown_by: dict[str, list[Operation]] = {}
     for checker, anomaly in anomalies:
         requests: list[Operation] = []
-        if anomaly.name in SHOWN_BY_THE_END.get(checker, ()) or ":" in checker:
+        name = RENAMED.get((checker, anomaly.name), anomaly.name)
+        if name in SHOWN_BY_THE_END.get(checker, ()) or ":" in checker:
             requests = [op for op in late if op.final]
-        elif anomaly.name in SHOWN_BY_AN_ANSWER.get(checker, ()) and not counts_too_much(anomaly, evidence):
+        elif name in SHOWN_BY_AN_ANSWER.get(checker, ()) and not counts_too_much(anomaly, evidence):
             requests = [late_lines[line] for line in anomaly.events if line in late_lines]
         if requests:
             shown_by.setdefault(f"{checker}/{anomaly.name}", requests)

@@ -77,7 +77,8 @@ def test_a_system_that_stops_after_its_last_job_is_stuck_too(tmp_path) -> None:
     halting = case(tmp_path, type="job-queue", fault=kill, halts=True)
     early = tuple(op for op in halting.plan.operations if op.at_ns < SECOND // 2)
     idle = halting._replace(plan=replace(halting.plan, operations=early))
-    assert list(anomalies(idle.run())) == ["recovery/stuck"]
+    run = idle.run()
+    assert list(anomalies(run)) == ["recovery/stuck"] and "deadline_s" in run.verdict.notes[0]
     assert list(anomalies(with_wait(idle, msgspec.UNSET).run())) == ["recovery/not-recovered"]
 
 
