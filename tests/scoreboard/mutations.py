@@ -1,0 +1,137 @@
+"""Draws small changes of the mesh's core, and keeps those that its unit tests notice.
+
+A change that no test notices may be no bug at all.  The result is in mutations.toml, so that each commit is measured
+with the same bugs.  `make scoreboard ARGS="--draw SEED"` draws a new set, which is due when the search has been tuned
+with a look at the held-out half.
+"""
+
+from __future__ import annotations
+
+import ast
+import copy
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from itertools import islice
+from pathlib import Path
+from random import Random
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+
+import pytest
+
+from harness.support.progress import progress
+
+from .checkout import linked_copy, replace_in, unpack
+
+FILE = Path(__file__).with_name("mutations.toml")
+COUNT = 100
+CORE = (
+    "node.py", "admission.py", "output_commit.py", "partition.py",
+    "crdt/*.py", "discovery/*.py", "gossip/*.py", "ledger/*.py", "peer_registry/*.py", "quorum/*.py", "security/*.py",
+    "topology/*.py",
+)  # fmt: skip
+NO_UNIT_TESTS = ("process", "transport", "telemetry", "test_discovery_manual.py", "test_mesh_against_model.py")
+TESTS_S = 60
+OTHER_OPERATOR = {
+    ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt, ast.Eq: ast.NotEq, ast.NotEq: ast.Eq,
+    ast.In: ast.NotIn, ast.NotIn: ast.In, ast.Add: ast.Sub, ast.Sub: ast.Add, ast.And: ast.Or, ast.Or: ast.And,
+}  # fmt: skip
+OTHER_FUNCTION = {"min": "max", "max": "min", "any": "all", "all": "any"}
+
+
+class Mutation(NamedTuple):
+    """`old` has so many whole lines that it occurs once in `file`."""
+
+    file: str
+    old: str
+    new: str
+
+
+def mutations_of(file: str, source: str) -> Iterator[Mutation]:
+    functions = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.FunctionDef)]
+    nodes = dict.fromkeys(node for function in functions for line in function.body for node in ast.walk(line))
+    lines = source.splitlines(keepends=True)
+    for node in nodes:
+        for part, text in _changes(node):
+            first, last = part.lineno - 1, part.end_lineno - 1
+            before = lines[first].encode()[: part.col_offset].decode()
+            after = lines[last].encode()[part.end_col_offset :].decode()
+            old, new = "".join(lines[first : last + 1]), before + text + after
+            while source.count(old) > 1:
+                first -= 1
+                old, new = lines[first] + old, lines[first] + new
+            yield Mutation(file, old, new)
+
+
+def _changes(node: ast.AST) -> Iterator[tuple[ast.expr | ast.stmt, str]]:
+    """Yield a part of the code, and the text for its place."""
+    changed = copy.copy(node)
+    match node:
+        case ast.Compare(ops=[operator]) if type(operator) in OTHER_OPERATOR:
+            changed.ops = [OTHER_OPERATOR[type(operator)]()]
+            yield node, ast.unparse(changed)
+        case ast.BinOp(op=operator) | ast.BoolOp(op=operator) if type(operator) in OTHER_OPERATOR:
+            changed.op = OTHER_OPERATOR[type(operator)]()
+            yield node, f"({ast.unparse(changed)})"
+        case ast.If(test=test):
+            yield test, "False"
+        case ast.Call(func=ast.Name(id=name)) if name in OTHER_FUNCTION:
+            yield node.func, OTHER_FUNCTION[name]
+        case ast.Constant(value=bool(value)):
+            yield node, str(not value)
+        case ast.Constant(value=int(value)):
+            yield node, str(value + 1)
+        case ast.Expr(value=ast.Call()) | ast.AugAssign() | ast.Delete() | ast.Assign(targets=[ast.Subscript()]):
+            yield node, "pass"
+
+
+def draw(seed: int, jobs: int) -> None:
+    with TemporaryDirectory() as scratch, ThreadPoolExecutor(jobs) as pool:
+        checkout = unpack("HEAD", Path(scratch, "checkout"), paths=())
+        candidates = []
+        for pattern in CORE:
+            for path in sorted(checkout.glob(f"knhk_mesh/{pattern}")):
+                candidates += mutations_of(str(path.relative_to(checkout)), path.read_text())
+        Random(seed).shuffle(candidates)
+        answers = zip(candidates, pool.map(partial(_is_noticed, checkout), candidates), strict=True)
+        noticed = (mutation for mutation, is_noticed in answers if is_noticed)
+        try:
+            drawn = list(progress(islice(noticed, COUNT), total=COUNT, what="mutations"))
+        finally:
+            pool.shutdown(cancel_futures=True)
+    lines = [f"# Drawn by mutations.py with seed {seed}.  Tune the search without a look at the held-out half."]
+    for number, mutation in enumerate(drawn):
+        half = "held-out" if number % 2 else "tuning"
+        lines += ["", f"[{half}.{Path(mutation.file).stem}-{number}]"]
+        lines += [f"{key} = {json.dumps(text)}" for key, text in mutation._asdict().items()]
+    FILE.write_text("\n".join(lines) + "\n")
+
+
+def _is_noticed(checkout: Path, mutation: Mutation) -> bool:
+    """A test must fail.  A mesh that cannot be imported, or that never ends, is no bug to search for."""
+    with TemporaryDirectory() as scratch:
+        folder = linked_copy(checkout, Path(scratch, "checkout"))
+        replace_in(folder / mutation.file, [(mutation.old, mutation.new)])
+        command = [sys.executable, "tests/planted_bugs/launch.py", "nothing", "pytest", "-x", "--part", "quick"]
+        command += _unit_tests(folder, Path(mutation.file))
+        environment = os.environ | {"PYTHONPATH": str(folder)}
+        try:
+            done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, timeout=TESTS_S)
+        except subprocess.TimeoutExpired:
+            return False
+    return done.returncode == pytest.ExitCode.TESTS_FAILED
+
+
+def _unit_tests(checkout: Path, module: Path) -> list[str]:
+    """Return the tests of the module's folder, and then the others that import it."""
+    name = ".".join(module.with_suffix("").parts)
+    paths = sorted(checkout.glob("tests/knhk_mesh/**/test_*.py"))
+    paths = [path for path in paths if set(NO_UNIT_TESTS).isdisjoint(path.parts)]
+    near = [path for path in paths if path.parent == checkout / "tests" / module.parent]
+    importing = [path for path in paths if path not in near and f"from {name} " in path.read_text()]
+    return [str(path) for path in (*near, *importing)]
