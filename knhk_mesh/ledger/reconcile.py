@@ -203,8 +203,10 @@ class HeadTable:
                 continue
             wanted = self._log.held[want]
             # Do not send the part of the chain before `start`: the peer has it, and it would come first.
-            start = starts.get(self._tags[wanted.author, wanted.incarnation], wanted.seq + 1)
-            parts.append([wanted] if start <= wanted.seq else self._back_from(wanted))
+            # The same holds for a chain outside this row.  Another row says how much of it the peer has.
+            tag = self._tags[wanted.author, wanted.incarnation]
+            is_compared = starts.get(tag, wanted.seq + 1) <= wanted.seq or not covers(low, high, tag)
+            parts.append([wanted] if is_compared else self._back_from(wanted))
         return _each_once(self._by_place(parts))
 
     def _place(self, commit: Commit) -> int:

@@ -321,6 +321,13 @@ def test_what_is_wanted_by_name_does_not_bring_back_what_the_peer_has_of_its_cha
     assert list(lacked) == mine[300:]
 
 
+def test_a_wanted_commit_of_a_chain_outside_the_row_comes_without_its_ancestors():
+    answering = replica("c1", 0)
+    mine = [answering.write(NOW, [add(number)])[0] for number in range(5)]
+    lacked = answering.heads.lacked_by_peer(answering.heads.compare(b""), b"\xff" * 8, b"", [mine[-1].id])
+    assert list(lacked) == mine[-1:]
+
+
 def test_what_a_peer_shows_to_have_counts_once_however_many_heads_of_a_chain_it_lists():
     answering = replica("c1", 0)
     mine = [answering.write(NOW, [add(number)])[0] for number in range(50)]
