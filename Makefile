@@ -21,7 +21,7 @@ INSTALLED := $(VENV)/.installed
 MISSING := $(shell test -x $(VENV_PYTHON) || echo environment)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup campaign simulated handful mutants local quorum nightly examples known-bugs verdicts suites machines guests engines images acceptance order containers toxiproxy test test-all test-times check lint types layers branches format docs clean environment
+.PHONY: help setup campaign simulated handful mutants local quorum nightly examples known-bugs scoreboard verdicts suites machines guests engines images acceptance order containers toxiproxy test test-all test-times check lint types layers branches format docs clean environment
 
 help: ## this list
 	@echo "make [target] [PYTHON=python3.12] [ARGS='options for pytest']"
@@ -82,6 +82,9 @@ examples: $(INSTALLED)-parallel ## fetch unmodified servers, and check their ver
 
 known-bugs: $(INSTALLED)-parallel ## sweep faulty and repaired versions of real servers, for up to four hours (ARGS="etcd-13766 --tries 1")
 	@$(VENV_PYTHON) tests/known_bugs $(ARGS)
+
+scoreboard: $(INSTALLED)-test ## processor seconds until a sweep finds each planted bug, for hours (ARGS="raft zab --against HEAD~1")
+	@$(VENV_PYTHON) tests/scoreboard $(ARGS)
 
 verdicts: $(INSTALLED)-run ## sweep generated subjects, and name each wrong result (ARGS="--cells 50", or a pattern of names)
 	@$(VENV_PYTHON) tests/verdicts $(ARGS)

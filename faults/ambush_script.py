@@ -21,6 +21,7 @@ Then = Literal["without-it", "with-it", "rivals"]
 Role = Literal["old-leader", "new-leader", "voter"]
 Blow = Literal["restart", "restart-unheard", "isolate", "cut-link", "pause"]
 MESSAGES_MAX = 12
+RETRIES = 18
 
 
 class Reign(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -31,6 +32,8 @@ class Reign(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     writes: Count = 0
     reads: bool = True
     """What the leader gets when it rises, unless it falls at once."""
+    retries: Count = 6
+    """So often a refused write is sent again, because a leader may rise well before it serves."""
     fall: Fall = "at-answer"
     messages: Count = 1
     """A fall "at-message" comes when so many have passed between the leader and its peers."""
@@ -42,6 +45,8 @@ class Reign(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     """The nodes outside the majority do not reach each other."""
     paused: bool = False
     """The fallen leader is paused, too."""
+    hasty: bool = False
+    """All other nodes restart at the fall, and the fallen leader gets a read of its successor's first write."""
     late_writes: Count = 0
     """What the leader gets after its fall."""
     restarts: Chance = 0.0
@@ -93,6 +98,7 @@ class _Style(NamedTuple):
     old_messages: float = 0.0
     floods: float = 0.0
     repeats: float = 0.0
+    hasty: bool = False
 
 
 def _short_reigns(random: Random) -> _Style:
@@ -136,7 +142,12 @@ def _changing_followers(random: Random) -> _Style:
 
 
 def _forgetful_witnesses(random: Random) -> _Style:
-    """An acknowledged write rests on the few nodes that both majorities have, and these lose power."""
+    """An acknowledged write rests on the few nodes that both majorities have, and these lose power.
+
+    Or the followers restart when their leader is cut off, and so may replace it before it has noticed.
+    """
+    if random.random() < 0.5:
+        return _Style(1, (0, 0, 1, 0), (1, 0, 0), hasty=True)
     return _Style(random.choice((1, 3)), (0, 0.3, 2, 0), (1, 1, 0), narrow=1.0, restarts=0.6)
 
 
@@ -163,6 +174,8 @@ def _draw_reign(style: _Style, random: Random) -> Reign:
         narrow=random.random() < style.narrow,
         scattered=random.random() < 0.3,
         paused=paused,
+        hasty=style.hasty,
+        retries=RETRIES,
         late_writes=random.randint(style.burst // 2 + 1, style.burst) if gets_late_writes else 0,
         restarts=style.restarts,
         old_messages=style.old_messages,

@@ -88,6 +88,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     dials_per_round_max: int = 2
     frame_bytes_max: int = 64 * 1024
     delta_frames_max: int = 8
+    pull_heads_max: int = 1 << 20  # a frame has room for fewer
     pending_commits_max: int = 4096
     pending_bytes_max: int = 8 * 1024 * 1024
     requests_waiting_max: int = 1024
@@ -121,7 +122,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
         _require(0 <= self.network_start_ms < 1 << 48, "network_start_ms", "fits a commit's clock, 48 bits")
         _require(self.frame_bytes_max >= FRAME_BYTES_MIN, "frame_bytes_max", f"is at least {FRAME_BYTES_MIN}")
         for field in ("dial_backoff_max_ns", "dials_per_round_max", "delta_frames_max", "pending_commits_max",
-                      "pending_bytes_max", "requests_waiting_max", "stable_timeout_ns",
+                      "pending_bytes_max", "requests_waiting_max", "stable_timeout_ns", "pull_heads_max",
                       "rebalance_interval_ns"):  # fmt: skip
             _require(getattr(self, field) >= 1, field, "is at least 1")
         _require(

@@ -46,6 +46,21 @@ jobs:
           path: store
           if-no-files-found: ignore
 
+  scoreboard:
+    runs-on: ubuntu-latest
+    timeout-minutes: 350
+    steps:
+      - uses: actions/checkout@v7
+        with: { fetch-depth: 0 }
+      - uses: ./.github/actions/machine
+      - run: .ci/run scoreboard
+      - if: always()
+        uses: actions/upload-artifact@v7
+        with:
+          name: scoreboard
+          path: store/scoreboard
+          if-no-files-found: ignore
+
   night:
     runs-on: ubuntu-latest
     timeout-minutes: 350

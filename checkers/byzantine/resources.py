@@ -22,6 +22,12 @@ from checkers.verdict import Anomaly, CheckResult, result
 NAME = "resources"
 
 
+class ResourcesOptions(Options, frozen=True, kw_only=True):
+    """Without `required`, the checker judges what was reported, and a report may be missing."""
+
+    required: bool = True
+
+
 def check(evidence: Evidence, options: Options) -> CheckResult:
     """Invalid if a limit is exceeded or changed.  Unknown if a report is missing."""
     use = _Use()
@@ -40,6 +46,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         early = sorted(node for node in core & use.told.keys() if use.told[node] < middle)
         if early:
             unknown.append(f"nodes {early} did not report their resources since the middle of the Byzantine faults")
+    if isinstance(options, ResourcesOptions) and not options.required:
+        unknown = []
     names = set[str]().union(*use.names.values())
     partial = sorted(node for node in core & use.names.keys() if use.names[node] != names)
     if partial:
@@ -105,5 +113,6 @@ CHECKER = Checker(
     name=NAME,
     check=check,
     anomalies=("over-quota", "limit-moved"),
+    options=ResourcesOptions,
     usual=lambda run: "resources" in run.observe,
 )

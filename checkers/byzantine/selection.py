@@ -96,10 +96,12 @@ class SelectionOptions(Options, frozen=True, kw_only=True):
     """`rounds_min`: a run in which a correct node reported fewer gossip rounds is never valid.
 
     `share_max` is the greatest share of Byzantine nodes among the selected peers, instead of the computed bound.
+    Without `required`, the checker judges what was reported, and is never unknown.
     """
 
     rounds_min: Count = 20
     share_max: Share | None = None
+    required: bool = True
 
 
 def check(evidence: Evidence, options: SelectionOptions) -> CheckResult:
@@ -241,7 +243,9 @@ class _Judge:
                 unknown.append(excused)
         unknown += self._not_known()
         notes = []
-        if self._strategy == "random" and self._k < self._peers and all(one is None for one in chances):
+        if not self._options.required:
+            unknown = []
+        elif self._strategy == "random" and self._k < self._peers and all(one is None for one in chances):
             notes.append("no node reported enough rounds with all peers and without faults to judge evenness")
         worst = max(self._told.values(), key=lambda told: told.share, default=_Node())
         figures: dict[str, Any] = {

@@ -30,6 +30,7 @@ from checkers.evidence.spans import FOREVER
 from checkers.history import Element, HistoryError, as_set_read
 from checkers.types import TYPES
 from checkers.verdict import Anomaly, Doubt
+from checkers.words import short
 
 _CLOCK = tuple[int, ...]
 
@@ -155,7 +156,7 @@ class StableWrites:
     def _is_lost(self, write: Operation, lacking: list[Operation]) -> Anomaly:
         name, commit, element = write.invoke.object, write.complete.commit, self._element_of(write)
         nodes = sorted({read.node for read in lacking})
-        what = f"commit {str(commit)[:12]}" if element is None else f"element {element!r}"
+        what = f"commit {str(commit)[:12]}" if element is None else f"element {short(element)}"
         said = f"{name}: {what}, acknowledged as stable by node {write.node}, is not on nodes {nodes} in the end"
         data = {"object": name, "commit": commit, "element": element, "nodes": nodes}
         return Anomaly("stable-write-lost", said, [write.number, *(read.number for read in lacking)][:20], data)

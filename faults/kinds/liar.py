@@ -16,12 +16,18 @@ from faults.kinds.kind import NodesFault, NodesSpec, require
 from faults.kinds.lie import LIE
 from faults.words import of, phrase
 
-Way = Literal["fork", "invention", "past", "number", "list", "malformed", "name", "silence", "unsigned"]
+Way = Literal[
+    "fork", "invention", "past", "number", "list", "malformed", "name", "silence", "unsigned", "replay", "leap"
+]
 """The sorts of lies.  `faults.lies.ways` explains them."""
 WAYS: tuple[Way, ...] = ("fork", "invention", "past", "number", "list", "malformed", "name", "silence")
 """An ambush draws from these during its run.  So one more of them would change what a stored plan does."""
-UNSIGNED_SHARE = 0.3
-"""Of the planned liars, this share also has the way "unsigned"."""
+FURTHER_WAYS: tuple[Way, ...] = ("unsigned", "replay", "leap")
+FURTHER_SHARE = 0.3
+"""Of the planned liars, this share also has each of those."""
+NARROW_SHARE = 0.4
+"""So many of them keep only two ways.  Their lies seldom spoil each other, and cost little."""
+OF_A_LEADER: tuple[Way, ...] = ("fork", "invention", "past", "replay", "leap")
 RATES = (0.3, 1.0, 3.0)
 VOLLEYS = (1, 3, 6)
 
@@ -75,8 +81,10 @@ class LiarSpec(NodesSpec, frozen=True, kw_only=True, tag="liar"):
             ways=draw_ways(random),
             volley=random.choice(VOLLEYS),
         )
-        if random.random() < UNSIGNED_SHARE:
-            liar = replace(liar, ways=(*liar.ways, "unsigned"))
+        further = [way for way in FURTHER_WAYS if random.random() < FURTHER_SHARE]
+        liar = replace(liar, ways=(*liar.ways, *further))
+        if random.random() < NARROW_SHARE:
+            liar = replace(liar, ways=tuple(random.sample(OF_A_LEADER, 2)), volley=1)
         return liar, liar.describe(where)
 
 

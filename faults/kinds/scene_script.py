@@ -29,7 +29,8 @@ Rounds = Annotated[float, Meta(ge=0, le=100)]
 Place = Annotated[int, Meta(ge=0)]
 Absence = Literal["", "partition", "kill"]
 Event = Literal["read", "write", "action-begins", "action-ends", "restart", "heal"]
-Awaited = Literal["message", "file"]
+Awaited = Literal["message", "file", "sync", "news"]
+"""A node sends a message, makes a call on a file, begins a sync, or receives a kind of message for the first time."""
 Victim = Literal["node", "leader", "another", "others", "all"]
 Harm = Literal[
     "pause", "thread", "kill", "power-loss", "restart", "partition", "reset", "lost-reply", "skew", "operator",
@@ -79,6 +80,7 @@ LOADED_RUNS = 1 / 3
 RATE_MIN, RATE_MAX = 4, 40
 BURST_MIN, BURST_MAX = 2, 128
 STEPS_MAX = 16
+CATCH_UP_SYNCS, CATCH_UP_KINDS = 6, 4
 
 
 class Scene(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -102,6 +104,8 @@ class Scene(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_
     event: Event
     node: Place = 0
     action: str = ""
+    leader_goes: bool = False
+    """Whether the leader is cut off when a node returns, so that the election needs that node."""
 
     # The delay: a time, or else until the victims have taken so many `steps`
     delay: Rounds = 0.0
@@ -120,13 +124,22 @@ class Scene(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_
     end: End = "at-once"
     gap: Rounds = 0.0
 
+    # What follows the end.  The peers would otherwise repair what the fault has left half done.
+    helper_goes: bool = False
+    """Whether the busiest other node is cut off until the victims serve without it."""
+    restarts_again: bool = False
+
     def needs(self) -> set[str]:
         harms = (self.fault, self.absence or None, CAUSED_BY.get(self.event))
         needed = {ROW_OF[harm].name for harm in harms if harm is not None}
         if self.holds or self.end != "at-once":
             needed.add(HOLD)
-        if self.awaited == "file":
+        if self.awaited in ("file", "sync"):
             needed.add(CRASH_POINTS)
+        if self.leader_goes or self.helper_goes:
+            needed.add(CUT.name)
+        if self.restarts_again:
+            needed.add(KILL.name)
         return needed
 
 
@@ -182,6 +195,37 @@ def _draw_scene(random: Random, means: Means, harms: Mapping[Harm, float], rate:
         writes_meanwhile=random.random() < 0.7,
         end=end,
         gap=0.0 if end == "at-once" else log_uniform(random, MESSAGE, 3 * REQUEST),
+    )
+
+
+def draw_catch_ups(random: Random, count: int, means: Means) -> tuple[Scene, ...]:
+    """In each of these scenes, a node returns behind the others, and is interrupted while it catches up.
+
+    That needs five parts to fit, which independent draws seldom give.  The scenes of a run take each of the
+    first steps in turn.  `means` must allow partitions and kills.
+    """
+    at_sync = CRASH_POINTS in means.capabilities and random.random() < 0.5
+    steps = list(range(1, 1 + (CATCH_UP_SYNCS if at_sync else CATCH_UP_KINDS)))
+    random.shuffle(steps)
+    return tuple(_draw_catch_up(random, means, steps[number % len(steps)], at_sync=at_sync) for number in range(count))
+
+
+def _draw_catch_up(random: Random, means: Means, steps: int, *, at_sync: bool) -> Scene:
+    crash: Harm = "power-loss" if means.allow("power-loss") else "kill"
+    is_far_behind = random.random() < (0.25 if at_sync else 0.8)
+    return Scene(
+        seed=random.getrandbits(32),
+        writes=random.randint(BURST_MAX // 4, BURST_MAX // 2) if is_far_behind else BURST_MIN,
+        event="heal" if at_sync else random.choice(RETURNS),  # the syncs of a start have crash points
+        node=_draw_place(random),
+        leader_goes=random.random() < (0.8 if at_sync else 0.3),
+        steps=steps,
+        awaited="sync" if at_sync else "news",
+        victim="node",
+        fault=crash if at_sync else "partition",
+        length=log_uniform(random, MESSAGE, REQUEST),
+        helper_goes=random.random() < 0.9,
+        restarts_again=not at_sync,
     )
 
 

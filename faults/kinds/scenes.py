@@ -28,7 +28,7 @@ class Scenes(ReactiveFault, frozen=True, tag="scenes"):
     round_ns: int
     script: tuple[Scene, ...]
 
-    listens_to: ClassVar[tuple[Action, ...]] = ("send", *ON_FILES)
+    listens_to: ClassVar[tuple[Action, ...]] = ("send", "receive", *ON_FILES)
 
     rows = (SCENES,)
 

@@ -112,7 +112,7 @@ class Drawer:
             changes += self._ways.changes(random.choice(SECOND_WAYS), message.tree)[:1]
 
         # A fork needs correct nodes on both sides.  Any other lie does the most harm if a quorum believes it.
-        is_for_all = random.random() < (0.4 if way == "fork" else 0.75)
+        is_for_all = random.random() < (0.4 if way in ("fork", "leap") else 0.75)
         lie = Lie(
             node=self._node,
             peers=tuple(

@@ -32,12 +32,13 @@ class Message:
     def _values(self) -> frozenset[Tree]:
         return frozenset(part for _, part in self.parts if not is_branch(part))
 
+    @cached_property
+    def _branches(self) -> list[Tree]:
+        return [part for _, part in self.parts if is_branch(part)]
+
     def mentions(self, values: Iterable[Tree]) -> bool:
         """Whether one of the values stands anywhere in the message."""
-        for value in values:
-            if any(part == value for _, part in self.parts) if is_branch(value) else value in self._values:
-                return True
-        return False
+        return any(value in (self._branches if is_branch(value) else self._values) for value in values)
 
 
 class Memory:

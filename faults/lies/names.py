@@ -23,6 +23,7 @@ Form = dict[int, Any]
 
 class Names:
     def __init__(self, names: Sequence[str]) -> None:
+        self.nodes = len(names)
         self._given: Form = dict(enumerate(names))
         self._learned: dict[Any, Form] = {}  # by the field's key
         self._guesses: dict[Any, Form] = {}

@@ -9,6 +9,8 @@ malformed   a field that is missing, damaged, or of another type
 name        the message in the name of another node
 silence     no message
 unsigned    another value in a signed inner part, such as a client's request, without its signature
+replay      a request that was done long ago, in place of a new one
+leap        a number that is whole rotations ahead, so that the same node would lead
 """
 
 from __future__ import annotations
@@ -30,6 +32,8 @@ NEAR = (1, 1, 1, -1, -1, 2, -2, 3, 4, 7)
 ABSURD = (-1, 0, 1000, 1_000_000, 2**31, 2**63 - 1, 2**64 - 1)
 WRONG_TYPES: tuple[Tree, ...] = (None, None, "", "x", [], {}, 0, -1, True, 1.5, [None], [[]])
 AGES = (1, 1, 1, 2, 2, 3, 3, 4, 6, 10)
+LONG_AGO = (6, 10, 16, 24)
+ROTATIONS = (1, 3, 100, 10_000)
 EQUAL_NUMBERS_MAX = 4
 DEPTH_WEIGHT = 0.6
 """A field is drawn so much less often than one a level above it."""
@@ -54,6 +58,8 @@ class Ways:
             "name": self._name,
             "silence": lambda _: [Change("remove")],
             "unsigned": self._unsigned,
+            "replay": self._replay,
+            "leap": self._leap,
         }
 
     def changes(self, way: Way, tree: Tree) -> list[Change]:
@@ -106,6 +112,19 @@ class Ways:
         if random.random() < 0.15:
             return [Change("repeat", path, random.randrange(len(items)))]
         return self._other_value(_fields(items, path))
+
+    def _replay(self, tree: Tree) -> list[Change]:
+        block, payload = self._block(tree)
+        if payload is None or (block is None and self._hooks.has_hashes):
+            return []
+        return [Change("old", payload[0], self._random.choice(LONG_AGO))]
+
+    def _leap(self, tree: Tree) -> list[Change]:
+        numbers = [path for path, value in leaves(tree) if type(value) is int and _can_name(path)]
+        if not numbers:
+            return []
+        outermost = [path for path in numbers if len(path) == min(map(len, numbers))]
+        return [Change("add", self._random.choice(outermost), self._names.nodes * self._random.choice(ROTATIONS))]
 
     def _other_value(self, fields: Iterable[Field]) -> list[Change]:
         """Words, names and signatures say what a part is and whose, and not what it says."""

@@ -29,6 +29,7 @@ from harness.plan.bundled import campaign_file, large
 from harness.project import find_project
 from harness.run.store import note_presented, read_verdict
 from harness.search.coverage import fold_by_reason
+from harness.search.covered import without_covered
 from harness.search.ending import advice_lines, ending_lines, omissions
 from harness.search.results import SweepResult, SweepTotals, distinct
 from harness.search.search import search
@@ -176,9 +177,11 @@ def timed_sweep(
     if dask is not None and keep_all and has_virtual_time(where.backend):
         raise BadInput("--dask", "", "does not go with --keep-all in the simulator: the store stays here")
     begun = time.monotonic()
+    is_plain = with_large  # no campaign was named
+    if is_plain:
+        paths = without_covered(paths, where.backend)
     chosen, others = campaigns_to_sweep(paths, where, dask)
     seconds = max(seconds - (time.monotonic() - begun), seconds / 2)  # fitting all campaigns takes seconds
-    is_plain = with_large  # no campaign was named
     missing_backend = obstacle_here(where.backend, where.subject) if others and not chosen else None
     obstacles = {name: missing_backend or reason for name, reason in others}
     totals = sweep_for(

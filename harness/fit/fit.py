@@ -1,6 +1,6 @@
 """Makes the plan of a campaign for one seed, subject and backend.
 
-A plan is made in three stages:
+A plan is made in three stages.  Before them, `draws` gives a bundled swarm its size, its length and its load.
 
 1. A campaign with `fit.enabled` is changed until the subject and the backend can run it: `Fitting` has these steps.
    The bundled campaigns have that key, and a user's may have it.  Any other campaign runs as it is written.
@@ -65,6 +65,10 @@ from harness.fit.crash_points import with_fitted_crash_points
 from harness.fit.deadline import with_subjects_deadline, with_time_for_backlog
 from harness.fit.decisions import with_decisions
 from harness.fit.dns_caches import with_time_for_caches
+from harness.fit.draws import drawn_campaign, is_costly, why_impossible
+from harness.fit.draws.draw import Draw
+from harness.fit.draws.settings import with_drawn_settings
+from harness.fit.draws.size import has_odd_size
 from harness.fit.failover import with_failover_check
 from harness.fit.fitting import Fitting
 from harness.fit.images import with_images
@@ -115,6 +119,20 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
 
     If the campaign fits itself, the plan's `fitted` lists the changes.  `obstacles.py` says whether the plan can run.
     """
+    draw = _draw_for(campaign, seed, where)
+    run = campaign
+    if campaign.is_bundled and campaign.is_swarm and not asks_for_budgets(campaign):
+        run = drawn_campaign(_drawn(campaign, seed, source), draw)
+    plan = _plan_of_run(run, seed, where, source, outline)
+    plan = replace(plan, unsuited=why_impossible(campaign, draw) or plan.unsuited)
+    return with_drawn_settings(plan, campaign, draw)
+
+
+def _draw_for(campaign: Campaign, seed: int, where: Where) -> Draw:
+    return Draw(campaign.name, seed, where.subject, has_virtual_time(where.backend))
+
+
+def _plan_of_run(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan:
     if judges_latency(campaign.checks):
         check_percentiles(_drawn(campaign, seed, source), source)
     if asks_for_budgets(campaign):
@@ -146,7 +164,7 @@ def _plan_with_budgets(campaign: Campaign, seed: int, where: Where, source: str,
 
 def _plan_with_claimed_faults(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan | None:
     """Return None unless the seed draws a claim for this swarm, and the claim's faults are possible in this run."""
-    if not campaign.is_swarm or not draws_a_claim(seed):
+    if not campaign.is_swarm or is_costly(campaign) or not draws_a_claim(seed):
         return None
     swarm = _drawn(campaign, seed, source)
     extended = with_claimed_faults(swarm, seed, where.subject)
@@ -358,7 +376,10 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
         operator_actions=where.subject.operator_actions,
     )
     try:
-        fitted, plan = _on_cluster_of(where.subject, fitted, seed, make_plan)
+        if has_odd_size(drawn, _draw_for(drawn, seed, where)):
+            plan = make_plan(fitted)
+        else:
+            fitted, plan = _on_cluster_of(where.subject, fitted, seed, make_plan)
     except BadInput:
         compile_campaign(campaign, seed, source=source)  # its error names the place in the file
         raise

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Literal, NamedTuple
 
 from harness.fit.claims import splits_every_majority
+from harness.fit.draws import length, pressure
 from harness.fit.good_network import is_very_poor_until_heal
 from harness.fit.role_outages import mostly_lacks_a_role
 from harness.fit.single_node import is_trial
@@ -36,6 +37,7 @@ ROLE_AWAY = ServiceStop(
     "too few operations succeeded, and its faults take all nodes or a whole role away for most of the load",
     "requests fail",
 )
+OVERLOAD = ServiceStop("too few operations succeeded under its heavy load or its many faults", "requests fail")
 SLOW_START = ServiceStop("too few operations succeeded while a node started again", "requests fail")
 SLOW_ANSWERS = ServiceStop(
     "most of its load never began, because clients waited for answers under its faults", "clients wait"
@@ -51,6 +53,8 @@ def why_service_may_stop(plan: Plan, subject: Subject, *, campaign: Campaign) ->
         return ALONE
     if is_very_poor_until_heal(plan) and not promises_answers and not campaign.fit.opening:
         return POOR_NETWORK
+    if campaign.name in (length.SWARM, pressure.SWARM):  # the subject has claimed no rate, and no speed of restarts
+        return OVERLOAD
     if campaign.is_swarm or _may_leave_no_quorum(plan, subject):
         return NO_QUORUM
     if mostly_lacks_a_role(plan):

@@ -48,6 +48,7 @@ from harness.project import Project, find_project
 from harness.run.header import subject_entry
 from harness.run.where import where_to
 from harness.search.coverage import Coverage
+from harness.search.covered import without_covered
 from harness.search.ending import omissions_of
 from harness.search.known_failures import KnownFailures
 from harness.search.repeat_corpus import repeat_corpus
@@ -244,7 +245,9 @@ def _choose_campaigns(
                 raise BadInput("--backend", backend, problem)
             left_out.append(Part(backend, None, f"left out: {problem}"))
             continue
-        found, others = campaigns_to_sweep(everything if kind.virtual_time else some, where, dask)
+        found, others = campaigns_to_sweep(
+            without_covered(everything, backend) if kind.virtual_time else some, where, dask
+        )
         (simulated if kind.virtual_time else real).extend(found)
         if found and dask is None:  # else the first run would decide, whose transport may lack some faults
             coverage.allow(backend, fault_support(where))

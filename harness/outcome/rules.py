@@ -14,6 +14,7 @@ from checkers.service import crashes, recovery
 from checkers.service.errors import frequent_errors
 from checkers.verdict import CheckResult
 from harness.fit import single_node
+from harness.fit.draws import size
 from harness.fit.service_stops import Extent, ServiceStop
 from harness.plan.campaign import Campaign
 from harness.run.execution import TRIES, Result
@@ -24,6 +25,7 @@ FormerName = Literal["one-node-undecided", "poor-network", "clients-waited", "ro
 RuleName = Literal[
     "cannot-run",
     "one-node-does-not-serve",
+    "size-refused",
     "service-may-stop",
     "too-few-answers",
     "fault-impossible",
@@ -104,6 +106,14 @@ def _one_node_does_not_serve(attempt: Attempt) -> str | None:
     return single_node.why_not_serving(attempt.result.evidence)
 
 
+def _size_refused(attempt: Attempt) -> str | None:
+    plan = attempt.result.plan
+    if not size.may_be_refused(plan, attempt.campaign, attempt.subject):
+        return None
+    error = size.refusal_in(attempt.result.evidence)
+    return None if error is None else size.refusal_words(plan, error)
+
+
 def _idle_with_any_seed(attempt: Attempt) -> str | None:
     stop = attempt.may_stop
     if stop is None or stop.by_chance or not _is_idle(attempt, stop.extent):
@@ -179,6 +189,15 @@ _RULES = (
         WholeCampaign(),
         _one_node_does_not_serve,
         despite=(crashes.NAME,),
+    ),
+    Rule(
+        "size-refused",
+        "a drawn cluster is large or not 3f + 1, and all its nodes end or refuse before any serves",
+        "The subject's file does not ask for that size.",
+        "leave out the seed",
+        WholeCampaign(),
+        _size_refused,
+        despite=(crashes.NAME, recovery.NAME, "availability", "convergence", "failover"),
     ),
     Rule(
         "service-may-stop",

@@ -6,6 +6,7 @@ import msgspec
 
 from checkers.verdict import Validity
 from harness.outcome.actions import ActionCounts
+from harness.outcome.extent import Extent
 from harness.outcome.oddities import Oddities
 from harness.outcome.protocols import ProtocolUse
 from harness.outcome.rules import RuleName, rule_named
@@ -109,6 +110,9 @@ class SeedResult(msgspec.Struct, frozen=True):
     compared_s: float = 0.0
     """The time that it took to compare the run with the accepted bugs."""
     protocols: ProtocolUse = msgspec.field(default_factory=ProtocolUse)
+    extent: Extent = Extent()
+    was_repeated: bool = False
+    """Whether a second run has had the same trace."""
 
 
 def left_out(seed: int, rule: RuleName, reasons: list[str]) -> SeedResult:

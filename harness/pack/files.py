@@ -101,7 +101,7 @@ class Needs:
         compose_files = [Path(os.path.normpath(file)) for file in subject.compose_files]
         self.privacy.allowed.update([subject.file, *adapter_files(subject), *compose_files])
         self._add(subject.file)
-        for text in _strings_of(subject.options):
+        for text in _strings_of([subject.options, *(choices.values for choices in subject.option_choices)]):
             self._add_named(directory / text, only_files=os.sep not in text)
         self._add_python([], [directory], class_modules(subject))
         for adapter in adapter_files(subject):

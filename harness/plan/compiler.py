@@ -30,6 +30,7 @@ from faults.kinds.liar import LiarSpec
 from faults.kinds.lie import LieSpec
 from faults.kinds.link import LinkSpec
 from faults.kinds.operator import OperatorSpec
+from faults.kinds.scenes import ScenesSpec
 from faults.kinds.twins import TwinsSpec
 from faults.planned import PlannedFault, in_short_form
 from faults.roles import Role, loaded, read_finally, size_of
@@ -40,6 +41,7 @@ from harness.plan.campaign import TAKES, Campaign, CheckSpec, Cluster, OpenCampa
 from harness.plan.check import check_cluster, check_name, check_nodes, check_object, check_plan
 from harness.plan.claim import check_required, wiped_by
 from harness.plan.custom import checkers_named, fault_of, object_of, workload_named, workload_of
+from harness.plan.fault_writes import fault_writes
 from harness.plan.lag_writes import plan_lag_writes
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.load import can_have_spare_clients, plan_workload
@@ -170,6 +172,8 @@ def compile_campaign(
         python_path=portable(campaign.python_path or ["."]) if campaign.names_code else (),
         roles=roles,
     )
+    if not outline and any(isinstance(spec, AmbushSpec | ScenesSpec) for spec in campaign.faults):
+        plan = replace(plan, fault_writes=fault_writes(zip(campaign.workloads, objects, strict=True), seed))
     plan = with_link_limit(plan, [fault for fault in faults if fault.required])
     if not outline:
         check_plan(plan, source)

@@ -32,6 +32,7 @@ from harness.plan.campaign import Expect, Network, NodeLimits, Observed, Strateg
 from harness.plan.commands import Commands
 from harness.plan.limits import in_ns
 from harness.plan.scheduling import Scheduling
+from harness.plan.settings import Setting
 from harness.plan.work import Events, WorkBudget
 
 PLAN_FORMAT = 1
@@ -307,6 +308,9 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """The `deadline_s` of the subject's file when the plan was made.  Older plans and the reference mesh lack it."""
     subject_keys: SubjectKeys | None = None
     """The same for the other keys that a run may advise."""
+    settings: tuple[Setting, ...] = ()
+    fault_writes: dict[str, tuple[tuple[str, Any, float | None], ...]] | None = None
+    """By object, the (action, value, seen) of the writes for scenes or an ambush: `harness.run.reactive.real_load`."""
 
     @property
     def takers(self) -> tuple[int, ...]:

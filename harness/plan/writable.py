@@ -13,15 +13,15 @@ def usable_at_any_time(plan: Plan) -> list[ObjectEntry]:
     A lock needs its turns, a session its long row of requests, and a queue has no read.  A user's workload is not among
     them, because its checker may know only the operations of its own load.
     """
-    objects = []
-    for entry in plan.objects:
-        if entry.imported or not entry.has_code:
-            continue
-        workload = workload_of(entry)
-        has_reads = workload.covering_reads or (workload.reads and (workload.linearizable or workload.a_read))
-        if has_reads and workload.example[0] and not (workload.turn or workload.sessions):
-            objects.append(entry)
-    return objects
+    return list(filter(is_usable_at_any_time, plan.objects))
+
+
+def is_usable_at_any_time(entry: ObjectEntry) -> bool:
+    if entry.imported or not entry.has_code:
+        return False
+    workload = workload_of(entry)
+    has_reads = workload.covering_reads or (workload.reads and (workload.linearizable or workload.a_read))
+    return bool(has_reads and workload.example[0]) and not (workload.turn or workload.sessions)
 
 
 def writable(plan: Plan) -> list[ObjectEntry]:

@@ -17,7 +17,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
 from functools import partial
-from itertools import count
+from itertools import count, islice
 from typing import Any
 
 from msgspec import UNSET
@@ -46,6 +46,7 @@ READ_ONLY = ("read", "digest", "status", "certificate", "members")
 QUEUE_MAX = OPERATIONS_MAX
 SPARE_CLIENTS_MAX = 500
 """Of each node.  On real nodes each has a thread and a connection, and a process may have only 1,024 files."""
+LOOK_AHEAD = 100
 ANSWERED_FALSE = "answered False in place of a refusal"
 TIME_OUT = Answer("info", error=client_errors.TIME_OUT)
 
@@ -344,6 +345,9 @@ class Clients:
         self._clients: dict[str, Client] = {}
         self._waited_for: dict[str, Client] = {}
         self._spares: dict[int, list[Client]] = {}
+        self._not_due: dict[int, Batch] = {}
+        """The requests that wait for their timers, by their first ids and in the order of their times."""
+        self._sent_early: set[int] = set()
 
     def schedule(
         self, operations: Iterable[PlannedOperation], wanted: Callable[[Batch], bool] = bool, *, real_time: bool = False
@@ -354,7 +358,8 @@ class Clients:
         """
 
         def offer(batch: Batch) -> None:
-            if wanted(batch):
+            self._not_due.pop(batch[0].id, None)
+            if batch[0].id not in self._sent_early and wanted(batch):
                 self._client_for(batch[0]).offer(batch)
 
         batches = requests_of(operations)
@@ -365,11 +370,30 @@ class Clients:
             if batch[0].client in paced:
                 followed.setdefault(batch[0].client, []).append(batch)
             else:
+                self._not_due[batch[0].id] = batch
                 self._backend.call_at(batch[0].at_ns, partial(offer, batch))
             if batch[0].leader and self._following:
                 self._following.start()
         for name, requests in followed.items():
             self.named(name).follow(requests)
+
+    def send_early(self, node: int) -> Future[Complete] | None:
+        """Begin the next planned request for `node` now, if its client is idle and has no earlier one."""
+        passed: set[str] = set()
+        for batch in islice(self._not_due.values(), LOOK_AHEAD):
+            first = batch[0]
+            is_for_node = first.object and (first.node == node or first.leader)
+            if is_for_node and first.client not in passed and not self.is_busy(first.client):
+                break
+            passed.add(first.client)
+        else:
+            return None
+        del self._not_due[first.id]
+        self._sent_early.add(first.id)
+        client = self.named(first.client)
+        answered = client.answered = Future[Complete]()
+        client.offer([replace(operation, at_ns=self._backend.now()) for operation in batch])
+        return answered if client.busy else None
 
     def _client_for(self, operation: PlannedOperation) -> Client:
         """Of the spare clients, the first that is idle takes a request.  So the others can close their connections."""

@@ -36,7 +36,10 @@ def ending_lines(
         accept = f"`{knhk_program()} keep RUN --accept REASON`"
         lines.append(f"the failed runs were not shown to be an accepted bug. If one of them is, add it with {accept}")
     lines += claim_lines(conclusion.claims)
-    lines += [*(finding.line for finding in coverage.findings()), *problem_lines(totals)]
+    lines += [finding.line for finding in coverage.findings()]
+    if conclusion.result == "passed" and totals.needs_fault:
+        lines.append(f"the most in one run: {totals.extent.words}")
+    lines += problem_lines(totals)
     lines += _not_compared_lines(totals, verbose=verbose)
     lines += advice_lines(improvements, _more_time(totals))
     if verbose:

@@ -38,6 +38,7 @@ from harness.outcome.outcome import LeftOut, Lost, WhyLost, outcome_of
 from harness.outcome.rules import RULES, tries_of
 from harness.outcome.seed_result import SeedResult, left_out
 from harness.run.measured import had_full_machine
+from harness.run.repeat import AGREEMENTS
 from harness.search.results import NOT_STARTED, count_situations
 from harness.search.seed import run_batch
 from harness.search.work import CampaignProgress, Job, Until, Work
@@ -85,6 +86,8 @@ class Loop:
         """Why campaigns could not run, without the numbers of nodes."""
         self._refusals: set[str] = set()
         """What virtual time could not follow, without any numbers."""
+        self._agreements = 0
+        """The runs that a second run has repeated exactly."""
 
     def run(self) -> Iterator[CampaignProgress]:
         shrink_workers, batch_workers = self._start_workers()
@@ -217,7 +220,7 @@ class Loop:
 
     def _batch_size(self, progress: CampaignProgress, estimate_s: float, left_s: float) -> int:
         work = self._work
-        if work.inline or self._real:
+        if work.inline or self._real or work.takes_single_seeds(progress):
             return 1
         fit_into_time = min(BATCH_S, left_s) / max(estimate_s, 0.001)
         share_of_one_worker = progress.seeds_left / self._jobs
@@ -241,6 +244,7 @@ class Loop:
             count=not work.endless,
             stop_early=True,
             accepted=progress.accepted,
+            seems_deterministic=work.endless and self._agreements >= AGREEMENTS,
         )
         return Job(progress, seeds, call, then=partial(self._take_batch, progress, seeds, estimate_s))
 
@@ -353,6 +357,10 @@ class Loop:
         progress.first_run_s = progress.first_run_s or run.wall_s
         progress.longest_s = max(progress.longest_s, run.wall_s)
         progress.last_run = run
+        self._agreements += run.was_repeated
+        totals.reached.update(run.situations)
+        if run.validity == "valid":
+            totals.extent = totals.extent.joined(run.extent)
         result.seeds += 1
         result.virtual_s += run.virtual_s
         result.wall_s += run.wall_s

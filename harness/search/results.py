@@ -15,6 +15,7 @@ from harness.fit.obstacles import situations_for
 from harness.outcome.conclusion import SEEDS_TO_REACH as SEEDS_TO_REACH
 from harness.outcome.conclusion import conclude
 from harness.outcome.conclusion import unreached as unreached
+from harness.outcome.extent import Extent
 from harness.outcome.ledger import Ledger
 from harness.outcome.seed_result import SeedResult, Try
 from harness.plan.campaign import Campaign
@@ -152,6 +153,10 @@ class SweepTotals:
     """The runs on real nodes, and those of them in which outside load filled the machine."""
     unshrunk_anomalies: dict[str, str] = field(default_factory=dict)
     """The main anomaly of each invalid run in `unshrunk`.  No other failure has it, so each is a distinct one."""
+    extent: Extent = field(default_factory=Extent)
+    """The most that any valid run has had."""
+    reached: Counter[str] = field(default_factory=Counter)
+    """How many runs have reached each rare situation."""
 
     @property
     def exit_code(self) -> int:
@@ -219,10 +224,11 @@ class SweepTotals:
 
     @property
     def situations(self) -> Counter[str]:
+        """The runs of any campaign that have reached each situation which some campaign requires."""
         reached: Counter[str] = Counter()
         for tally in self.ledger.campaigns.values():
             reached.update(tally.situations)
-        return reached
+        return Counter({name: max(runs, self.reached[name]) for name, runs in reached.items()})
 
     @property
     def campaigns(self) -> int:

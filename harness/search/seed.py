@@ -32,12 +32,14 @@ from harness.explain.schedule import targets
 from harness.explain.summary import hits_on_subject, summary_lines
 from harness.explain.untested import untested, untested_actions
 from harness.fit import single_node
+from harness.fit.draws import size
 from harness.fit.fit import Where, fault_kinds, plan_for
 from harness.fit.obstacles import plan_obstacles
 from harness.fit.pace import slower_round_s
 from harness.fit.service_stops import why_service_may_stop
 from harness.outcome.actions import count_actions
 from harness.outcome.evidence import broken_claims, facts_of_run, impossible_claims, node_away, tested_claims
+from harness.outcome.extent import extent_of
 from harness.outcome.oddities import oddities_of
 from harness.outcome.protocols import protocol_use_of
 from harness.outcome.rules import Attempt, lacks_only_answers, rule_for
@@ -51,6 +53,7 @@ from harness.run.header import subject_entry
 from harness.run.latencies import encoded_latencies
 from harness.run.measured import load_figures, main_figures, transport_of, unmet_checks
 from harness.run.nemesis import AS_PLANNED
+from harness.run.repeat import RARE_SAMPLE, SAMPLE
 from harness.run.store import (
     Counted,
     Retried,
@@ -84,6 +87,7 @@ def run_seed(
     shared: bool = False,
     earlier: Sequence[Try] = (),
     accepted: AcceptedBugs | None = None,
+    seems_deterministic: bool = False,
 ) -> SeedResult:
     """Run one seed of a campaign.  If there is a `store`, store or count the run there.
 
@@ -102,15 +106,20 @@ def run_seed(
     simulated = has_virtual_time(where.backend)
     stores_each_try = keep_all or not simulated
     # The opening has seed 0, so the sample would double each of its runs.  A swarm's seed 0 follows at once.
-    tries = _Tries(plan, where, store, list(earlier), stores_each=stores_each_try, sampled=not campaign.fit.opening)
+    is_sampled = not campaign.fit.opening
+    if seems_deterministic and seed % RARE_SAMPLE != RARE_SAMPLE - SAMPLE:  # so not the first run of each campaign
+        is_sampled = False
+    tries = _Tries(plan, where, store, list(earlier), stores_each=stores_each_try, sampled=is_sampled)
     is_alone_on_trial = single_node.is_trial(campaign, where.subject)
     may_stop = why_service_may_stop(plan, where.subject, campaign=campaign)
     begun_s = processor_time()
     try:
         outcome = tries.run_once() if simulated or shared else tries.run_until_decided()
     except NotStarted as error:
+        problem = error.problem.removesuffix(LOG_FOLLOWS)
+        if size.may_be_refused(plan, campaign, where.subject):
+            return left_out(seed, "size-refused", [size.refusal_words(plan, problem)])
         if is_alone_on_trial:
-            problem = error.problem.removesuffix(LOG_FOLLOWS)
             return left_out(seed, "one-node-does-not-serve", [f"{single_node.DOES_NOT_SERVE}: {problem}"])
         raise
     cost_s = processor_time() - begun_s
@@ -270,6 +279,7 @@ def run_batch(
     shared: bool = False,
     earlier: Sequence[Try] = (),
     accepted: AcceptedBugs | None = None,
+    seems_deterministic: bool = False,
 ) -> list[SeedResult]:
     """Run several seeds, one after the other.  The search loop calls this function in its workers.
 
@@ -289,6 +299,7 @@ def run_batch(
                 shared=shared,
                 earlier=earlier,
                 accepted=accepted,
+                seems_deterministic=seems_deterministic,
             )
         except (BadInput, KeyboardInterrupt):
             if stop_early and results:
@@ -368,6 +379,8 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         ignored_keys=ignored_keys_notes(outcome.history.header),
         snapshot_sent=snapshot_was_sent(outcome.evidence),
         refusal=_refusal(outcome),
+        extent=extent_of(outcome.evidence),
+        was_repeated=any(not event.data["difference"] for event in outcome.evidence.told("repeated")),
         exceptions={found.cause: traceback_lines(found, run=in_this_run) for found in exceptions_of(outcome.history)},
     )
 

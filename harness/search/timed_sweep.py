@@ -41,7 +41,7 @@ from harness.search.seed import SeedResult
 from harness.search.shrink_time import ShrinkTime, budget_until
 from harness.search.stored_failures import stores_of_nights
 from harness.search.triage import Triage, store_and_shrink
-from harness.search.turns import in_opening, next_campaign, opening_has_ended, unfinished_opening
+from harness.search.turns import in_opening, next_campaign, opening_has_ended, takes_single_seeds, unfinished_opening
 from harness.search.work import CampaignProgress, Until, Work
 from harness.subjects.claims import FAILOVER, claims_of
 from harness.support.output import say
@@ -282,6 +282,9 @@ class _NewSeeds(Work):
         if self.triage.time.is_ahead and opening_has_ended(self.campaigns):
             campaigns = [progress for progress in campaigns if not _needed_comparison(progress)] or campaigns
         return next_campaign(campaigns)
+
+    def takes_single_seeds(self, progress: CampaignProgress) -> bool:
+        return takes_single_seeds(progress)
 
     def queue_shrinks(self, *, has_new_runs: bool) -> None:
         """A failure waits for the end of the opening.  Otherwise a few slow failures could take a claim's time."""

@@ -7,14 +7,17 @@ The rule has three steps:
 
 1. The opening comes first: each of its campaigns begins once, the one without faults before the others.  A campaign
    gets up to OPENING_SEEDS seeds while its claim has no evidence, because a drawn fault may miss.  A failover
-   without a known leader gets so many for each node.  A campaign whose fault the swarms seldom draw gets a few more,
-   as long as they are cheap.  The one about starts gets many: all other campaigns begin with the same seed, and so
-   start alike.
-2. Then depth and breadth take turns: the swarms get SWARM_SHARE of the time, and the other campaigns the rest.  From
-   now on, a campaign of the opening is a campaign like any other.  For consensus in the simulator, the share is larger.
-3. On each side, every campaign runs once, the cheap ones first.  After that, the next campaign is the one that will
-   have had the least time when its next run has ended.  Among the bundled swarms, that time is weighted, and those
-   with a Byzantine node together get BYZANTINE_SHARE of it.
+   without a known leader gets so many for each node.
+2. The classes of costly runs get their fixed shares: see `costly_turns`.  In the remaining time, depth and breadth
+   take turns: the swarms get SWARM_SHARE of it, and the other campaigns the rest.  For consensus in the simulator, the
+   share is larger.
+3. On each side, every campaign runs once.  After that, the next campaign is the one that will have had the least time
+   when its next run has ended.  Among the bundled swarms, that time is weighted, and those with a Byzantine node
+   together get BYZANTINE_SHARE of it.
+
+A short run whose fault the swarms seldom draw gets a few more seeds, as long as they are cheap.  The one about starts
+gets many: all other campaigns begin with the same seed, and so start alike.  These seeds are turns of the other
+campaigns, so that they do not hold up the swarms.
 
 Among campaigns that wait for their first run, those with the fewest runs in the store come first.  So a sweep goes on
 where the last one stopped.  The user's campaigns come before the bundled ones.  On real nodes, the bundled campaigns
@@ -46,12 +49,13 @@ from faults.kinds.twins import TwinsSpec
 from harness.backends.registry import has_virtual_time
 from harness.fit.pace import factor_for
 from harness.fit.role_turns import takes_roles_in_turn
+from harness.search.costly_turns import due_class, has_fixed_share
 from harness.search.work import CampaignProgress
 from harness.subjects.claims import COMMON_RUNS, START_RUN
 
 
 class MoreSeeds(NamedTuple):
-    """A short run gets up to so many `seeds` in the opening, but none after it has taken `within_s`."""
+    """A short run gets up to so many `seeds`, but none after it has taken `within_s`."""
 
     seeds: int
     within_s: float
@@ -62,19 +66,23 @@ SWARM_SHARE = 2 / 3
 CONSENSUS_SWARM_SHARE = 0.9
 """For a simulated subject that needs a majority, unless the user has own campaigns.  The other bundled campaigns were
 written for gossip, and show little of such a subject that the swarms do not."""
-BYZANTINE_SHARE = 0.5
+MESH_SWARM_SHARE = 0.45
+"""For the simulated reference mesh, until each other campaign has had a run.  Each was written for a promise of it."""
+BYZANTINE_SHARE = 0.65
 """Of the swarms' time, for a subject that tolerates Byzantine nodes."""
-LIES_WEIGHT = 2.0
+LIAR_WEIGHT, COUPS_WEIGHT = 4.0, 2.0
 """Twins can do only some of what a liar can."""
-AMBUSH_WEIGHT = 2.0
+AMBUSH_WEIGHT = 3.5
 """Its bugs need hundreds of leaders.  A subject in Python has a hundred each second, but a server only a few."""
 SCENES_WEIGHT = 3.0
-"""For a server.  Its runs are few, and its bugs need many draws to be right together."""
+"""For a server, and for consensus with an adapter.  Its runs are few, and its bugs need many right draws."""
 NARROW_WEIGHT = 0.3
 """Of a swarm with little to draw, or with little to gain from further runs."""
 OPENING_SEEDS = 3
 MORE_STARTS = MoreSeeds(20, within_s=2.0)
 MORE_OF_RARE_FAULTS = MoreSeeds(5, within_s=1.0)
+MORE_SEEDS_SHARE = 0.25
+"""Of the other campaigns' time, while some have had no run.  For the reference mesh, those runs come first."""
 IDLE_RATE = 10.0
 """A simulated cluster without clients costs about as much as so many operations a second."""
 START_AND_STOP_S = 10.0
@@ -90,11 +98,35 @@ def next_campaign(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
     rest_of_opening = [progress for progress in campaigns if in_opening(progress) and _awaits_a_run(progress)]
     if rest_of_opening:
         return min(rest_of_opening, key=_rank_in_opening)
+    if costly := due_class(campaigns):
+        return costly
+    campaigns = [progress for progress in campaigns if not has_fixed_share(progress)] or campaigns
     swarms = [progress for progress in campaigns if progress.campaign.is_swarm]
     others = [progress for progress in campaigns if not progress.campaign.is_swarm]
     if _swarms_are_due(swarms, others):
         return _next_of_side(_swarms_that_are_due(swarms))
-    return next(filter(_owes_an_outage, others), None) or _next_of_side(others)
+    return next(filter(_owes_an_outage, others), None) or _short_run_that_is_due(others) or _next_of_side(others)
+
+
+def takes_single_seeds(progress: CampaignProgress) -> bool:
+    """Whether a batch would take the campaign beyond its share, or beyond its number of seeds."""
+    return has_fixed_share(progress) or _wants_more_seeds(progress)
+
+
+def _short_run_that_is_due(others: Sequence[CampaignProgress]) -> CampaignProgress | None:
+    of_short_runs_s = sum(map(_spent_after_opening_s, filter(in_opening, others)))
+    share = 0 if others[0].where.subject.kind.budgets else MORE_SEEDS_SHARE
+    is_ahead = of_short_runs_s > share * sum(map(_spent_after_opening_s, others))
+    if is_ahead and not all(progress.seeds_begun for progress in others):
+        return None
+    wanting = filter(_wants_more_seeds, others)
+    return min(wanting, key=lambda progress: progress.seeds_begun / _more_seeds(progress).seeds, default=None)
+
+
+def _wants_more_seeds(progress: CampaignProgress) -> bool:
+    more = _more_seeds(progress)
+    has_passed = in_opening(progress) and progress.last_run is not None and progress.last_run.as_expected
+    return has_passed and progress.seeds_begun < more.seeds and progress.spent_s < more.within_s
 
 
 def _owes_an_outage(progress: CampaignProgress) -> bool:
@@ -118,10 +150,6 @@ def opening_has_ended(campaigns: Sequence[CampaignProgress]) -> bool:
 
 def _awaits_a_run(progress: CampaignProgress) -> bool:
     if _has_not_begun(progress):
-        return True
-    more = _more_seeds(progress)
-    has_passed = progress.last_run is not None and progress.last_run.as_expected
-    if has_passed and progress.seeds_begun < more.seeds and progress.spent_s < more.within_s:
         return True
     seeds_max = OPENING_SEEDS * max(1, progress.owed_nodes)
     return progress.owes_evidence and not progress.batches_running and progress.seeds_begun < seeds_max
@@ -227,6 +255,9 @@ def _draws_lies(spec: FaultSpec) -> bool:
 
 
 def _share_of_swarms(others: Sequence[CampaignProgress]) -> float:
+    first = others[0].where
+    if first.subject.kind.budgets and has_virtual_time(first.backend) and any(map(_has_not_begun, others)):
+        return MESH_SWARM_SHARE
     for progress in others:
         where, is_bundled = progress.where, progress.campaign.is_bundled
         if not (is_bundled and where.subject.needs_majority and has_virtual_time(where.backend)):
@@ -236,8 +267,7 @@ def _share_of_swarms(others: Sequence[CampaignProgress]) -> float:
 
 def _spent_after_opening_s(progress: CampaignProgress) -> float:
     if in_opening(progress):
-        of_opening_s = max(progress.first_run_s, _more_seeds(progress).within_s)
-        return max(0.0, progress.spent_s - of_opening_s)
+        return max(0.0, progress.spent_s - progress.first_run_s)
     return progress.spent_s
 
 
@@ -260,16 +290,18 @@ def _next_of_side(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
 
 def _weight(progress: CampaignProgress) -> float:
     """Return the share of a campaign among those of its side, where 1 is the usual one."""
-    campaign, kind = progress.campaign, progress.where.subject.kind
+    campaign, subject, kind = progress.campaign, progress.where.subject, progress.where.subject.kind
     if not (campaign.is_swarm and campaign.is_bundled):
         return 1.0
     if campaign.fit.only == "single-node":
         return NARROW_WEIGHT
-    if any(map(_draws_lies, campaign.faults)):
-        return LIES_WEIGHT
     specs = {type(spec) for spec in campaign.faults}
+    if any(map(_draws_lies, campaign.faults)):
+        return LIAR_WEIGHT if LiarSpec in specs else COUPS_WEIGHT
+    if kind.budgets and not specs.isdisjoint((ScenesSpec, TwinsSpec)):  # neither has stable writes
+        return NARROW_WEIGHT
     if ScenesSpec in specs:
-        return SCENES_WEIGHT if kind.has_adapter and not kind.in_python else 1.0
+        return SCENES_WEIGHT if kind.has_adapter and (subject.needs_majority or not kind.in_python) else 1.0
     if CrashPointsSpec in specs:
         return 1.0 if kind.has_adapter else NARROW_WEIGHT  # a journal has only one site
     if AmbushSpec in specs and campaign.fit.only == "majority":
@@ -277,11 +309,13 @@ def _weight(progress: CampaignProgress) -> float:
     return NARROW_WEIGHT if specs & {AmbushSpec, LagSpec} else 1.0
 
 
-def _rank_for_first_run(progress: CampaignProgress) -> tuple[int, bool, bool, float]:
+def _rank_for_first_run(progress: CampaignProgress) -> tuple[int, bool, bool, float, float]:
     """The least rank comes first, and False is less than True."""
     campaign = progress.campaign
-    is_preferred = campaign.fit.first and not has_virtual_time(progress.where.backend)
-    return progress.stored_runs, campaign.is_bundled, not is_preferred, cost(progress)
+    is_simulated = has_virtual_time(progress.where.backend)
+    is_preferred = campaign.fit.first and not is_simulated
+    weight = _weight(progress) if is_simulated else 1.0
+    return progress.stored_runs, campaign.is_bundled, not is_preferred, -weight, cost(progress)
 
 
 def unfinished_opening(campaigns: Sequence[CampaignProgress]) -> dict[str, float]:

@@ -160,6 +160,9 @@ class Work:
         """Return the campaign whose seeds come next.  `campaigns` are those that may begin a batch now."""
         return campaigns[0]
 
+    def takes_single_seeds(self, progress: CampaignProgress) -> bool:
+        return False
+
     def queue_shrinks(self, *, has_new_runs: bool) -> None:
         """Add the shrinks that may begin now to `shrinks`.  `has_new_runs` is false when no further batch can begin."""
 

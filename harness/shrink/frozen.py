@@ -33,14 +33,22 @@ def is_reactive(plan: Plan) -> bool:
 
 def frozen(plan: Plan, history: History) -> Plan:
     """`history` is that of a simulated run of `plan`."""
-    plan = _with_true_load(plan, history)
+    plan = _with_true_load(_with_early_requests(plan, history), history)
     others = [planned for planned in plan.faults if not isinstance(planned.fault, ReactiveFault)]
     if plan.scheduling is not None and len(others) < len(plan.faults):
         plan = replace(plan, scheduling=replace(plan.scheduling, follows_disks=True))
     operations = sorted([*plan.operations, *_operations(plan, history)], key=attrgetter("at_ns", "id"))
     faults = [planned for planned in (*others, *_faults(plan, history)) if not isinstance(planned.fault, Liar)]
     faults = [step for planned in faults for step in as_steps(planned, history)]
-    return replace(plan, faults=(*faults, *_lies(plan, history)), operations=tuple(operations))
+    return replace(plan, faults=(*faults, *_lies(plan, history)), operations=tuple(operations), fault_writes=None)
+
+
+def _with_early_requests(plan: Plan, history: History) -> Plan:
+    """A reactive fault may have sent planned requests before their times."""
+    load_start_ns = load_begins(history)
+    sent_at = {event.op: event.t - load_start_ns for event in history.events if isinstance(event, Invoke)}
+    operations = (replace(op, at_ns=min(op.at_ns, sent_at.get(op.id, op.at_ns))) for op in plan.operations)
+    return replace(plan, operations=tuple(operations))
 
 
 def _with_true_load(plan: Plan, history: History) -> Plan:

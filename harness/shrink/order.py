@@ -77,6 +77,7 @@ def _of_setting(plan: Plan) -> int:
             plan.scheduling.clock_stall_share,
             plan.scheduling.go_processors > 1,
         ]
+    conditions += [not setting.is_usual for setting in plan.settings]
     compared_objects = sum(entry.converges for entry in plan.objects)
     return _count(*conditions) + len(plan.objects) + compared_objects
 

@@ -7,8 +7,8 @@ best plan so far is always at hand.  A search has these stages:
 2. The clues of the failed run remove all that came after the anomaly, and the other objects: see `clues`.
 3. Rounds of passes, until one changes nothing.  `_round` lists them: large cuts, then ever smaller parts of the faults
    and operations, then fewer nodes, small values and less time.  `passes` says what a pass is.
-4. Slow disks and a slow network become ordinary.  They must not go earlier: they widen the window of a race, so more
-   steps can be deleted while they are there.  After a success, the rounds go on.
+4. Settings, slow disks and a slow network become ordinary.  They must not go earlier: they widen the window of a race,
+   so more steps can be deleted while they are there.  After a success, the rounds go on.
 
 A candidate of a round must be simpler than the best plan, by the one order in `order`.  So passes cannot go in a
 circle.  The few rewrites that only prepare or round a plan are made once, outside of the rounds.
@@ -81,6 +81,8 @@ CITED_MAX = 4
 """So many anomalies lend their cited operations to a candidate.  A plan with so few steps needs no such candidate."""
 STUCK = 8
 """With more steps left after a round, the timing of the cited operations is changed, too."""
+FEW_SETTINGS = 3
+"""More drawn settings are tried early, because a search that runs out of time would name them all."""
 LONG_PLAN = 200
 """With more steps, time is always compressed early, although that can turn the failure into another one."""
 SCRIPT_SHARE = 0.6
@@ -316,6 +318,8 @@ class Shrinker:
         yield from with_large_cuts(self._best, lambda: self._run, self.target)
         yield from self._fewer_operations_at_first()
         yield from self._punctual()
+        if sum(not setting.is_usual for setting in self.plan.settings) > FEW_SETTINGS:
+            yield from self._usual_settings()
         yield from self._faster_early()
         yield from self._fewer_faults()
         yield from self._certain_links()
@@ -482,9 +486,13 @@ class Shrinker:
         if self._where.subject.kind.event_loops:
             yield [simpler.with_punctual_loops(self.plan)]
 
+    def _usual_settings(self) -> Pass:
+        return each(self._best, [partial(simpler.with_usual_setting, setting) for setting in self.plan.settings])
+
     def _ordinary(self) -> Pass:
         stalls = [simpler.without_stalls, simpler.without_clock_stalls]
-        return each(self._best, [*stalls, simpler.with_ordinary_disks, simpler.with_ordinary_network])
+        yield from self._usual_settings()
+        yield from each(self._best, [*stalls, simpler.with_ordinary_disks, simpler.with_ordinary_network])
 
 
 def _if_changed(plan: Plan, candidate: Plan) -> Choice:

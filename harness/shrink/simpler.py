@@ -21,6 +21,8 @@ from harness.plan.limits import MILLISECOND
 from harness.plan.network import poor_links
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, PlannedOperation, fault_nodes, liar_seats
+from harness.plan.settings import Setting
+from harness.plan.with_setting import with_setting
 from harness.plan.workloads import BY_TYPE, WORKLOADS
 from harness.shrink.fewer_scenes import with_scenes_twice_as_fast, with_simpler_scenes
 from harness.shrink.parts import without_parts
@@ -234,6 +236,10 @@ def with_round_times(plan: Plan) -> Iterator[Plan]:
 def with_ordinary_disks(plan: Plan) -> Plan:
     sync_ns_max = min(plan.cluster.disk_sync_ns_max, SYNC_NS_MAX)
     return replace(plan, cluster=replace(plan.cluster, disk_sync_ns_max=sync_ns_max))
+
+
+def with_usual_setting(setting: Setting, plan: Plan) -> Plan:
+    return with_setting(plan, replace(setting, value=setting.usual))
 
 
 def without_stalls(plan: Plan) -> Plan:

@@ -29,6 +29,7 @@ SHIFT_ROUNDS = 0.23
 PLAIN: tuple[dict[str, Any], ...] = (
     {"old_messages": 0.0, "repeats": 0.0},
     {"restarts": 0.0},
+    {"hasty": False},
     {"floods": 0.0},
     {"repeats": 0.0},
     {"late_writes": 0},

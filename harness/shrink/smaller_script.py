@@ -34,6 +34,9 @@ PLAIN: tuple[dict[str, Any], ...] = (
     {"writes": 0},
     {"deletes": False},
     {"writes_meanwhile": False},
+    {"leader_goes": False},
+    {"helper_goes": False},
+    {"restarts_again": False},
 )
 """The values with which a scene does less."""
 

@@ -58,6 +58,7 @@ from harness.subjects.kinds import (
 from harness.subjects.latency import LatencyClaim
 from harness.subjects.maelstrom.file import as_program
 from harness.subjects.maelstrom.workloads import stand_ins as maelstrom_stand_ins
+from harness.subjects.option_choices import Choices, read_choices
 from harness.subjects.roles import ONLY_ROLE, RoleTable, check_roles, numbered
 from harness.subjects.sans_io.node_class import load_class
 from harness.support.errors import BadInput, require
@@ -128,6 +129,8 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     maelstrom: str | tuple[str, ...] = ()
     maelstrom_workload: str = ""
     """Maelstrom's name of the workload.  Once the file is read, `types` has our name for it."""
+    option_choices: tuple[Choices, ...] = ()
+    """Those of `options`, which has each first choice once the file is read."""
 
     def __hash__(self) -> int:
         return hash((self.name, self.file))  # `options` cannot be hashed
@@ -321,6 +324,9 @@ def read_subject(path: Path | None) -> Subject:
     written = decode(text, dict[str, Any], msgspec.toml.decode, source=path.name, kind="TOML")
     file = path.resolve()
     subject = msgspec.structs.replace(subject, directory=file.parent, file=file, compose_project=None)
+    require("option_choices" not in written, path.name, "option_choices", "is no key; write one_of in options")
+    options, choices = read_choices(subject.options, path.name)
+    subject = msgspec.structs.replace(subject, options=options, option_choices=choices)
     if "maelstrom" in written:
         subject = as_program(subject, written, path.name)
     if subject.compose:
@@ -357,6 +363,7 @@ def read_subject(path: Path | None) -> Subject:
         return subject
     if subject.adapter:
         return _as_server(subject)
+    require(not choices, path.name, "options", "has choices, which are for an adapter, and there is none")
     for key in ("ports", "user", "start_in_turn"):
         require(not getattr(subject, key), path.name, key, "is for an adapter, and there is none")
     if not subject.command:

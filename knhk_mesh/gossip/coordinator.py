@@ -74,7 +74,7 @@ class GossipCoordinator:
         self._quiescent = False
         self._round_trip = round_trip
         self._in_flight = InFlight(patience_ns=config.gossip_interval_ns // 2)
-        self._entries_max = entries_that_fit(config.frame_bytes_max)
+        self._entries_max = min(config.pull_heads_max, entries_that_fit(config.frame_bytes_max))
         self.rounds = 0
 
     def gossip_round(self, now: Instant) -> list[Send]:

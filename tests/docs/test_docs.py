@@ -59,7 +59,7 @@ def test_an_anomaly_without_a_meaning_in_its_row_has_a_definition():
 
 
 def test_each_key_of_a_subject_has_one_row():
-    set_by_reading = {"directory", "file", "compose_project", "maelstrom_workload"}
+    set_by_reading = {"directory", "file", "compose_project", "maelstrom_workload", "option_choices"}
     keys = set(Subject.__struct_fields__) - {"owned_keys"} - set_by_reading
     keys |= {f"owned_keys.{key}" for key in Keys.__struct_fields__}
     assert row_names((ROOT / "docs" / "subject.md").read_text().partition("## Offers")[0]) == sorted(keys)

@@ -28,6 +28,7 @@ from harness.backends.real.hosts import Network, Sides, Traffic
 from harness.backends.real.links import is_shaped
 from harness.backends.real.wiring import reached
 from harness.plan.network import ordinary_link
+from harness.plan.settings import chosen_options
 from harness.subjects.adapter.adapter import Host
 from harness.subjects.adapter.cluster import cluster_of
 from harness.subjects.subject import Subject
@@ -39,7 +40,8 @@ ANSWER_SECONDS = 30.0
 
 def host_of(machines: LocalMachines, instance: int) -> Host:
     """Return the instance as its adapter sees it.  A twin cannot tell itself from the original."""
-    cluster, options = machines.plan.cluster, machines.subjects[instance].options
+    cluster = machines.plan.cluster
+    options = chosen_options(machines.subjects[instance].options, machines.plan.settings)
     foreign = machines.seat(instance) != instance
     hosts = cluster_of(
         cluster.nodes,

@@ -72,6 +72,7 @@ class Disk:
         self._written = False
         self.torn_found = 0
         self.errors: dict[str, str] = {}  # disk fault in force -> "full", "io" or "sync"
+        self.fails_once: set[str] = set()  # the faults under which only the first sync fails
         self.failures: Counter[str] = Counter()  # by fault
         self.delays_ns: dict[str, int] = {}  # by fault in force
         self.delayed: Counter[str] = Counter()  # by fault
@@ -93,6 +94,9 @@ class Disk:
         Without `syncs`, it is a write that reaches only the cache.
         """
         errors = {fault: error for fault, error in self.errors.items() if syncs or error != "sync"}
+        for fault in self.fails_once:
+            if self.failures[fault]:
+                errors.pop(fault, None)
         faults = [
             fault
             for fault, error in errors.items()

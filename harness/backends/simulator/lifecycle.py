@@ -122,6 +122,8 @@ class Lifecycle:
         self.has_hit_disks = True
         for node in disk.nodes:
             self._hosts[node].disk.errors[fault] = disk.error
+            if disk.once:
+                self._hosts[node].disk.fails_once.add(fault)
             self._hosts[node].on_disk_exit = partial(self._supervise, node)
 
     def _supervise(self, node: int) -> None:

@@ -60,6 +60,7 @@ class ReferenceMesh(Mesh):
         self._signers = [node_signer(plan.seed, number, signatures) for number in range(plan.cluster.nodes)]
         self.agents = [signer.agent_id for signer in self._signers]
         self._cluster = plan.cluster
+        self._settings = {setting.name: setting.value for setting in plan.settings if not setting.is_option}
         self._roster = make_roster(plan, self.agents)
         self._authority = node_signer(plan.seed, AUTHORITY, signatures)
         self._liars = strategy_seats(plan)
@@ -71,7 +72,7 @@ class ReferenceMesh(Mesh):
         signer = self._signers[number]
         admission = admit(self._authority, network_id(NETWORK), signer.agent_id) if self._cluster.seeds else None
         node = Node(
-            node_config(self._cluster, self.agents, number, self._roster, admission),
+            replace(node_config(self._cluster, self.agents, number, self._roster, admission), **self._settings),
             signer,
             random=random,
             opener=self._opener,

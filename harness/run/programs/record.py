@@ -61,6 +61,9 @@ def secrets_in(subject: Subject, starts: Sequence[Start]) -> Secrets:
     first_words = [Path(start.words[0]).name for start in starts]
     secrets = Secrets(public=[subject.name, "cluster", *subject.types, *first_words])  # etcd's token names its cluster
     secrets.find_in_table(subject.options, subject.file.name if subject.file else "")
+    for path, values in subject.option_choices:
+        for value in values:
+            secrets.find_in_table({path[-1]: value}, subject.file.name if subject.file else "")
     for start in starts:
         secrets.find_in_table(start.environment, "the adapter's environment")
         secrets.find_in_command(start.words, "a node's command")

@@ -40,13 +40,13 @@ def test_a_subject_without_hooks_is_told_what_they_would_add(home):
     assert not any("sign" in found.advice for found in improvements(skipped, qbft(home, tolerates=[])))
 
 
-def test_the_swarms_give_half_of_their_time_to_byzantine_nodes(home):
+def test_the_swarms_give_most_of_their_time_to_byzantine_nodes(home):
     byzantine = ["swarm-coups", "swarm-liars", "swarm-twins"]
     swarms = progress_of([*byzantine, "swarm-ambush", "swarm-consensus", "swarm-crashes", "swarm-lag"], qbft(home))
     for _ in range(200):
         end_a_run(next_campaign(swarms), 1.0)
     seconds = {progress.campaign.name: progress.spent_s for progress in swarms}
-    assert sum(seconds[name] for name in byzantine) == 100 and min(seconds.values()) > 0
+    assert sum(seconds[name] for name in byzantine) == 130 and min(seconds.values()) > 0
 
 
 @pytest.mark.parametrize(

@@ -32,10 +32,11 @@ def attempt_with(results, stop=None, *, name="halves", told=()):
     evidence = SimpleNamespace(
         operations=[],
         faults=[],
-        header=SimpleNamespace(objects=[]),
-        told=lambda event: [SimpleNamespace(t=0, data={})] if event in told else [],
+        header=SimpleNamespace(objects=[], core=(0,)),
+        told=lambda event: [SimpleNamespace(t=0, node=0, data={})] if event in told else [],
     )
-    result = SimpleNamespace(verdict=SimpleNamespace(results=results), evidence=evidence)
+    plan = SimpleNamespace(cluster=SimpleNamespace(nodes=3))
+    result = SimpleNamespace(plan=plan, verdict=SimpleNamespace(results=results), evidence=evidence)
     return Attempt(campaign(name), SERVER.subject, result, stop)
 
 
@@ -59,8 +60,15 @@ def test_no_rule_leaves_out_an_invalid_run(rule, doubts, stop, name):
     assert rule_of([replace(doubt, validity="invalid") for doubt in doubts], stop, name=name) is None
 
 
+def test_a_refused_size_explains_no_wrong_data_and_no_crash_of_a_usual_cluster():
+    crashed = [found("crashes", "invalid")]
+    assert rule_of(crashed, name="swarm-large", told=["crashed"]) == "size-refused"
+    assert rule_of([*crashed, found("set_full", "invalid")], name="swarm-large", told=["crashed"]) is None
+    assert rule_of(crashed, name="swarm-gossip", told=["crashed"]) is None
+
+
 def test_each_rule_that_reads_a_run_has_such_a_case():
-    assert {rule for rule, *_ in CASES} == {name for name, rule in RULES.items() if rule.applies}
+    assert {"size-refused", *(rule for rule, *_ in CASES)} == {name for name, rule in RULES.items() if rule.applies}
 
 
 def test_only_a_single_node_that_does_not_serve_may_crash():

@@ -10,7 +10,9 @@ from harness.run.execution import execute
 
 
 def drawn_plan(subject, seed, campaign="swarm-scenes"):
-    return plan_for(read_campaign(bundled()[campaign]), seed, Where("sim", subject), source="test")
+    """The plan has no standing fault."""
+    plan = plan_for(read_campaign(bundled()[campaign]), seed, Where("sim", subject), source="test")
+    return replace(plan, faults=plan.faults[:1])
 
 
 def first_failure(subject, seeds):

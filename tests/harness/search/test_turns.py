@@ -15,14 +15,17 @@ from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.reading import read_lines
 from harness.run.execution import execute
 from harness.run.store import COUNTED, Counted
+from harness.search.costly_turns import CLASSES
+from harness.search.covered import without_covered
 from harness.search.restarts import restart_time
 from harness.search.results import SweepTotals
 from harness.search.search import search
-from harness.search.seed import SeedResult
+from harness.search.seed import SeedResult, run_seed
 from harness.search.timed_sweep import _NewSeeds, for_option, opening_needs_s
 from harness.search.triage import Shrunk
 from harness.search.turns import next_campaign, unfinished_opening
 from harness.search.work import CampaignProgress, Until
+from harness.subjects.claims import TABLE
 from harness.subjects.subject import read_subject
 from tests.harness.outcome.test_claims import to_test
 from tests.harness.search.test_timed_sweep import TINY
@@ -85,9 +88,37 @@ def test_a_short_run_gets_more_seeds_while_its_claim_has_no_evidence():
     ("name", "seconds", "seeds"),
     [("start", 0.01, 20), ("start", 0.5, 4), ("start", 9, 1), ("failover", 0.01, 5), ("partition", 0.01, 1)],
 )
-def test_the_opening_gives_more_seeds_to_starts_and_rare_faults_if_they_are_cheap(name, seconds, seeds):
-    order = turns(progress_of([f"opening-{name}", "swarm-consensus"], example("raft")), 21, seconds)
-    assert order.index("swarm-consensus") == seeds
+def test_starts_and_rare_faults_get_more_seeds_if_they_are_cheap_but_the_swarms_do_not_wait(name, seconds, seeds):
+    order = turns(progress_of([f"opening-{name}", "swarm-consensus", "halves"], example("raft")), 300, seconds)
+    assert order[1] == "swarm-consensus"
+    second_of_halves = order.index("halves", order.index("halves") + 1)
+    assert order[:second_of_halves].count(f"opening-{name}") == seeds
+
+
+def test_each_class_of_cost_gets_its_share_and_a_short_sweep_has_no_long_run():
+    costly = ["swarm-large", "swarm-long", "swarm-pressure"]
+    campaigns = progress_of([*costly, "swarm-consensus", "opening-race"], example("raft"))
+    assert set(turns(campaigns, 20)).isdisjoint(costly)
+    while sum(progress.spent_s for progress in campaigns) < 3000:
+        progress = next_campaign(campaigns)
+        end_a_run(progress, 10.0 if progress.name in costly else 1.0)
+    shares = {progress.name: progress.spent_s / 3000 for progress in campaigns if progress.name in costly}
+    assert shares == pytest.approx({name: CLASSES[name].share for name in costly}, abs=0.005)
+
+
+def test_covered_campaigns_leave_only_the_simulator_and_none_is_needed_for_a_claim():
+    paths = list(bundled().values())
+    covered = {path.stem for path in set(paths).difference(without_covered(paths, "sim"))}
+    assert "kills" in covered and without_covered(paths, "local") == paths
+    assert not any(row.claim.is_tested_by(name) for row in TABLE for name in covered)
+
+
+@pytest.mark.parametrize(("seed", "has_agreed", "is_repeated"), [(0, False, True), (0, True, False), (40, True, True)])
+def test_second_runs_become_rare(seed, has_agreed, is_repeated):
+    run = run_seed(
+        read_campaign(bundled()["restarts"]), seed, example("async-set"), None, seems_deterministic=has_agreed
+    )
+    assert run.was_repeated == is_repeated
 
 
 def test_nothing_is_shrunk_before_the_opening_has_ended(tmp_path, monkeypatch):

@@ -15,7 +15,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from copy import deepcopy
 from dataclasses import replace
 from functools import partial
 from itertools import count
@@ -48,6 +47,7 @@ from harness.backends.simulator.tcpip.tcp import ConnectionKey
 from harness.backends.simulator.view import ThreadsView
 from harness.backends.simulator.voices import PythonVoice, Tap, Voice
 from harness.plan.plan import WOKE_LATE, Plan, link_limit
+from harness.plan.settings import chosen_options
 from harness.subjects.adapter.adapter import WrongAdapter
 from harness.subjects.adapter.addresses import MemoryBook
 from harness.subjects.adapter.cluster import cluster_of
@@ -259,6 +259,7 @@ class AsyncioMesh(Mesh):
         self.executor_threads: bool = plan.machines.executor_threads
         self.gathers_events: bool = plan.machines.corrections_0_4
         self.busy_slots = [BusySlots(plan.seed, number) for number in range(plan.cluster.nodes)]
+        self._settings = plan.settings
         self._late_loops = plan.machines.late_loops
         threads.may_stall = not plan.punctual
         self.lan = Lan(strict=plan.machines.strict_sockets)
@@ -310,7 +311,7 @@ class AsyncioMesh(Mesh):
 
     def make_node(self, number: int, random: Random, host: Any, *, foreign: bool = False) -> Any:
         subject = self._subjects[self.versions[number]].on_node(number)
-        options = deepcopy(subject.options)  # the program may change them
+        options = chosen_options(subject.options, self._settings)  # a copy, because the program may change them
         cluster = self._cluster(options, foreign=foreign)
         joined = () if foreign else host.joined
         place = replace(cluster[number], data=host.disk.path, _joined=joined)

@@ -29,7 +29,7 @@ from harness.run.tasks import Future, spawn
 CALM_ROUNDS, RETRY_ROUNDS = 0.5, 0.05
 ANSWER_ROUNDS, RISE_ROUNDS = 1.0, 2.5
 """The longest waits for a leader's first answer, and for the next leader."""
-RESTARTS_MAX, DELIVERIES_MAX, RETRIES_MAX = 3, 8, 6
+RESTARTS_MAX, DELIVERIES_MAX = 3, 8
 """In one scene.  Where kinds are sizes, much is news, and the nodes would never come to serve."""
 NO_REIGN = Reign(seed=0)
 """Before the first scene and after the last, nothing follows from news."""
@@ -48,6 +48,7 @@ class Reigns:
         self._turn = 0
         """Rises and falls count up, so that a wait of an earlier turn does nothing when it ends."""
         self._leader: int | None = None
+        self._fallen: int | None = None  # if it is to be read
         self._majority: list[int] = []
         self._awaited_messages = self._last_message_at = 0
         self._awaits_answer = False
@@ -148,17 +149,19 @@ class Reigns:
         self._random.shuffle(self._calls)
         self._stage.deliver(self._calls)
 
-    def _on_answer(self, node: int, write: Write, has_succeeded: bool) -> None:
+    def _on_answer(self, node: int, write: Write | None, has_succeeded: bool) -> None:
         self._probe.set()
         if not has_succeeded:
             if self._awaits_answer and node == self._leader and self._retries_left:  # it may not serve yet
                 self._retries_left -= 1
                 self._stage.later(RETRY_ROUNDS, self._in_this_turn(lambda: self._requests.write(node, 1)))
             return
-        if self._leader is not None and self._checked != (self._turn, node):
+        if write is not None and self._leader is not None and self._checked != (self._turn, node):
             self._checked = self._turn, node
             for other in self._nodes:
-                if other != node and (other == self._stage.paused or self._lookout.seems_to_lead(other)):
+                if other != node and (
+                    other in (self._stage.paused, self._fallen) or self._lookout.seems_to_lead(other)
+                ):
                     self._requests.read(other, write)
         if self._awaits_answer and node == self._leader:
             self._awaits_answer = False
@@ -175,14 +178,14 @@ class Reigns:
         reign = self._reign = self._script[self.played]
         self._random = Random(reign.seed)
         self.played += 1
-        self._restarts_left, self._deliveries_left, self._retries_left = RESTARTS_MAX, DELIVERIES_MAX, RETRIES_MAX
+        self._restarts_left, self._deliveries_left, self._retries_left = RESTARTS_MAX, DELIVERIES_MAX, reign.retries
         fall = "later" if self._calls else reign.fall  # both rivals shall come to answer a write
         if fall == "at-once":
             self._stage.soon(self._in_this_turn(self._fall))
             return
         if fall == "at-message":
             self._awaited_messages, self._last_message_at = reign.messages, self._stage.now()
-        self._awaits_answer = fall == "at-answer" and self._requests.can_write
+        self._awaits_answer = fall == "at-answer" and self._requests.gets_answers
         if reign.reads and (last := self._requests.last_acknowledged):
             self._requests.read_watched(leader)
             reached = [node for node in self._nodes if self._is_open((leader, node))]
@@ -202,6 +205,7 @@ class Reigns:
     def _fall(self) -> None:
         reign, leader = self._reign, self._leader
         assert leader is not None
+        self._fallen = leader if reign.hasty else None
         others = [node for node in self._nodes if node != leader]
         self._random.shuffle(others)
         if reign.narrow:
@@ -213,7 +217,7 @@ class Reigns:
             others = self._to_next_majority(leader, others)
         self._requests.write(leader, reign.late_writes)
         for node in others:
-            if self._happens(reign.restarts * 2 / len(others)):
+            if reign.hasty or self._happens(reign.restarts * 2 / len(others)):
                 self._restart(node)
             elif self._happens(reign.old_messages):
                 self._deliver_old(node)

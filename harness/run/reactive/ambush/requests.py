@@ -1,8 +1,10 @@
-"""The writes and reads of an ambush.  They have the subject's own types, and are chosen so that no loss is hidden.
+"""The writes and reads of an ambush.  They come from the workload, and are chosen so that no loss is hidden.
 
 A write to a register hides the loss of the one before it.  So an acknowledged write is *watched*: its object gets no
 other write until another node has risen and has answered a read of it.  The writes inside a burst only lengthen the
 log, and share one object.
+
+Without such objects, as with a lock or a queue, the ambush sends requests of the planned load before their times.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ from harness.plan.custom import workload_of
 from harness.plan.plan import PlannedOperation
 from harness.plan.writable import writable
 from harness.run.reactive.ambush.stage import Stage
+from harness.run.reactive.real_load import EARLY_MAX, RealLoad
 from harness.run.tasks import Future, spawn
 
 CLIENT = "ambush"
@@ -39,26 +42,37 @@ class _Watched(NamedTuple):
 
 
 class Requests:
-    """`on_answer` gets the node and the write of each answer, and whether the write has succeeded."""
+    """`on_answer` gets the node and the write of each answer, and whether it is ok.  A planned request has None."""
 
-    def __init__(self, stage: Stage, on_answer: Callable[[int, Write, bool], None]) -> None:
+    def __init__(self, stage: Stage, on_answer: Callable[[int, Write | None, bool], None]) -> None:
         self.last_acknowledged: Write | None = None
         self._watched: dict[str, _Watched] = {}  # by the object's name, the oldest first
         self._stage, self._on_answer = stage, on_answer
         self._objects = writable(stage.plan)
         self._filler = self._objects.pop() if len(self._objects) > READS_MAX else None
-        self._values = count(FIRST_VALUE)
+        self._load = RealLoad(stage.plan, stage.clients, first_value=FIRST_VALUE)
 
     @property
     def can_write(self) -> bool:
         return bool(self._objects)
 
+    @property
+    def gets_answers(self) -> bool:
+        return self.can_write or self._load.can_send_early
+
     def write(self, node: int, writes: int) -> None:
+        if self._load.can_send_early and not self.can_write:
+            for _ in range(min(writes, EARLY_MAX)):
+                self._soon(self._send_early, node)
         for place in range(writes if self.can_write else 0):
             filler = self._filler if 0 < place < writes - 1 else None
             entry = filler or self._next_object()
-            write = Write(entry, *workload_of(entry).new_write(next(self._values)))
+            write = Write(entry, *self._load.write_to(entry)[:2])
             self._soon(self._write, node, write, filler is None)
+
+    async def _send_early(self, node: int) -> None:
+        if answered := self._load.send_early(node):
+            self._on_answer(node, None, (await answered).outcome == "ok")
 
     def _next_object(self) -> ObjectEntry:
         """Return the object that has been without a write for the longest time, if possible one that is not watched."""

@@ -11,6 +11,7 @@ from faults.moments import moment_of
 from faults.words import node_words
 from harness.backends.steps import Step
 from harness.run.reactive.actor import SCENE, Strike
+from harness.run.reactive.real_load import EARLY_MAX
 from harness.run.reactive.scenes import harms
 from harness.run.reactive.scenes.cast import Cast
 from harness.run.reactive.scenes.requests import PATIENCE, Requests
@@ -55,7 +56,9 @@ class Play:
         in_force = await self._harm(victims, step)
         self._requests.turn_to_next_object()
         await self._last(victims)
+        without_helper = await self._cut_off_helper(victims) if scene.helper_goes else []
         await self._end(in_force, victims)
+        await self._aftermath(victims, without_helper)
 
     # The state before
 
@@ -68,7 +71,11 @@ class Play:
         if scene.absence:
             await self._take_away(scene.absent, scene.absence, leader)
         await self._stage.wait(scene.wait)
+        for _ in range(min(scene.writes, EARLY_MAX)):
+            await self._requests.send_early(leader)
         if (scene.writes or scene.deletes) and await self._finds_writer():
+            if scene.helper_goes or scene.restarts_again:  # the burst must not replace the first write that was missed
+                self._requests.turn_to_next_object()
             await self._send_burst()
             if scene.deletes:
                 await self._stage.within(PATIENCE, self._requests.delete(self._requests.writer, self._random))
@@ -127,7 +134,7 @@ class Play:
             elif draw < LOAD_READS + LOAD_DELETES and self._scene.deletes:
                 spawn(requests.delete(node, random))
             else:
-                spawn(requests.write(node))
+                spawn(requests.write(node, must_be_possible=False))
 
     # The event and the delay
 
@@ -135,6 +142,8 @@ class Play:
         """Return the event's node."""
         scene, stage = self._scene, self._stage
         if returning is not None:
+            if scene.leader_goes:
+                await self._take_away(0, "partition", self._cast.leader(dead=self._away))
             await stage.lift(self._away.pop(returning))
             self._dead.discard(returning)
             self._story.append(f"node {returning} {'starts again' if scene.event == 'restart' else 'is back'}")
@@ -149,9 +158,12 @@ class Play:
             if scene.event == "action-ends":
                 await action.started
             self._story.append(f"{scene.action} {scene.event.removeprefix('action-')} on node {node}")
-        elif self._requests.objects:
+            return node
+        if await self._requests.send_early(node):
+            self._story.append(f"node {node} gets a request of the load")
+        if self._requests.objects:
             is_read = scene.event == "read"
-            spawn(self._requests.read(node) if is_read else self._requests.write(node))
+            spawn(self._requests.read(node) if is_read else self._requests.write(node, must_be_possible=False))
             self._story.append(f"node {node} gets a {'read' if is_read else 'write'}")
         return node
 
@@ -170,6 +182,8 @@ class Play:
         begun, step = stage.now(), None
         if scene.steps:
             patience = STEPS_PATIENCE_AFTER_RETURN if scene.event in RETURNS else STEPS_PATIENCE
+            if scene.leader_goes:
+                patience += ELECTIONS
             step = await stage.steps_of(victims, scene.awaited, scene.steps, rounds=patience)
         else:
             await stage.wait(scene.delay)
@@ -209,7 +223,7 @@ class Play:
             return [await stage.strike(*harms.reset(self._links_of(victims, "reset"), self._random))]
         fault, what = harms.on_nodes(scene.fault, victims, round_ns=stage.round_ns, random=self._random)
         # A moment after a call on a file, the program has made its next calls, too.  So a crash comes inside the call.
-        inside = step if scene.awaited == "file" and scene.fault in ("kill", "power-loss") else None
+        inside = step if scene.awaited in ("file", "sync") and scene.fault in ("kill", "power-loss") else None
         if inside is not None:
             what = f"{what} {moment_of(inside.trigger(), victims)}"
         strike = await stage.strike(fault, what, inside=inside)
@@ -224,6 +238,10 @@ class Play:
             self._story.append(f"{fault} on {node_words(victims)} for {length}")
         if victims and scene.end != "at-once":
             self._story.append(f"the links return one by one, {END_WORDS[scene.end]}")
+        if scene.helper_goes:
+            self._story.append("then the busiest other node is cut off")
+        if scene.restarts_again:
+            self._story.append("at last a restart")
         self._stage.note(f"scene {self._number + 1}: {'; '.join(self._story)}", {SCENE: self._number})
 
     def _links_of(self, nodes: list[int], word: str) -> list[harms.Edge]:
@@ -247,6 +265,7 @@ class Play:
     async def _write_beside(self, victims: list[int]) -> None:
         nodes = sorted(self._takers_beside(victims), key=lambda node: node != self._requests.writer)
         for node in nodes:
+            await self._requests.send_early(node)
             if self._is_ending or await self._stage.within(WRITE_AHEAD / 2, self._requests.write(node)):
                 return
 
@@ -254,6 +273,7 @@ class Play:
         takers = [node for node in victims if node in self._stage.plan.takers]
         if takers:
             node = self._random.choice(takers)
+            spawn(self._requests.send_early(node))
             is_write = may_write and self._random.random() < WAITING_WRITES
             spawn(self._requests.write(node) if is_write else self._requests.read(node))
 
@@ -268,3 +288,27 @@ class Play:
             await self._stage.lift(strikes)
         for strikes in self._away.values():
             await self._stage.lift(strikes)
+
+    # What follows the end
+
+    async def _cut_off_helper(self, victims: list[int]) -> list[Strike]:
+        helper = self._cast.leader(dead=[*victims, *self._away])
+        links = self._links_of([helper], "partition")
+        return [await self._stage.strike(*harms.cut(links, holds=False))] if links else []
+
+    async def _aftermath(self, victims: list[int], without_helper: list[Strike]) -> None:
+        stage = self._stage
+        if not without_helper and not self._scene.restarts_again:
+            return
+        until = stage.now() + stage.ns(ELECTIONS)
+        while stage.now() < until and not await self._is_read_by(victims):
+            await stage.wait(PATIENCE)
+        await stage.lift(without_helper)
+        mortal = [node for node in victims if node in stage.exposed("kill")]
+        if mortal and self._scene.restarts_again:
+            kill = await stage.strike(*harms.on_nodes("kill", mortal, round_ns=stage.round_ns, random=self._random))
+            await stage.lift([kill])
+
+    async def _is_read_by(self, victims: list[int]) -> bool:
+        takers = [node for node in victims if node in self._stage.plan.takers]
+        return bool(takers and await self._stage.within(PATIENCE, self._requests.read(takers[0])))

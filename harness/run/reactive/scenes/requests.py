@@ -1,13 +1,13 @@
-"""The reads and writes of the scenes.  They have the subject's own types, and each write has a new value.
+"""The reads and writes of the scenes.  They come from the workload: see `harness.run.reactive.real_load`.
 
 The objects take turns, so the write that comes during a fault does not replace the last one before it.  A plan without
-such objects, as one with locks, keeps its planned load, and all requests here do nothing.
+such objects, as one with locks, keeps its planned load.  `send_early` sends requests of that.
 """
 
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator
-from itertools import count, repeat
+from itertools import repeat
 from random import Random
 from typing import Any
 
@@ -17,6 +17,7 @@ from harness.plan.custom import workload_of
 from harness.plan.plan import PlannedOperation
 from harness.plan.workloads.workload import Draft, Shares
 from harness.plan.writable import usable_at_any_time
+from harness.run.reactive.real_load import RealLoad
 from harness.run.reactive.scenes.stage import Stage
 from harness.run.tasks import Future
 from harness.subjects.adapter import SPARE
@@ -43,8 +44,7 @@ class Requests:
         self.writer = stage.plan.takers[0]
         self._stage = stage
         self._turn = 0
-        self._values = count(FIRST_VALUE)
-        self._last_value = FIRST_VALUE
+        self._load = RealLoad(stage.plan, stage.run.clients, first_value=FIRST_VALUE)
         self._last_writes: list[tuple[str, Any]] = []
         self._last_object = self.objects[0] if self.objects else None
         self._drawn_reads: dict[str, Iterator[Draft]] = {}
@@ -55,16 +55,23 @@ class Requests:
     def waiting_at(self, node: int) -> int:
         return sum(self._stage.run.clients.is_busy(name) for name in _clients_of(node))
 
-    async def write(self, node: int) -> bool:
+    async def send_early(self, node: int) -> bool:
+        """Return whether the node has got a request of the planned load.  Do not wait for its answer."""
+        if not self._load.can_send_early:
+            return False
+        await self._stage.moment()
+        return self._load.send_early(node) is not None
+
+    async def write(self, node: int, *, must_be_possible: bool = True) -> bool:
         """Return whether the node has acknowledged the write."""
         entry = self._object_for(node)
         if entry is None:
             return False
-        self._last_value = next(self._values)
-        write = workload_of(entry).new_write(self._last_value)
+        draft = self._load.write_to(entry, must_be_possible=must_be_possible)
+        write = draft[:2]
         self.unread.setdefault(entry, []).append(write)
         self._last_object, self._last_writes = entry, [write]
-        if not _is_ok(await self._send(node, entry, (*write, None))):
+        if not _is_ok(await self._send(node, entry, draft)):
             return False
         self.writer = node
         return True
@@ -83,10 +90,10 @@ class Requests:
             self.unread.setdefault(entry, [])
             await self._send(node, entry, next(self._drafts(entry, Shares(reads=0, removes=1), random)))
 
-    async def read(self, node: int) -> None:
-        """Read what was written last."""
-        if self._last_object is not None:
-            await self.state_of(node, self._last_object, self._last_writes)
+    async def read(self, node: int) -> bool:
+        """Read what was written last.  Return whether the node has answered."""
+        entry = self._last_object
+        return entry is not None and await self.state_of(node, entry, self._last_writes) is not None
 
     async def state_of(self, node: int, entry: ObjectEntry, writes: list[tuple[str, Any]]) -> Hashable | None:
         """Send the reads that must show these writes.  Return what they show, or None if one has failed."""
@@ -111,7 +118,7 @@ class Requests:
         return [next(self._drawn_reads[entry.name])]
 
     def _drafts(self, entry: ObjectEntry, shares: Shares, random: Random) -> Iterator[Draft]:
-        for action, value, *seen in workload_of(entry).operations(shares, random, repeat(self._last_value)):
+        for action, value, *seen in workload_of(entry).operations(shares, random, repeat(self._load.last_value)):
             yield action, value, seen[0] if seen else None
 
     def _object_for(self, node: int) -> ObjectEntry | None:

@@ -1,7 +1,8 @@
 """The check between two scenes: each node is read, and then the cluster takes a write.
 
 The check judges nothing.  Its requests are in the history, where the checkers find a stale read or a lost write.  It
-only decides whether the next scene may begin, and gives the nodes the run's deadline for that.
+only decides whether the next scene may begin, and gives the nodes the run's deadline for that.  It leaves out
+the nodes that a standing partition keeps apart.
 """
 
 from __future__ import annotations
@@ -58,16 +59,17 @@ class Service:
 
     async def _read_until_well(self, entry: ObjectEntry, writes: list[tuple[str, Any]]) -> str:
         """A linearizable object need only be read, because the checkers judge each read.  Other types must converge."""
-        core = self._stage.plan.core
         states: dict[int, Hashable] = {}
         problem, first_event = "", 0
 
         async def is_well() -> bool:
             nonlocal problem, first_event
+            apart = self._stage.apart()
+            core = [node for node in self._stage.plan.core if node not in apart]
             if not states:
                 first_event = len(self._history.events)
             states.update(await self._read([node for node in core if node not in states], entry, writes))
-            if len(states) < (len(core) if self._each_node_serves else 1):
+            if not states or (self._each_node_serves and not states.keys() >= set(core)):
                 problem = f"not each node answers a read of {entry.name}"
                 return False
             if workload_of(entry).linearizable:
@@ -75,7 +77,7 @@ class Service:
             are_equal = len(set(states.values())) == 1
             states.clear()
             problem = f"the nodes {'lack a write to' if are_equal else 'differ in'} {entry.name}"
-            return are_equal and not lacks_writes(self._history, first_event)
+            return are_equal and (bool(apart) or not lacks_writes(self._history, first_event))
 
         return "" if await self._until(is_well) else problem
 
@@ -91,6 +93,9 @@ class Service:
     async def _planned_load_is_served(self) -> bool:
         """Wait until an operation of the plan has begun and succeeded."""
         events, first_event = self._history.events, len(self._history.events)
+
+        for node in self._stage.plan.takers:
+            await self._requests.send_early(node)
 
         async def has_succeeded() -> bool:
             begun = {event.op for event in events[first_event:] if isinstance(event, Invoke)}

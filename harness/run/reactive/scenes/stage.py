@@ -5,15 +5,17 @@ When the scenes are over, `moment` and `wait` never return.  So no coroutine nee
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Awaitable, Collection
 from typing import NamedTuple, TypeVar
 
 from checkers.history import ENDS_LOAD
 from faults.fault import Proof
+from faults.kinds.cut import Cut
 from faults.kinds.kind import BaseFault
 from faults.kinds.scene_script import Awaited
 from faults.kinds.scenes import Scenes
+from faults.planned import At
 from faults.roles import exposed
 from harness.backends.steps import Step
 from harness.plan.plan import byzantine_seats
@@ -47,27 +49,40 @@ class Stage:
         self._byzantine = byzantine_seats(run.plan)
         self._acted_at = 0
         self._wait: _Wait | None = None
+        self._has_files = False
+        self._kinds_seen: set[str] = set()
+        awaits_news = any(scene.awaited == "news" for scene in scenes.script)
+        self._actions = [action for action in Scenes.listens_to if awaits_news or action != "receive"]
 
     def begin(self) -> None:
-        self._nemesis.listen(Scenes.listens_to, self._see)
+        self._nemesis.listen(self._actions, self._see)
 
     def _see(self, step: Step) -> None:
-        is_message = step.action == "send"
-        if is_message:
+        if step.action == "send":
             if not step.payload:  # only TCP has spoken
                 return
             self.senders.append(step.node)
+        self._has_files |= step.action == "sync"
         wait = self._wait
-        if wait is None or step.node not in wait.nodes or is_message != (wait.awaited == "message"):
-            return
-        if is_message or is_site(step):
+        if wait is not None and step.node in wait.nodes and self._is_awaited(step, wait.awaited):
+            self._kinds_seen.add(step.what)
             self._wait = None
             wait.step.set(step)
+
+    def _is_awaited(self, step: Step, awaited: Awaited) -> bool:
+        if step.action == "send":
+            return awaited == "message"
+        if step.action == "receive":
+            return awaited == "news" and step.what not in self._kinds_seen
+        if awaited == "sync":  # a class has no files, and each write to its journal begins a sync
+            return (step.action == "sync" and step.before) if self._has_files else step.action == "persist"
+        return awaited == "file" and is_site(step)
 
     async def steps_of(self, nodes: Collection[int], awaited: Awaited, count: int, *, rounds: float) -> Step | None:
         """Return inside the last of `count` steps of these nodes.  Return None if `rounds` pass first."""
         until = self.now() + self.ns(rounds)
         step = None
+        self._kinds_seen.clear()
         for _ in range(count):
             self._wait = _Wait(nodes, awaited, Future())
             step = await self._first(self._wait.step, until)
@@ -141,6 +156,19 @@ class Stage:
     def has_other_steps(self) -> bool:
         """Whether the plan has a load or faults beside the scenes."""
         return len(self.plan.faults) > 1 or any(op.object for op in self.plan.operations)
+
+    def apart(self) -> set[int]:
+        """Return the nodes that planned partitions cut off from most others now.  Older plans do not heed these."""
+        if self.plan.fault_writes is None:
+            return set()
+        links: set[tuple[int, int]] = set()
+        for planned in self.plan.faults:
+            if not isinstance(planned.fault, Cut) or not isinstance(planned.start, At) or planned.leader:
+                continue
+            if 0 <= self.now() - planned.start.at_ns < (planned.duration_ns or self.plan.load_ns):
+                links.update(planned.fault.links)
+        lost_peers = Counter(source for source, _ in links)
+        return {node for node, lost in lost_peers.items() if 2 * lost > self.plan.cluster.nodes}
 
     def exposed(self, word: str) -> list[int]:
         """Return the correct nodes whose role has this word in its `faults`."""

@@ -63,6 +63,7 @@ from harness.backends.simulator.tcpip.stack import Lan, label
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.method_calls import is_method_call
 from harness.plan.plan import Plan, link_limit
+from harness.plan.settings import chosen_options
 from harness.subjects.adapter import LISTENS
 from harness.subjects.adapter.adapter import JOIN, READY, RECOVER, RECOVER_SECONDS, first_to_prepare
 from harness.subjects.adapter.adapter import Host as Place
@@ -443,7 +444,8 @@ class ServerMesh(LockstepMesh):
         self.subjects = {node: subject.on_node(node) for node in nodes}
         ips = [self.address_of(node).partition("/")[0] for node in nodes]
         cluster = partial(cluster_of, len(nodes), plan.cluster.seeds, directory, link_limit(plan.faults))
-        self.places = [cluster(self.subjects[node].options, roles=plan.roles, ips=ips)[node] for node in nodes]
+        options = {node: chosen_options(self.subjects[node].options, plan.settings) for node in nodes}
+        self.places = [cluster(options[node], roles=plan.roles, ips=ips)[node] for node in nodes]
         self.agents = [place.name.encode() for place in self.places]
         self.named_pipes = NamedPipes()
         self.file_times = FileTimes()

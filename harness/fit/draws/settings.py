@@ -1,0 +1,57 @@
+"""Draws the settings of a run.  Tiny limits let a short run reach what otherwise takes hours of load."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from harness.fit.draws import pressure
+from harness.fit.draws.draw import Draw
+from harness.plan.campaign import Campaign, CheckSpec
+from harness.plan.limits import SECOND
+from harness.plan.plan import Plan, byzantine_seats
+from harness.plan.settings import MESH_CHOICES, Setting
+from harness.plan.with_setting import with_setting
+
+MESH_SHARE, EACH_SHARE = 0.5, 0.3
+"""The share of the runs with drawn settings, and of the settings in such a run.  One tiny limit can hide the next."""
+THROTTLES = ("quota_share", "pull_heads_max", "delta_frames_max", "pending_commits_max", "requests_waiting_max")
+UNDER_PRESSURE_SHARE = 0.6
+THROTTLED_DEADLINE_NS = 20 * SECOND
+"""The computed deadline assumes that these limits hold nothing back."""
+
+
+def with_drawn_settings(plan: Plan, campaign: Campaign, draw: Draw) -> Plan:
+    """The opening and the budgets for latency are evidence for the system as it is run, with each first choice."""
+    if draw.is_simulated_mesh:
+        return _with_mesh_settings(plan, draw) if campaign.is_bundled and campaign.is_swarm else plan
+    for path, choices in draw.subject.option_choices:
+        is_usual = campaign.fit.opening or plan.punctual
+        value = choices[0] if is_usual else draw.random(".".join(path)).choice(choices)
+        plan = with_setting(plan, Setting(path, value, usual=choices[0]))
+    return plan
+
+
+def _with_mesh_settings(plan: Plan, draw: Draw) -> Plan:
+    demands_answers = any(check.name == "availability" and check.options for check in plan.checks)
+    is_about_limits = draw.campaign == pressure.SWARM
+    if demands_answers or not (is_about_limits or draw.random("settings").random() < MESH_SHARE):
+        return plan
+    for name, (usual, *others) in MESH_CHOICES.items():
+        random = draw.random(name)
+        if random.random() >= (UNDER_PRESSURE_SHARE if is_about_limits and name in THROTTLES else EACH_SHARE):
+            continue
+        if name == "pull_heads_max" and byzantine_seats(plan):  # all branches of a fork must fit into one pull
+            continue
+        plan = with_setting(plan, Setting((name,), random.choice(others), usual))
+        if name in THROTTLES:
+            plan = replace(plan, cluster=replace(plan.cluster, deadline_ns=THROTTLED_DEADLINE_NS))
+    return plan
+
+
+def with_all_reports(swarm: Campaign, draw: Draw) -> Campaign:
+    """Let the mesh report its selections and its buffers.  A node may live too briefly for a report."""
+    if not draw.is_simulated_mesh:
+        return swarm
+    checks = (CheckSpec(name=name, options={"required": False}) for name in ("selection", "resources"))
+    cluster = replace(swarm.cluster, observe=("selections", "resources"))
+    return replace(swarm, cluster=cluster, checks=(*swarm.checks, *checks))

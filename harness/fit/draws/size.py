@@ -1,0 +1,103 @@
+"""Draws the size of the cluster, unless the subject's file fixes it.
+
+The subject has not asked for a drawn size, so it may refuse one.  A subject that takes the size is judged as usual.
+"""
+
+from __future__ import annotations
+
+from itertools import combinations
+from random import Random
+
+from msgspec.structs import replace
+
+from checkers.evidence.evidence import Evidence
+from checkers.evidence.serving import is_refusal
+from harness.fit.byzantine_quorums import size_for
+from harness.fit.draws.draw import Draw
+from harness.fit.draws.load import with_load
+from harness.fit.draws.standing import with_stale_group, with_standing_fault
+from harness.plan.campaign import Between, Campaign, Strategy
+from harness.plan.compiler import judges_latency
+from harness.plan.plan import Plan
+from harness.subjects.subject import Subject
+
+SWARM = "swarm-large"
+GOSSIP_SIZES = (7, 7, 8, 9, 10, 13)
+MAJORITY_SIZES = (6, 7, 7, 9)
+SERVER_SIZES = (5, 6, 7)
+REGIONS = ("eu", "us", "ap")
+REGIONS_SHARE, DISCOVERY_SHARE = 0.3, 0.3
+ODD_SHARE = 0.15
+ABOVE_3F_PLUS_1 = (1, 2, 2)
+"""Two quorums of 2f + 1 share only f nodes among 3f + 2, and even fewer among 3f + 3."""
+
+
+def large(swarm: Campaign, draw: Draw) -> Campaign:
+    subject, random = draw.subject, draw.random("size")
+    sizes: tuple[int, ...] = SERVER_SIZES
+    if draw.is_cheap:
+        sizes = MAJORITY_SIZES if subject.needs_majority else GOSSIP_SIZES
+    nodes = random.choice(sizes)
+    if subject.has_byzantine_quorums:
+        nodes = size_for(subject, max(nodes, 7))
+    swarm = replace(swarm, cluster=replace(swarm.cluster, nodes=nodes, fanout=random.randint(2, 3)))
+    if random.random() < REGIONS_SHARE and not has_odd_size(swarm, draw):
+        swarm = _in_regions(swarm, random)
+    elif "discovery" in subject.offers and random.random() < DISCOVERY_SHARE:
+        swarm = replace(swarm, cluster=replace(swarm.cluster, seeds=(0, 1)))
+    swarm = with_load(swarm, draw)
+    return with_standing_fault(swarm, draw) if draw.seed % 2 else with_stale_group(swarm, draw)
+
+
+def _in_regions(swarm: Campaign, random: Random) -> Campaign:
+    names = REGIONS[: random.randint(2, len(REGIONS))]
+    regions = tuple(sorted(names[node % len(names)] for node in range(swarm.cluster.nodes)))
+    between = []
+    for pair in combinations(names, 2):
+        latency_ms = random.randint(5, 40)
+        for source, target in (pair, pair[::-1]):
+            between.append(Between(source=source, target=target, latency_ms=latency_ms, jitter_ms=latency_ms // 5))
+    strategies: tuple[Strategy, ...] = ("random", "nearest", "hybrid", "region")
+    cluster = replace(swarm.cluster, regions=regions, strategy=random.choice(strategies))
+    return replace(swarm, cluster=cluster, network=replace(swarm.network, between=tuple(between)))
+
+
+def has_odd_size(campaign: Campaign, draw: Draw) -> bool:
+    """Whether this run of a Byzantine subject has a size that is not 3f + 1.  A wrong quorum shows only then."""
+    subject = draw.subject
+    if not subject.has_byzantine_quorums or subject.layout or not draw.is_simulated:
+        return False
+    if not (campaign.is_bundled and campaign.is_swarm) or campaign.cluster.nodes == 1:
+        return False
+    return not judges_latency(campaign.checks) and draw.random("odd size").random() < ODD_SHARE
+
+
+def with_odd_size(swarm: Campaign, draw: Draw) -> Campaign:
+    if not has_odd_size(swarm, draw):
+        return swarm
+    nodes = size_for(draw.subject, swarm.cluster.nodes) + draw.random("spare nodes").choice(ABOVE_3F_PLUS_1)
+    return replace(swarm, cluster=replace(swarm.cluster, nodes=nodes))
+
+
+def may_be_refused(plan: Plan, campaign: Campaign, subject: Subject) -> bool:
+    if not campaign.is_bundled or subject.layout or subject.kind.budgets:
+        return False
+    return campaign.name == SWARM or plan.cluster.nodes != size_for(subject, plan.cluster.nodes)
+
+
+def refusal_words(plan: Plan, error: str) -> str:
+    return f"the subject refuses a cluster of {plan.cluster.nodes} nodes: {error}"
+
+
+def refusal_in(evidence: Evidence) -> str | None:
+    """Return the error if no request has succeeded, because each node has ended or refuses.  Silence is no refusal."""
+    requests = [op for op in evidence.operations if op.object]
+    if any(op.ok for op in requests):
+        return None
+    crashes = list(evidence.told("crashed"))
+    if {crash.node for crash in crashes}.issuperset(evidence.header.core):
+        return str(crashes[0].data.get("error"))
+    final_reads = [op for op in requests if op.final]
+    if final_reads and not crashes and all(map(is_refusal, final_reads)):
+        return str(final_reads[0].complete.error)
+    return None
