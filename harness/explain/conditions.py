@@ -6,7 +6,6 @@ stays.  A smallest schedule that still names one therefore needs it.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection
 
 from checkers.words import clip, duration, nodes
@@ -16,7 +15,6 @@ from harness.plan.campaign import Between, Network
 from harness.plan.network import poor_links
 from harness.plan.plan import LATE_NS, Plan, PlannedCluster
 from harness.plan.scheduling import CLOCK_STALL_NS_MAX, STALL_NS_MAX, Scheduling
-from harness.plan.settings import Setting
 
 LINKS_SHOWN = 3
 
@@ -39,17 +37,12 @@ def condition_lines(plan: Plan, backend: str, late_nodes: Collection[int] = ()) 
 
 def network_lines(plan: Plan) -> list[str]:
     """Return the lines about the cluster and a poor network.  They are the same for each run of `plan`."""
-    lines = [f"    with {_setting(setting)}" for setting in plan.settings if not setting.is_usual]
+    lines = [f"    with {setting.words}" for setting in plan.settings if not setting.is_usual]
     if plan.keeps_size and not plan.roles and plan.cluster.nodes % 3 != 1:
         lines.append(
             f"    with {plan.cluster.nodes} nodes, which is not 3f + 1; `nodes` in the subject's file fixes the size"
         )
     return [*lines, *_as_lines(network_conditions(plan.cluster))]
-
-
-def _setting(setting: Setting) -> str:
-    value, usual = (clip(json.dumps(value, ensure_ascii=False), 60) for value in (setting.value, setting.usual))
-    return f"{clip(setting.name, 60)} = {value}, in place of {usual}"
 
 
 def network_conditions(cluster: PlannedCluster) -> list[str]:

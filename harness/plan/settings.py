@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Mapping
 from copy import deepcopy
 from typing import Annotated, Any
 
 import msgspec
 
+from checkers.words import clip
 from harness.plan.limits import MILLISECOND
 
 OPTIONS = "options"
@@ -54,6 +56,11 @@ class Setting(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     @property
     def is_usual(self) -> bool:
         return bool(self.value == self.usual)
+
+    @property
+    def words(self) -> str:
+        value, usual = (clip(json.dumps(value, ensure_ascii=False), 60) for value in (self.value, self.usual))
+        return f"{clip(self.name, 60)} = {value}, in place of {usual}"
 
 
 def chosen_options(options: Mapping[str, Any], settings: Iterable[Setting]) -> dict[str, Any]:

@@ -252,7 +252,8 @@ def _execute(
         if directory is not None:
             recorder.flush()
             directory.write_log(log_lines(recorder.history))
-        error.args = (names_in(header).in_error(str(error)),)
+        choices = "".join(f"with {setting.words}: " for setting in plan.settings if not setting.is_usual)
+        error.args = (choices + names_in(header).in_error(str(error)),)
         for note in ignored_keys_notes(header):  # there is no verdict, and such a key may be the cause
             error.add_note(note)
         raise error.as_bad_input(plan.campaign, backend) from None

@@ -82,7 +82,7 @@ def test_commands_have_options_campaigns_and_files_that_exist(page):
 CAMPAIGN_PARTS = [
     *blocks("checkers.md", "toml"),
     *blocks("campaigns.md", "toml"),
-    *blocks("sweeps.md", "toml"),
+    *blocks("sweeps.md", "toml")[1:],  # the first has options of a subject
     *blocks("reference-mesh.md", "toml"),
     *(sample for sample in blocks("byzantine.md", "toml") if sample.startswith("faults")),
 ]
@@ -101,7 +101,12 @@ def test_the_samples_of_subjects_and_settings_are_read(tmp_path, monkeypatch):
     *faults, ports, toxic = blocks("resets.md", "toml")
     for fault in faults:
         assert parse_campaign(tomli_w.dumps(LEAST | tomllib.loads(fault)).encode(), source="docs").faults
-    for sample in (*blocks("images.md", "toml"), *blocks("owned-keys.md", "toml"), ports):
+    for sample in (
+        *blocks("images.md", "toml"),
+        *blocks("owned-keys.md", "toml"),
+        blocks("sweeps.md", "toml")[0],
+        ports,
+    ):
         table = tomllib.loads(blocks("servers.md", "toml")[0]) | tomllib.loads(sample)
         Path("subject.toml").write_text(tomli_w.dumps(table))
         assert list(read_subject(Path("subject.toml")).types) == table["types"]

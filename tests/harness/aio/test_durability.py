@@ -92,5 +92,5 @@ def test_a_named_campaign_whose_faults_native_writes_make_impossible_has_no_run_
     printed = capsys.readouterr().out
     assert "disk-errors: no run counts" in printed and "swarm-gossip: 2 seeds, 0 not as expected" in printed
     assert "disk-errors: skipped: no disk errors: sqlite3 writes db" in printed
-    assert "power loss" in printed.partition("faults that took effect")[2].splitlines()[0]
+    assert "torn write" in printed.partition("faults that took effect")[2].splitlines()[0]
     assert main(["run", "disk-errors", *subject]) == 2

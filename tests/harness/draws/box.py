@@ -5,6 +5,7 @@ from collections import defaultdict
 
 
 async def start(node):
+    assert node.options.get("starts", True)
     return Box(node.options)
 
 

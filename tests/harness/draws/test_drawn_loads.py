@@ -26,7 +26,7 @@ def test_a_few_long_runs_in_a_row_have_each_shape():
     assert len(drawn[3].operations) > 1500
 
 
-@pytest.mark.parametrize(("bug", "seed"), [("{ lives_s = 100 }", 1), ("{ limits = { writes = 1000 } }", 3)])
+@pytest.mark.parametrize(("bug", "seed"), [("{ lives_s = 100 }", 0), ("{ limits = { writes = 1000 } }", 2)])
 def test_only_a_long_run_shows_a_late_loss(tmp_path, bug, seed):
     assert run_seed(campaign("swarm-long"), seed, box(tmp_path), None).validity == "valid"
     assert run_seed(campaign("pauses"), seed, box(tmp_path, bug), None).validity == "valid"

@@ -37,6 +37,13 @@ def test_a_failure_keeps_only_the_choice_that_it_needs(tmp_path):
     assert schedule_lines(shrinker.plan)[0].strip() == "with options.limits.writes = 1, in place of 1000000"
 
 
+def test_a_failed_start_names_its_choice(tmp_path):
+    where = box(tmp_path, "{ starts = { one_of = [true, false] } }")
+    plan = next(plan for plan in plans("pauses", where, 8, outline=False) if not plan.settings[0].is_usual)
+    with pytest.raises(BadInput, match=r"with options\.starts = false"):
+        execute(plan, subject=where.subject)
+
+
 @pytest.mark.parametrize("choices", ["[]", "5", "[2020-01-01]", "[nan]"])
 def test_wrong_choices_are_refused_with_their_place(tmp_path, choices):
     with pytest.raises(BadInput, match=r"box.toml: options.size.one_of: "):

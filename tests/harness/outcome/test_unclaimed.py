@@ -47,6 +47,7 @@ OF_RECOVERY = {
     "duplication", "latency", "loss", "reordering", "late frames", "old messages", "partition",
     "packet filter", "corruption", "low bandwidth", "disconnect", "reset", "lost reply", "pause",
     "paused holder", "paused thread", "kill", "restart", "join", "slow disk", "crash point", "ambush", "scenes", "lag",
+    "burst",
 }  # fmt: skip
 """The faults under which each subject must keep its types' guarantees and recover.  docs/claims.md names them."""
 

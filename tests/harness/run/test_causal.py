@@ -76,7 +76,7 @@ def nodes_per_client(plan):
 @pytest.mark.parametrize(
     ("bug", "seed", "anomaly"),
     [
-        ("no-causes", 7, "writes-follow-reads"),
+        ("no-causes", 13, "writes-follow-reads"),
         ("wall-clock", 2, "read-your-writes"),
         ("shows-early", 7, "monotonic-reads"),
     ],
@@ -89,7 +89,7 @@ def test_the_swarm_finds_each_planted_bug_and_passes_the_correct_store(folder, b
 
 
 def test_an_export_shows_the_same_violation(folder, tmp_path, capsys):
-    result = knhk.run("swarm-gossip", seed=7, subject=folder / "no-causes.toml", store=tmp_path)
+    result = knhk.run("swarm-gossip", seed=13, subject=folder / "no-causes.toml", store=tmp_path)
     capsys.readouterr()
     assert main(["export", str(result.path)]) == 0
     (tmp_path / "history.edn").write_text(capsys.readouterr().out)

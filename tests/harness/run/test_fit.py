@@ -115,6 +115,8 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
     assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {
         "absent_actions",
         "awaits_backlog",
+        "fault_writes",
+        "settings",
         "enough_ns",
         "spares_only_native_files",
         "quick_disks_after_load",

@@ -2,11 +2,10 @@
 
 from msgspec.structs import replace
 
-from harness.fit.fit import Where, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
+from harness.plan.compiler import compile_campaign
 from harness.run.execution import execute
-from harness.subjects.subject import REFERENCE
 
 LATE_PARTITION_SEED = 437
 """With this seed, node 2 calls itself partitioned 89 ms after the heal."""
@@ -18,7 +17,7 @@ def partition_verdict(plan):
 
 def test_a_partition_that_is_noticed_after_the_heal_is_judged():
     campaign = read_campaign(bundled()["swarm-voters"])
-    plan = plan_for(campaign, LATE_PARTITION_SEED, Where("sim", REFERENCE), source="test")
+    plan = compile_campaign(campaign, LATE_PARTITION_SEED, source="test")
     plan = replace(plan, recovery=replace(plan.recovery, repeats_load=False))  # that load would give the node its time
     without_wait = replace(plan, machines=replace(plan.machines, corrections_0_4=False))
     assert partition_verdict(without_wait) == "unknown"
