@@ -1,6 +1,7 @@
 """A row of heads that always begins with the smallest tag, so of many chains the last are never compared."""
 
 SHOWS = "campaign swarm-gossip.toml"
+SEED = 11
 
 
 def plant():

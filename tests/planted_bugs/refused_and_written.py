@@ -1,6 +1,7 @@
 """A node that refuses a write because too much waits for its disk, and has written it all the same."""
 
 SHOWS = "campaign swarm-pressure.toml"
+SEED = 2
 
 
 def plant():
