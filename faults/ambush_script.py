@@ -72,6 +72,10 @@ class Coup(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """The witnesses take part in the change.  Otherwise up to f of them stay cut off."""
     step: Count = 0
     """The step that is broken off: the n-th kind of message since the proposal, which is number 0."""
+    further_breaks: Count = 0
+    """The rounds of so many next leaders are broken off too, each before other witnesses."""
+    learns_after: bool = True
+    """The time after the scene counts as calm.  Only stored plans have this: its time-outs can pass for proposals."""
 
 
 class Trap(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -185,16 +189,25 @@ def _draw_reign(style: _Style, random: Random) -> Reign:
 
 
 def draw_coups(random: Random, count: int) -> tuple[Coup, ...]:
-    return tuple(
+    coups = tuple(
         Coup(
             seed=random.getrandbits(32),
             role=random.choice(("old-leader", "new-leader", "new-leader", "voter")),
             witnesses=random.choice((0, 1, 1, 1, 2)),
             keeps_witness=random.random() < 0.25,
             step=random.choice((0, 1, 2, 2, 3, 5)),
+            learns_after=False,
         )
         for _ in range(count)
     )
+    return tuple(_with_further_breaks(coup, random) for coup in coups)
+
+
+def _with_further_breaks(coup: Coup, random: Random) -> Coup:
+    """Rival locks need a witness that has heard votes, and that the next leader does not hear."""
+    if coup.witnesses != 1 or coup.keeps_witness or coup.step == 0:
+        return coup
+    return msgspec.structs.replace(coup, further_breaks=random.choice((0, 0, 2, 3)))
 
 
 def draw_traps(random: Random, count: int) -> tuple[Trap, ...]:

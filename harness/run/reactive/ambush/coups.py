@@ -2,6 +2,7 @@
 
 calm      All links are open.  The scene writes until a suitable leader proposes.
 break     A drawn step of that leader's round reaches only the witnesses.  They may lock or decide, alone.
+          Some scenes break the next rounds too, each without the last witnesses.  So nodes lock rival proposals.
 change    The witnesses are cut off, and the others time out.  They need the liar for their quorum.  If the liar is
           to be the new leader, nobody hears the proposals of the leaders before it.
 lie       Each step of the change may get a volley of lies.  An old leader has also lied before the break.
@@ -9,7 +10,7 @@ lie       Each step of the change may get a volley of lies.  An old leader has a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from random import Random
 
 from faults.ambush_script import Coup
@@ -71,6 +72,8 @@ class Coups:
         old_leader = self._rounds.leader
         witnesses = random.sample(self._correct, min(coup.witnesses, len(self._correct)))
         await self._break_off(coup.step, witnesses)
+        for _ in range(coup.further_breaks):
+            witnesses = await self._break_next_round(coup.step, witnesses[: len(self._liars)], random)
 
         if not witnesses and old_leader is not None and old_leader in self._correct:
             witnesses = [old_leader]  # it would only send its proposal again
@@ -86,7 +89,7 @@ class Coups:
         await self._sleep(AFTERMATH_ROUNDS)
         stage.lift(lies)
         stage.repartition(())
-        self._rounds.is_calm = True
+        self._rounds.is_calm = coup.learns_after
 
     async def _write_until(self, is_suitable: Callable[[], bool], random: Random) -> None:
         """Return at the proposal of a suitable leader, or at last at that of any."""
@@ -97,11 +100,27 @@ class Coups:
         self._requests.write(random.choice(self._correct), 1)
         await self._proposal(lambda _: True, CHANGE_ROUNDS)
 
-    async def _break_off(self, step: int, witnesses: list[int]) -> None:
+    async def _break_next_round(self, step: int, away: list[int], random: Random) -> list[int]:
+        """Let the others change their leader, and return the witness of its round.
+
+        The witness will be cut off.  If it were the next leader, that would cost a further time-out.
+        """
+        present = [node for node in self._nodes if node not in away]
+        partition = links_between([away, present])
+        self._stage.repartition(partition)
+        correct = [node for node in self._correct if node in present] or present
+        self._requests.write(random.choice(correct), 1)
+        leader = await self._proposal(lambda node: node in present, CHANGE_ROUNDS)
+        successor = None if leader is None else self._rounds.successors.get(leader)
+        witness = random.choice([node for node in correct if node != successor] or correct)
+        await self._break_off(step, [witness], partition)
+        return [witness]
+
+    async def _break_off(self, step: int, witnesses: list[int], already_cut: Iterable[Link] = ()) -> None:
         """Cut a node's links to all but the witnesses as soon as it has come to the step, or to a later one."""
         steps = self._rounds.steps()
         kinds = [*steps[min(step, len(steps) - 1) :], steps[0]]
-        cut: set[Link] = set()
+        cut = set(already_cut)
 
         def silence(node: int) -> None:
             links = {(node, peer) for peer in self._nodes if peer != node and peer not in witnesses}
