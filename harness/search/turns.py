@@ -22,6 +22,7 @@ campaigns, so that they do not hold up the swarms.
 Among campaigns that wait for their first run, those with the fewest runs in the store come first.  So a sweep goes on
 where the last one stopped.  The user's campaigns come before the bundled ones.  On real nodes, the bundled campaigns
 with `fit.first` come before the cheap ones.  In the simulator, the long outage of each role comes before them all.
+The campaign of pauses is next there, because the opening has none, and the swarms seldom draw a long one.
 
 Nodes that send each other nothing, such as those of an echo server, cannot be hit by a fault of the network.  As soon
 as the runs show that, a campaign with pauses is next, even within the opening.  And a campaign whose fixed faults have
@@ -198,6 +199,10 @@ def _has_pauses(progress: CampaignProgress) -> bool:
     return not progress.draws_plans and any(isinstance(fault, PauseSpec) for fault in progress.campaign.faults)
 
 
+def _has_only_pauses(progress: CampaignProgress) -> bool:
+    return _has_pauses(progress) and all(isinstance(fault, PauseSpec) for fault in progress.campaign.faults)
+
+
 def _cannot_hit(progress: CampaignProgress) -> bool:
     """Whether no fault of a bundled campaign has hit in its last run, and the next seed would have the same faults."""
     campaign = progress.campaign
@@ -313,7 +318,7 @@ def _rank_for_first_run(progress: CampaignProgress) -> tuple[int, bool, bool, fl
     """The least rank comes first, and False is less than True."""
     campaign = progress.campaign
     is_simulated = has_virtual_time(progress.where.backend)
-    is_preferred = campaign.fit.first and not is_simulated
+    is_preferred = _has_only_pauses(progress) if is_simulated else campaign.fit.first
     weight = _weight(progress) if is_simulated else 1.0
     return progress.stored_runs, campaign.is_bundled, not is_preferred, -weight, cost(progress)
 

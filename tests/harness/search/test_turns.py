@@ -280,6 +280,11 @@ def test_nodes_that_send_each_other_nothing_get_a_pause_and_no_second_partition(
     assert "halves" in order and (order.count("halves") > 1) == repeats
 
 
+def test_the_pauses_come_before_cheaper_campaigns_because_the_opening_has_none():
+    campaigns = progress_of(["anything", "early-power-cut", "halves", "pauses"], Where())
+    assert next_campaign(campaigns).campaign.name == "pauses"
+
+
 @pytest.mark.parametrize(
     ("subject", "ranking"),
     [
