@@ -16,7 +16,7 @@ COVERED_BY = {
     "swarm-large": ("bridge", "everything", "overlapping-partitions", "three-seven"),
     "swarm-long": ("flapping",),
     "swarm-gossip, swarm-consensus": ("isolate-one", "one-way", "kills", "power-cuts"),
-    "swarm-voters": ("blackout", "skewed-members", "liars-mixed"),
+    "swarm-voters": ("skewed-members", "liars-mixed"),
 }
 
 
