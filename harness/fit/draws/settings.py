@@ -42,10 +42,20 @@ def _with_mesh_settings(plan: Plan, draw: Draw) -> Plan:
             continue
         if name == "pull_heads_max" and byzantine_seats(plan):  # all branches of a fork must fit into one pull
             continue
+        if name == "requests_waiting_max" and _has_load_in_lockstep(plan):
+            continue
         plan = with_setting(plan, Setting((name,), random.choice(others), usual))
         if name in THROTTLES:
             plan = replace(plan, cluster=replace(plan.cluster, deadline_ns=THROTTLED_DEADLINE_NS))
     return plan
+
+
+def _has_load_in_lockstep(plan: Plan) -> bool:
+    """The first writes of each step would fill a tiny buffer.  So a type or an action might never get an answer."""
+    times_by_type: dict[str, list[int]] = {}
+    for operation in plan.operations:
+        times_by_type.setdefault(operation.type, []).append(operation.at_ns)
+    return any(len(set(times)) < len(times) / 2 for times in times_by_type.values())
 
 
 def with_all_reports(swarm: Campaign, draw: Draw) -> Campaign:

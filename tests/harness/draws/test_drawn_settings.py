@@ -5,7 +5,7 @@ import pytest
 
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines
-from harness.fit.fit import SIMULATOR, Where
+from harness.fit.fit import SIMULATOR, Where, plan_for
 from harness.plan.check import check_plan
 from harness.plan.plan import Plan, encode_plan
 from harness.plan.settings import MESH_CHOICES, Setting, chosen_options
@@ -15,6 +15,7 @@ from harness.shrink.simpler import with_usual_setting
 from harness.support.errors import BadInput
 from knhk_mesh.config import NodeConfig
 from tests.harness.draws.subjects import box, plans
+from tests.harness.search.test_swarms import campaign
 
 CHOICES = '{ limits = { writes = { one_of = [1_000_000, 1] } }, colour = { one_of = ["red", "blue"] } }'
 
@@ -70,3 +71,11 @@ def test_each_setting_of_the_mesh_is_drawn_and_leaves_a_plan_that_can_be_stored(
         for setting in plan.settings:
             check_plan(with_usual_setting(setting, plan), "shrunk")
     assert not any(plan.settings for plan in plans("swarm-gossip", Where("local"), 6))
+
+
+@pytest.mark.parametrize("seed", [1675, 3078, 5329])
+def test_a_tiny_buffer_does_not_starve_a_workload_in_lockstep(seed):
+    plan = plan_for(campaign("swarm-gossip"), seed, SIMULATOR, source="swarm-gossip")
+    assert len({operation.type for operation in plan.operations if operation.at_ns == 0}) == 2
+    assert plan.settings and "requests_waiting_max" not in {setting.name for setting in plan.settings}
+    assert execute(plan, repeat=False).verdict.validity == "valid"
