@@ -220,8 +220,16 @@ def entry_files(folder: Path) -> list[Path]:
 
 
 def is_entry_file(path: Path) -> bool:
-    """Whether a path on the command line names a known bug, and not a run or one of its files."""
-    return path.is_file() and path.name not in (PLAN, HISTORY, VERDICT) and is_entry(path)
+    """Whether a path on the command line names a known bug, and not a run, one of its files, or a copy of a plan."""
+    return path.is_file() and path.name not in (PLAN, HISTORY, VERDICT) and is_entry(path) and not _is_plan(path)
+
+
+def _is_plan(path: Path) -> bool:
+    """A plan has the words of an entry, too, but further down."""
+    try:
+        return "operations" in msgspec.json.decode(read_bytes(path), type=dict[str, msgspec.Raw])
+    except (BadInput, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return False
 
 
 def is_entry(path: Path) -> bool:
