@@ -11,6 +11,7 @@ from harness.cli.parser import main
 from harness.fit.fit import plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
+from harness.plan.plan import encode_plan
 from harness.run.execution import execute
 from harness.run.where import where_to
 from harness.search import corpus, retest
@@ -31,6 +32,11 @@ def run_pytest(bug, *arguments):
 def test_an_entry_fails_only_if_its_bug_is_back(bug, code, said):
     done = run_pytest(bug, "harness/corpus/halves-lost-write.json")
     assert done.returncode == code and said in done.stdout, done.stdout
+
+
+def test_the_entry_of_the_stalled_catch_up_shows_its_bug():
+    done = run_pytest("ancestors_fill_the_answer", "harness/corpus/split-heads-lost-write.json")
+    assert done.returncode == 1 and "a known bug shows" in done.stdout, done.stdout
 
 
 def test_the_mesh_has_none_of_the_known_bugs():
@@ -66,3 +72,11 @@ def test_a_correct_register_passes_the_control_run_whatever_the_schedule_has(onl
     operations = (replace(cas, seen=None, value=[1, 2]),) if only_cas else plan.operations
     control = retest._control(replace(plan, operations=operations))
     assert execute(control, subject=where.subject).verdict.validity == "valid"
+
+
+def test_a_copy_of_a_plan_is_not_taken_for_a_known_bug(tmp_path):
+    entry = corpus.CORPUS / "halves-lost-write.json"
+    copy = tmp_path / "edited.json"
+    copy.write_bytes(encode_plan(corpus.read_entry(entry).plan))
+    assert corpus.is_entry_file(entry) and not corpus.is_entry_file(copy)
+    assert main(["replay", str(copy), "--store", str(tmp_path)]) == 0
