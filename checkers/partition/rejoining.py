@@ -51,7 +51,8 @@ def rejoining(evidence: Evidence) -> tuple[list[Anomaly], list[Remark]]:
         if node in evidence.lossy or due > evidence.heard_until(node):
             continue
         certified = acknowledged[: bisect_left(acknowledged, (began, ""))]
-        missing = [commit for _, commit in certified if known[node].get(commit, inf) > due]
+        commits = dict.fromkeys(commit for _, commit in certified)  # the writes of a batch share one commit
+        missing = [commit for commit in commits if known[node].get(commit, inf) > due]
         if not missing:
             continue
         if node not in reporting:

@@ -95,6 +95,8 @@ DONE = Phase(phase="done", t=1000 * MS)
         ([accepted(5, "a"), *stable(0, 20, "a"), KILLED, HEALTHY], False),
         ([*stable(0, 20, "a"), KILLED, started(55, held=2), HEALTHY], False),  # killed before it could report one
         ([*stable(0, 20, "a"), KILLED, started(55, held=1), HEALTHY], True),
+        ([*stable(0, 20, "a"), *stable(1, 21, "a"), KILLED, started(55, held=2), HEALTHY], False),  # one batch
+        ([*stable(0, 20, "a"), *stable(1, 21, "b"), KILLED, started(55, held=2), HEALTHY], True),
         ([*stable(0, 20, "a"), KILLED, HEALTHY_BEFORE, accepted(55, "a"), HEALTHY], False),
         ([*stable(0, 20, "a"), KILLED, HEALTHY_BEFORE, HEALTHY], True),
         ([KILLED, *stable(0, 55, "a"), HEALTHY], False),
