@@ -76,6 +76,7 @@ nav:
       - owned-keys.md
       - latency.md
       - crdt-laws.md
+      - crdt-meanings.md
       - invariants.md
       - extending.md
   - Faults:

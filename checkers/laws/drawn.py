@@ -56,16 +56,18 @@ def play(mesh: Mesh, run: DrawnRun) -> None:
         hear_all(mesh, mesh.join(), dice.shuffled(mesh.messages))
     mesh.settle()
     hear_in_two_orders(mesh, dice.shuffled(list(states.values())[-STATES_JOINED:]))
+    if mesh.kind.hear_returns_updates:
+        mesh.settle()  # the new replicas may have made updates
 
 
 def _take_step(mesh: Mesh, at: Member, step: DrawnStep) -> None:
     if step.kind == "request":
-        fresh = len(mesh.updates)
+        fresh = mesh.request_count
         if choices := each_choice(mesh.offers(at, fresh), fresh):
             choice = choices[step.option % len(choices)]
             mesh.do(at, choice.request, choice)
     elif step.kind == "restart":
-        if mesh.can_tell(at):
+        if mesh.can_restart(at):
             at.restart()
     else:
         others = [other for other in mesh.members if other is not at and mesh.can_tell(other)]
@@ -84,11 +86,11 @@ def hear_in_two_orders(mesh: Mesh, states: list[Message]) -> None:
 
 
 def hear_all(mesh: Mesh, at: Member, messages: list[Message]) -> None:
-    """Deliver each message once, in this order.  If the type needs that, a message's past is delivered before it."""
+    """Deliver each message once, in this order.  If the type needs that, earlier messages are delivered before it."""
     waiting = {message.number: message for message in sorted(messages, key=lambda message: message.number)}
     for message in messages:
         due = [message]
-        if mesh.kind.order == "causal" and not message.is_state and (lacking := message.needs & ~at.known):
+        if lacking := message.waits_for & ~at.known:
             due[:0] = [earlier for earlier in waiting.values() if earlier.tells & lacking]
         for next_message in due:
             if waiting.pop(next_message.number, None) and mesh.may_hear(at, next_message):

@@ -11,7 +11,7 @@ __tracebackhide__ = True  # pytest shows the message, and not this module
 
 
 class Forms:
-    """The actions of a type, each with the names of its arguments."""
+    """The actions of a type, each with the names of its arguments.  A last name with "?" is optional."""
 
     def __init__(self, **arguments: tuple[str, ...]) -> None:
         self._arguments = arguments
@@ -20,8 +20,10 @@ class Forms:
         """Raise Untested for another request.  A meaning that guessed would blame a correct type."""
         if isinstance(request, tuple | list) and request and isinstance(request[0], str):
             arguments = self._arguments.get(request[0])
-            if arguments is not None and len(arguments) == len(request) - 1:
-                return
+            if arguments is not None:
+                required = [name for name in arguments if not name.endswith("?")]
+                if len(required) <= len(request) - 1 <= len(arguments):
+                    return
         raise Untested(f"{meaning} does not understand the request {request!r}; it knows {self}")
 
     def __str__(self) -> str:

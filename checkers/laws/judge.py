@@ -9,12 +9,14 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from bisect import insort
 from types import EllipsisType
-from typing import Any
+from typing import Any, NamedTuple
 
 from checkers.types.update import MeaningOf, Update
 
 Objection = str | EllipsisType | None
 """What is wrong with a value, as the words after "but".  None if it is right, and `...` if that is left open."""
+NO_REQUEST = object()
+"""The request of an update that no client asked for: the type has made it while it heard."""
 
 
 class Judge(ABC):
@@ -23,11 +25,21 @@ class Judge(ABC):
 
     @abstractmethod
     def note(self, update: Update, author: int, time: int) -> None:
-        """Learn of the next update, with the number of its replica and its Lamport time."""
+        """Learn of the next update, with the number of its replica and its Lamport time.  It may have NO_REQUEST."""
+
+    def note_restart(self, replica: int) -> None:  # noqa: B027
+        """Learn that this replica has restarted."""
 
     @abstractmethod
     def objection(self, known: int, value: Any) -> Objection:
         """Judge the first value that was shown for the updates `known`.  These include all updates that they saw."""
+
+
+class Touch(NamedTuple):
+    """The items that a later undo or redo of a request may change: at its own replica, or at all replicas."""
+
+    items: list[Any]
+    is_for_all: bool = False
 
 
 class Meaning(ABC):
@@ -41,6 +53,17 @@ class Meaning(ABC):
     def comparable(self, value: Any) -> Any:
         """Return the value without the differences that mean nothing, such as the order in a set."""
         return value
+
+    def objection_to_request(self, before: Any, request: Any, after: Any) -> Objection:
+        """Judge what a request has done to the value of its own replica, which must behave like the plain type."""
+        return ...
+
+    def touch(self, before: Any, request: Any) -> Touch:
+        return Touch([])
+
+    def untouched(self, value: Any, touched: set[Any]) -> list[Any]:
+        """The other items of the value, in their order."""
+        return []
 
     def __repr__(self) -> str:
         return self.name
@@ -65,7 +88,8 @@ class ValueJudge(Judge):
         self._by_time: list[tuple[int, int, int, Update]] = []
 
     def note(self, update: Update, author: int, time: int) -> None:
-        insort(self._by_time, (time, author, update.number, update))
+        if update.request is not NO_REQUEST:
+            insort(self._by_time, (time, author, update.number, update))
 
     def objection(self, known: int, value: Any) -> Objection:
         expected = self._function([update for _, _, number, update in self._by_time if known >> number & 1])

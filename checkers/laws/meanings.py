@@ -1,7 +1,7 @@
 """What the values of the usual replicated types should be: `laws(Text, meaning=meanings.sequence)`.
 
-docs/crdt-laws.md has the requests and the value of each.  The definitions of the sets and of the enable-wins flag are
-those of `checkers.types`, by which campaigns are judged.
+docs/crdt-meanings.md has the requests and the value of each.  The definitions of the sets and of the enable-wins flag
+are those of `checkers.types`, by which campaigns are judged.
 """
 
 from __future__ import annotations
@@ -11,9 +11,13 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from checkers.laws.forms import Forms, hashable
-from checkers.laws.judge import Function, Judge, ValueJudge
+from checkers.laws.judge import NO_REQUEST, Function, Judge, ValueJudge
+from checkers.laws.marks import RichTextMeaning
+from checkers.laws.movable import MovableListMeaning
 from checkers.laws.replica import OneOf
 from checkers.laws.sequences import ListMeaning
+from checkers.laws.trees import TreeMeaning
+from checkers.laws.undo import WithUndo
 from checkers.types import ewflag, orset, rwset, twopset
 from checkers.types.update import MeaningOf, Seen, Update, latest
 
@@ -26,12 +30,17 @@ __all__ = [
     "grow_only_set",
     "last_writer_wins_map",
     "last_writer_wins_register",
+    "movable_list",
     "multi_value_register",
+    "ordered_tree",
+    "peritext",
     "remove_wins_map",
     "remove_wins_set",
+    "rich_text",
     "sequence",
     "sequence_without_interleaving",
     "sequence_without_interleaving_both_ways",
+    "tree",
     "two_phase_set",
     "weak_sequence",
 ]
@@ -53,7 +62,7 @@ class _Bundled(Function):
         return self.function(seen)
 
     def judge(self) -> Judge:
-        return _CheckingJudge(self.function, lambda request: self._forms.check(request, self.name))
+        return WithUndo(self, _CheckingJudge(self.function, lambda request: self._forms.check(request, self.name)))
 
     def comparable(self, value: Any) -> Any:
         return self._comparable(value) if self._comparable else value
@@ -65,7 +74,8 @@ class _CheckingJudge(ValueJudge):
         self._check = check
 
     def note(self, update: Update, author: int, time: int) -> None:
-        self._check(update.request)
+        if update.request is not NO_REQUEST:
+            self._check(update.request)
         super().note(update, author, time)
 
 
@@ -174,6 +184,11 @@ sequence_without_interleaving = ListMeaning("meanings.sequence_without_interleav
 sequence_without_interleaving_both_ways = ListMeaning(
     "meanings.sequence_without_interleaving_both_ways", word_steps=(1, 0)
 )
+movable_list = MovableListMeaning()
+rich_text = RichTextMeaning("meanings.rich_text", merges_marks=False)
+peritext = RichTextMeaning("meanings.peritext", merges_marks=True)
+tree = TreeMeaning("meanings.tree", is_ordered=False)
+ordered_tree = TreeMeaning("meanings.ordered_tree", is_ordered=True)
 
 _ADD_AND_REMOVE = Forms(add=("item",), remove=("item",))
 grow_only_set = _set("grow_only_set", Forms(add=("item",)), orset.meaning)

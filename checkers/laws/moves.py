@@ -12,6 +12,7 @@ from checkers.laws.dice import Dice
 from checkers.laws.habit import Habit
 from checkers.laws.mesh import Member, Mesh, Message
 from checkers.laws.offers import choose
+from checkers.laws.parts import Parts
 
 __tracebackhide__ = True  # pytest shows the script of a run, and not this module
 
@@ -33,7 +34,7 @@ class Player:
         """The place of each replica's last request."""
 
     def request(self, at: Member) -> None:
-        fresh = len(self.mesh.updates)
+        fresh = self.mesh.request_count
         offers = self.mesh.offers(at, fresh)
         if not offers:
             return
@@ -65,14 +66,14 @@ class Player:
 
     def catch_up(self, at: Member) -> None:
         """Hear all messages that one neighbour knows."""
-        self._hear_messages_of(at, self._neighbour(at))
+        self._hear_messages_of(at, self.neighbour(at))
 
     def hear_state(self, at: Member) -> None:
-        self._hear_state_of(at, self._neighbour(at))
+        self._hear_state_of(at, self.neighbour(at))
 
     def exchange(self, at: Member) -> None:
         """Let two replicas learn all from each other.  Then the law compares their values."""
-        other = self._neighbour(at)
+        other = self.neighbour(at)
         by_state = self.mesh.has_state and (not self.mesh.messages or self.dice.chance(0.5))
         learn = self._hear_state_of if by_state else self._hear_messages_of
         learn(at, other)
@@ -98,7 +99,7 @@ class Player:
             at.hear(self.dice.pick(states))
 
     def restart(self, at: Member) -> None:
-        if self.mesh.can_tell(at):
+        if self.mesh.can_restart(at):
             at.restart()
 
     def _hear_state_of(self, at: Member, other: Member) -> None:
@@ -126,7 +127,7 @@ class Player:
         side = self.sides[at.number]
         return [other for other in self.mesh.members if other is not at and self.sides[other.number] == side]
 
-    def _neighbour(self, at: Member) -> Member:
+    def neighbour(self, at: Member) -> Member:
         return self.dice.pick(self._side_of(at) or [at])
 
     def _reachable(self, at: Member) -> int:
@@ -148,13 +149,15 @@ class Moves(NamedTuple):
     """These must change no value."""
 
 
-def possible_moves(*, has_messages: bool, has_state: bool) -> Moves:
+def possible_moves(*, has_messages: bool, parts: Parts) -> Moves:
     """Single deliveries get the most weight, because they leave the replicas most unlike each other."""
     moves = Moves([Player.exchange, Player.broadcast], [])
     if has_messages:
         moves.deliveries.extend([Player.hear_oldest, Player.hear_any] * 4 + [Player.hear_newest, Player.catch_up])
         moves.disturbances.append(Player.hear_again)
-    if has_state:
+    if parts.has_state:
         moves.deliveries.extend([Player.hear_state, Player.hear_late_state] * (1 if has_messages else 3))
-        moves.disturbances.extend([Player.hear_old_state, Player.restart])
+        moves.disturbances.append(Player.hear_old_state)
+    if parts.has_state or parts.has_snapshot:
+        moves.disturbances.append(Player.restart)
     return moves

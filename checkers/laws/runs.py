@@ -90,21 +90,21 @@ def _try_drawn_runs(search: Search) -> None:
 
 def _try_long_runs(search: Search) -> None:
     chosen = search.options.hypothesis
-    examples = batches = 0
+    examples = 0
 
     def example(seed: int) -> None:
-        nonlocal examples, batches
+        nonlocal examples
         examples += 1
         share = examples / chosen.max_examples
         dice = Dice(seed)
         while not search.has_used(1.0):
-            batches += 1
-            for run in batch(search, dice, batches):
+            for run in batch(search, dice, search.batches + 1):
                 run()
                 done = search.share_of_time() if search.clock.use_all else max(share, search.share_of_time())
                 search.clock.show(done, f"{search.tally.runs:,} runs")
                 if search.has_used(1.0):
                     return
+            search.batches += 1
             if not search.clock.use_all or search.share_of_time() >= share:
                 return
 

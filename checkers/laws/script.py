@@ -11,18 +11,23 @@ from checkers.laws.offers import Choice
 NAMES = "abcdefghijklmnopqrstuvwxyz"
 LOOP_FROM = 4
 """So many equal lines in a row are written as a loop."""
+TAKES_A_MESSAGE = ("hear", "receive")
 
 
 class Step(NamedTuple):
     """One call of the replica with the number `at`.  `message` is the number of the message that it sends or hears."""
 
-    method: Literal["do", "tell", "hear", "restart", "requests"]
+    method: Literal["do", "tell", "hear", "restart", "requests", "connect", "send", "receive", "sync", "settle"]
     at: int
     message: int = -1
     argument: str = ""
     """The argument of `do` or `requests` as Python, from before the call: the type may change the object."""
     choice: Choice | None = None
     """Which of the offered requests that was.  A script that a person wrote has none."""
+    peer: int | None = None
+    """The other replica in a step of a sync protocol."""
+    answer: int | None = None
+    """The number of the message that the replica has made while it heard or restarted."""
 
 
 class Script(NamedTuple):
@@ -33,7 +38,7 @@ class Script(NamedTuple):
 
     def message_names(self) -> dict[int, str]:
         """The variable of each message that some replica hears."""
-        heard = sorted({step.message for step in self.steps if step.method == "hear"})
+        heard = sorted({step.message for step in self.steps if step.method in TAKES_A_MESSAGE})
         return {number: f"m{place}" for place, number in enumerate(heard, 1)}
 
     def lines(self, kind: str, meaning: str | None) -> Iterator[str]:
@@ -45,6 +50,8 @@ class Script(NamedTuple):
             if meaning.startswith("meanings."):
                 imported.append("meanings")
         members = ", ".join(NAMES[: self.size]) if self.size > 1 else "(a,)"
+        if any(step.method == "settle" for step in self.steps):
+            members += " = mesh"
         yield f"from knhk import {', '.join(imported)}"
         yield f"{members} = Mesh({', '.join(arguments)})"
         names = self.message_names()
@@ -57,7 +64,13 @@ class Script(NamedTuple):
 
 
 def _line(step: Step, names: dict[int, str]) -> str:
-    if step.method == "hear":
-        return f"{NAMES[step.at]}.hear({names[step.message]})"
-    call = f"{NAMES[step.at]}.{step.method}({step.argument})"
-    return f"{names[step.message]} = {call}" if step.message in names else call
+    if step.method == "settle":
+        return "mesh.settle()"
+    argument = step.argument if step.peer is None else NAMES[step.peer]
+    result: int | None = step.message
+    if step.method in TAKES_A_MESSAGE:
+        argument = names[step.message]
+    if step.method in (*TAKES_A_MESSAGE, "restart"):
+        result = step.answer
+    call = f"{NAMES[step.at]}.{step.method}({argument})"
+    return f"{names[result]} = {call}" if result in names else call

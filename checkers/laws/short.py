@@ -59,7 +59,7 @@ def _short_run(mesh: Mesh, steps: int, choices: list[int]) -> list[int] | None:
 def _possible_steps(mesh: Mesh) -> Iterator[Callable[[], Any]]:
     """Yield each step that can change something.  Before the first request, only the first replica has steps."""
     members = mesh.members if mesh.updates else mesh.members[:1]
-    fresh = len(mesh.updates)
+    fresh = mesh.request_count
     for at in members:
         for choice in each_choice(mesh.offers(at, fresh), fresh):
             yield partial(mesh.do, at, choice.request, choice)

@@ -16,9 +16,10 @@ from collections.abc import Callable, Iterator
 from itertools import permutations
 
 from checkers.laws.errors import LawBroken, Untested
-from checkers.laws.mesh import Member, Mesh, Message
+from checkers.laws.member import Member, Message, SyncMessage
+from checkers.laws.mesh import Mesh
 from checkers.laws.offers import Choice, choose
-from checkers.laws.script import Script, Step
+from checkers.laws.script import NAMES, Script, Step
 from checkers.laws.search import Search
 
 __tracebackhide__ = True  # pytest shows the script of a run, and not this module
@@ -111,7 +112,7 @@ class _Shrinker:
         self._steps_left -= len(script.steps) + 1
         try:
             mesh = self._search.mesh(script.size)
-            messages: dict[int, Message | None] = {}
+            messages: dict[int, Message | SyncMessage | None] = {}
             for step in script.steps:
                 _take(mesh, step, messages)
             mesh.settle(states_first=self._states_first)
@@ -122,22 +123,32 @@ class _Shrinker:
         return None
 
 
-def _take(mesh: Mesh, step: Step, messages: dict[int, Message | None]) -> None:
+def _take(mesh: Mesh, step: Step, messages: dict[int, Message | SyncMessage | None]) -> None:
     """Take the step if it is possible.  `messages` has what was sent, by the numbers in the script."""
     at = mesh.members[step.at]
+    message = messages.get(step.message)
+    answer = None
     if step.choice is not None:
         if choice := _nearest(mesh, at, step.choice):
             messages[step.message] = mesh.do(at, choice.request, choice)
+    elif step.peer is not None:
+        messages[step.message] = getattr(at, step.method)(mesh.members[step.peer]) if step.peer != step.at else None
     elif step.method == "hear":
-        message = messages.get(step.message)
-        if message is not None and mesh.may_hear(at, message):
-            at.hear(message)
+        if isinstance(message, Message) and mesh.may_hear(at, message):
+            answer = at.hear(message)
+    elif step.method == "receive":
+        if isinstance(message, SyncMessage) and message.receiver == at.number:
+            at.receive(message)
     elif step.method == "requests":
         at.requests(int(step.argument))
     elif step.method == "tell" and mesh.can_tell(at):
         messages[step.message] = at.tell()
-    elif step.method == "restart" and mesh.can_tell(at):
-        at.restart()
+    elif step.method == "restart" and mesh.can_restart(at):
+        answer = at.restart()
+    elif step.method == "settle":
+        mesh.settle()
+    if step.answer is not None:
+        messages[step.answer] = answer
 
 
 def _nearest(mesh: Mesh, at: Member, choice: Choice) -> Choice | None:
@@ -168,14 +179,24 @@ def _with_fewer_replicas(script: Script) -> Iterator[Script]:
     if script.size <= 2:
         return
     for gone in reversed(range(script.size)):
-        yield _closing_gap(script.size, [step for step in script.steps if step.at != gone], gone)
+        steps = [step for step in script.steps if gone not in (step.at, step.peer)]
+        yield Script(script.size - 1, _closing_gap(steps, gone))
     for gone, heir in permutations(range(script.size), 2):
-        steps = [step._replace(at=heir) if step.at == gone else step for step in script.steps]
-        yield _closing_gap(script.size, steps, gone)
+        steps = _with_numbers(script.steps, {gone: heir})
+        yield Script(script.size - 1, _closing_gap(steps, gone))
 
 
-def _closing_gap(size: int, steps: list[Step], gone: int) -> Script:
-    return Script(size - 1, [step._replace(at=step.at - 1) if step.at > gone else step for step in steps])
+def _closing_gap(steps: list[Step], gone: int) -> list[Step]:
+    return _with_numbers(steps, {number: number - 1 for number in range(gone + 1, len(NAMES))})
+
+
+def _with_numbers(steps: list[Step], numbers: dict[int, int]) -> list[Step]:
+    """Give the steps of some replicas to others."""
+    changed = []
+    for step in steps:
+        peer = None if step.peer is None else numbers.get(step.peer, step.peer)
+        changed.append(step._replace(at=numbers.get(step.at, step.at), peer=peer))
+    return changed
 
 
 def _without_a_request(script: Script) -> Iterator[Script]:

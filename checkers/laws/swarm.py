@@ -24,12 +24,15 @@ from checkers.laws.habit import Habit, Manner
 from checkers.laws.mesh import Member, Mesh
 from checkers.laws.moves import Move, Moves, Player, possible_moves
 from checkers.laws.search import REPLICAS, STEPS, Search
+from checkers.laws.sync_moves import possible_sync_moves
 
 __tracebackhide__ = True  # pytest shows the script of a run, and not this module
 USUAL_RUNS = 4
 """The mixed runs in a batch with up to twice `steps` moves."""
 LONGER_RUNS = 7
 """Those with up to seven times `steps` moves."""
+SYNC_CHANCE = 0.35
+"""The share of the runs that deliver by the sync protocol, if the type also has another way."""
 RUNS_WITH_A_SHORT_BURST = 2
 SHORT_BURSTS = (4, 8, 10, 16, 16, 32, 32, 64, 64)
 LONG_BURSTS = (100, 128, 256, 256)
@@ -59,6 +62,7 @@ def batch(search: Search, dice: Dice, number: int) -> Iterator[Callable[[], None
         yield partial(_mixed_run, search, dice, moves)
     if is_limited:
         return
+    yield partial(_lone_run, search, dice, dice.between(steps // 4, 2 * steps))
     for _ in range(LONGER_RUNS):
         yield partial(_mixed_run, search, dice, dice.between(2 * steps, 7 * steps))
     for _ in range(RUNS_WITH_A_SHORT_BURST):
@@ -73,10 +77,19 @@ def _mixed_run(search: Search, dice: Dice, moves: int) -> None:
     is_usual = moves <= 2 * search.options.steps
     with search.run(_draw_size(search, dice, FURTHER_REPLICAS if is_usual else FURTHER_REPLICAS_IF_LONGER)) as mesh:
         mesh.is_thorough = is_usual and dice.chance(0.1)
-        player = _draw_player(mesh, dice)
+        player = _draw_player(search, mesh, dice)
         parts = dice.pick((1, 1, 2, 3))
         for _ in range(parts):
             _mix(search, player, moves // parts)
+        _end(player)
+
+
+def _lone_run(search: Search, dice: Dice, requests: int) -> None:
+    """One replica hears nothing until the end.  A meaning knows most about such a replica, also about its undo."""
+    with search.run(2) as mesh:
+        player = Player(mesh, dice, Habit(dice, (1, 2), MANNERS_IN_A_MIX))
+        for _ in range(requests):
+            player.request(mesh.members[0])
         _end(player)
 
 
@@ -85,7 +98,7 @@ def _run_with_burst(search: Search, dice: Dice, round_number: int) -> None:
     if round_number >= COSTLY_FROM:
         size = min(size, dice.between(2, 3))  # each further replica must hear the whole burst
     with search.run(size) as mesh:
-        player = _draw_player(mesh, dice)
+        player = _draw_player(search, mesh, dice)
         _mix(search, player, dice.below(STEPS // 2))
         _burst(search, player, round_number)
         if round_number < COSTLY_FROM and dice.chance(0.3):  # it may undo the first burst, or be concurrent to it
@@ -102,14 +115,19 @@ def _draw_size(search: Search, dice: Dice, further: tuple[int, ...]) -> int:
     return replicas + dice.pick(further)
 
 
-def _draw_player(mesh: Mesh, dice: Dice) -> Player:
+def _draw_player(search: Search, mesh: Mesh, dice: Dice) -> Player:
     player = Player(mesh, dice, Habit(dice, (1,), MANNERS_IN_A_MIX))
     player.is_causal = dice.chance(0.5)  # a meaning can judge only updates whose replica lacked nothing
+    has_other_way = search.sends_messages or mesh.has_state
+    if mesh.parts.has_sync and (not has_other_way or dice.chance(SYNC_CHANCE)):
+        mesh.members[0].connect(mesh.members[1])  # from this step on, the run delivers only by the sync protocol
     return player
 
 
 def _moves(search: Search, player: Player) -> Moves:
-    return possible_moves(has_messages=search.sends_messages, has_state=player.mesh.has_state)
+    if player.mesh.links.are_used:
+        return possible_sync_moves(player.mesh.parts)
+    return possible_moves(has_messages=search.sends_messages, parts=player.mesh.parts)
 
 
 def _draw_other_moves(dice: Dice, possible: Moves) -> list[Move]:
@@ -179,6 +197,9 @@ def _merge_independently(player: Player) -> None:
 def _end(player: Player) -> None:
     mesh, dice = player.mesh, player.dice
     mesh.check()
+    if mesh.links.are_used:
+        mesh.settle()
+        return
     player.sides = [0] * len(mesh.members)
     _merge_independently(player)
     mesh.settle()
@@ -188,6 +209,8 @@ def _end(player: Player) -> None:
         hear_in_two_orders(mesh, dice.shuffled(player.states)[:STATES_JOINED])
     elif mesh.messages:
         _follow_a_writer(player)
+    if mesh.kind.hear_returns_updates:
+        mesh.settle()  # the last steps may have made updates
     mesh.check()
 
 
@@ -197,9 +220,8 @@ def _follow_a_writer(player: Player) -> None:
     The law then compares values from the middle of the run.  At its end, a later update may have hidden a difference.
     """
     mesh, dice = player.mesh, player.dice
-    writers = [step.at for step in mesh.steps if step.method == "do"]
-    followed = dice.pick(writers)
-    moments = [update.past for update, writer in zip(mesh.updates, writers, strict=True) if writer == followed]
+    followed = dice.pick(mesh.writers)
+    moments = [update.past for update, writer in zip(mesh.updates, mesh.writers, strict=True) if writer == followed]
     apart = dice.between(2, 4) + len(moments) // 10
     everything = mesh.members[0].known
     follower = mesh.join()

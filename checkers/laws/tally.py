@@ -3,12 +3,27 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from enum import StrEnum
 
 from checkers.laws.errors import Untested
 from checkers.words import counted
 
 __tracebackhide__ = True  # pytest shows the message, and not this module
 ACTIONS_NAMED = 5
+
+
+class StepKind(StrEnum):
+    """The kinds of step besides requests, with their words in the result."""
+
+    MESSAGES = "messages"
+    OVERTAKING_MESSAGES = "overtaking messages"
+    REPEATED_MESSAGES = "repeated messages"
+    STATES = "states"
+    UPDATES_WHILE_HEARING = "updates while hearing"
+    RESTARTS = "restarts"
+    SYNC = "sync"
+    LOST_SYNC_MESSAGES = "lost sync messages"
+    BROKEN_CONNECTIONS = "broken connections"
 
 
 @dataclass(slots=True)
@@ -28,6 +43,7 @@ class Tally:
     actions: set[str] = field(default_factory=set)
     effective: set[str] = field(default_factory=set)
     """The actions that have changed the value of the replica that carried them out."""
+    kinds: set[StepKind] = field(default_factory=set)
 
     def require_evidence(self, name: str, *, has_meaning: bool) -> None:
         """Raise Untested if a wrong type would have passed these runs, too."""

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import time
+import warnings
 from collections.abc import Callable, Sequence
 from math import inf
 from os import PathLike
 from typing import Any
 
+from checkers.laws.coverage import coverage
 from checkers.laws.judge import Meaning
 from checkers.laws.replica import Replica
 from checkers.laws.runs import run_search
@@ -21,6 +23,8 @@ __tracebackhide__ = True  # pytest shows the script of a run, and not this modul
 LIMIT_S = 30.0
 LIMIT_S_PER_EXAMPLE = 0.3
 """Without `seconds`, the search of a slow type ends after the greater of these two limits."""
+ENOUGH_RUNS = 0.25
+"""A search that had time for a smaller share of its long runs ends with a warning."""
 PROGRESS_EVERY_S = 10.0
 
 
@@ -77,4 +81,11 @@ def _test(kind: type[Replica], options: Options, seconds: float | None) -> None:
     line += str(search.tally)
     if search.was_cut_short and seconds is None:
         line += "; the type is slow, so fewer runs were made than usual, and `seconds=` gives it more time"
-    say(line)
+    say("\n  ".join([line, *coverage(search)]))
+    usual = options.hypothesis.max_examples
+    if search.was_cut_short and search.batches < ENOUGH_RUNS * usual:
+        warnings.warn(
+            f"{kind.__name__} had time for only {search.batches / usual:.0%} of the usual long runs, in {limit_s:g} s;"
+            " give `laws` more time with `seconds=`",
+            stacklevel=1,
+        )

@@ -88,7 +88,7 @@ def test_an_action_without_any_effect_is_named(capsys):
             return [("raise", fresh + 1), ("reset", 0)]
 
     laws(WithReset, max_examples=1)()
-    assert capsys.readouterr().out.endswith("no value was changed by: reset\n")
+    assert capsys.readouterr().out.splitlines()[0].endswith("no value was changed by: reset")
 
 
 @pytest.mark.parametrize("updates", [1, 7, 30])

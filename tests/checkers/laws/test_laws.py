@@ -249,7 +249,7 @@ def test_a_class_that_sends_nothing_does_not_pass():
 
 
 def test_an_order_that_does_not_exist_is_refused():
-    with pytest.raises(ValueError, match="it must be one of any, buffered, causal"):
+    with pytest.raises(ValueError, match="it must be one of any, buffered, fifo, causal"):
         laws(type("Typo", (ORSet,), {"order": "bufered"}))
 
 

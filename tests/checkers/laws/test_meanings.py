@@ -162,7 +162,8 @@ RIGHT_AND_WRONG = {
 
 
 def test_each_meaning_has_its_types():
-    assert {name for name in meanings.__all__ if "sequence" not in name} == set(RIGHT_AND_WRONG)
+    in_other_files = {"movable_list", "ordered_tree", "peritext", "rich_text", "tree"}
+    assert {name for name in meanings.__all__ if "sequence" not in name} == {*RIGHT_AND_WRONG, *in_other_files}
 
 
 @pytest.mark.parametrize("name", RIGHT_AND_WRONG)

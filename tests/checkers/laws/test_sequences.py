@@ -120,7 +120,7 @@ def test_too_many_equal_letters_leave_the_value_open():
 
 @pytest.mark.parametrize(
     ("request_", "refusal"),
-    [(("insert", 0, "word"), "must have one letter"), (("insert", 0, "a", "bold"), "does not understand")],
+    [(("insert", 0, "a", "b", "c"), "does not understand"), (("insert", 0, "a", "bold"), "does not understand")],
 )
 def test_a_request_of_another_form_is_refused(request_, refusal):
     class Lenient(Rga):

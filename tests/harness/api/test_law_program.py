@@ -161,7 +161,7 @@ def test_messages_may_be_larger_than_a_pipe_and_have_half_a_surrogate_pair():
         ("tell", "del answer['result']", 'gave no result; a type without a whole state says "tell": false'),
         ("about", "del answer['result']", "gave the result null; it must be an object"),
         ("about", "about['oder'] = 'any'", 'gave the field "oder"; the fields are order, once, tell'),
-        ("about", "about['order'] = 'fifo'", 'gave "order": "fifo"; it must be one of "any", "buffered", "causal"'),
+        ("about", "about['order'] = 'lifo'", 'gave "order": "lifo"; it must be one of "any", "buffered", "fifo"'),
         ("about", "about['once'] = 'yes'", 'gave "once": "yes"; it must be one of false, true'),
         ("about", "answer['error'] = 'no such method'", "answered with the error no such method"),
     ],

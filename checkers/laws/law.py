@@ -1,0 +1,104 @@
+"""The law: replicas that know the same updates show the same value, and the type's meaning gives this value.
+
+This covers merges that must be commutative, associative and idempotent, deltas, restarts, and memory that must not be
+shared.  A set of updates is an integer here, with one bit for each update.
+"""
+
+from __future__ import annotations
+
+from copy import deepcopy
+from pickle import dumps, loads
+from typing import Any, NamedTuple
+
+from checkers.laws.judge import Judge, Meaning
+from checkers.laws.tally import Tally
+from checkers.types.update import Update
+
+__tracebackhide__ = True  # pytest shows the script, and not this module
+ALL_JUDGED_UP_TO = 48
+JUDGED_ONE_IN = 16
+"""In a longer run, a search lets the meaning judge one value in 16, such as those with 65, 129 or 257 updates."""
+
+
+class View(NamedTuple):
+    """What the replica with this name knew when it showed a value."""
+
+    name: str
+    known: int
+    is_complete: bool
+    """Whether it also knew all updates that the known ones saw."""
+    is_exact: bool
+    """Whether the value follows from exactly the known updates.  It does not if the type keeps some of them back, or
+    if a sync protocol may have brought more."""
+
+
+class _Shown(NamedTuple):
+    """The first value that was shown for some updates, and the name of its replica."""
+
+    value: Any
+    comparable: Any
+    by: str
+
+
+class Law:
+    """Remembers the values of one run.  `judge` is that of `meaning`, or None if the type has no meaning."""
+
+    def __init__(self, meaning: Meaning, judge: Judge | None) -> None:
+        self.meaning = meaning
+        self._judge = judge
+        self._updates = 0
+        self._vague = 0
+        """The updates of which it is not known exactly what they saw."""
+        self._shown: dict[int, _Shown] = {}
+
+    def note(self, update: Update, author: int, time: int, *, is_vague: bool) -> None:
+        self._updates += 1
+        if is_vague:
+            self._vague |= 1 << update.number
+        if self._judge is not None:
+            self._judge.note(update, author, time)
+
+    def note_restart(self, replica: int) -> None:
+        if self._judge is not None:
+            self._judge.note_restart(replica)
+
+    def has_changed_a_value(self, update: Update) -> bool:
+        before = self._shown.get(update.past)
+        after = self._shown.get(update.past | 1 << update.number)
+        return bool(before and after and before.comparable != after.comparable)
+
+    def objection(self, view: View, value: Any, tally: Tally, *, may_sample: bool) -> str | None:
+        """Say what is wrong with the value."""
+        if not view.is_exact:
+            return None
+        before = self._shown.get(view.known)
+        if before is not None:
+            if before.comparable == self.meaning.comparable(value):
+                return None
+            return f"{view.name} shows {value!r}, but {before.by} showed {before.value!r} with the same updates"
+        copy = copy_of(value)
+        self._shown[view.known] = _Shown(copy, self.meaning.comparable(copy), view.name)
+        if self._judge is None or not view.is_complete or view.known & self._vague:
+            return None
+        # A function reads all updates for each value.  So it would take most of the time of a very long run.
+        is_sampled = may_sample and self._judge.may_skip and self._updates > ALL_JUDGED_UP_TO
+        if is_sampled and view.known.bit_count() % JUDGED_ONE_IN != 1:
+            return None
+        objection = self._judge.objection(view.known, copy)
+        if objection is ...:
+            tally.unjudged += 1
+        elif objection is not None:
+            return f"{view.name} shows {value!r}, but {objection}"
+        elif view.known:
+            tally.judged += 1
+        return None
+
+
+def copy_of(value: Any) -> Any:
+    """A copy by pickle, which is much faster than `deepcopy`, or by `deepcopy` if the value cannot be pickled."""
+    if isinstance(value, str | int):
+        return value
+    try:
+        return loads(dumps(value))
+    except Exception:
+        return deepcopy(value)

@@ -1,0 +1,58 @@
+"""What one replica can do in a run of a sync protocol, besides a request."""
+
+from __future__ import annotations
+
+from checkers.laws.member import Member
+from checkers.laws.moves import Moves, Player
+from checkers.laws.parts import Parts
+
+__tracebackhide__ = True  # pytest shows the script of a run, and not this module
+RECENT = 3
+"""A datagram that arrives is mostly one of the last three."""
+
+
+def possible_sync_moves(parts: Parts) -> Moves:
+    """Whole exchanges get a third of the weight, because a meaning can judge only the updates between these."""
+    moves = Moves([_sync, _take_turns, _send_or_receive], [])
+    if parts.has_connections:
+        moves.disturbances.append(_reconnect)
+    if parts.has_state or parts.has_snapshot:
+        moves.disturbances.append(Player.restart)
+    return moves
+
+
+def _sync(player: Player, at: Member) -> None:
+    peer = player.neighbour(at)
+    if peer is not at:
+        at.sync(peer)
+
+
+def _reconnect(player: Player, at: Member) -> None:
+    peer = player.neighbour(at)
+    if peer is not at:
+        at.connect(peer)
+
+
+def _send_or_receive(player: Player, at: Member) -> None:
+    mesh, dice = player.mesh, player.dice
+    peer = player.neighbour(at)
+    if peer is at:
+        return
+    waiting = mesh.links.on_the_way(peer, at)
+    if not waiting or dice.chance(0.4):
+        at.send(peer)
+    elif mesh.parts.has_connections:
+        at.receive(waiting[0])
+    else:
+        at.receive(dice.pick(waiting[-RECENT:] if dice.chance(0.7) else waiting))
+
+
+def _take_turns(player: Player, at: Member) -> None:
+    """Begin an exchange, and stop in its middle.  The last message stays on its way."""
+    peer = player.neighbour(at)
+    if peer is at:
+        return
+    for _ in range(player.dice.between(1, 4)):
+        peer.receive(at.send(peer))
+        at, peer = peer, at
+    at.send(peer)
