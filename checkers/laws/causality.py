@@ -32,10 +32,12 @@ class Causality:
 
     def latest(self, updates: int) -> int:
         """Those of the updates that no other of them saw."""
-        seen = 0
-        for number in numbers_in(updates):
-            seen |= self.updates[number].past
-        return updates & ~seen
+        latest = 0
+        while updates:
+            newest = updates.bit_length() - 1
+            latest |= 1 << newest
+            updates &= self.concurrent[newest]
+        return latest
 
 
 def numbers_in(updates: int) -> Iterator[int]:

@@ -10,7 +10,9 @@ different ways.  Kleppmann, Mulligan, Gomes and Beresford, "A highly-available m
 3. A node has the parent of one of its latest placements, which are its create and its moves.  If it may hang below a
    cycle or a deleted node, it may also have the root, or any node that was ever above it.
 
-The order of siblings is judged only at the replica of a request.  Replicas must still agree on it.
+The order of siblings is judged only at the replica of a request.  Replicas must still agree on it.  To make room for a
+node, a library may place its siblings again, as Loro does if their positions are equal.  So in an ordered tree, a
+placement also counts as a move of each sibling to the parent that it has.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ Parents = dict[Node, set[Node]]
 class TreeMeaning(Meaning):
     def __init__(self, name: str, *, is_ordered: bool) -> None:
         self.name = name
-        self._is_ordered = is_ordered
+        self.is_ordered = is_ordered
         placement = ("node", "parent", "place") if is_ordered else ("node", "parent")
         self.forms = Forms(create=placement, move=placement, delete=("node",))
 
@@ -54,7 +56,7 @@ class TreeMeaning(Meaning):
 
     def comparable(self, value: Any) -> Any:
         pairs = self.pairs(value)
-        return _children(pairs) if self._is_ordered else Counter(pairs)
+        return _children(pairs) if self.is_ordered else Counter(pairs)
 
     def objection_to_request(self, before: Any, request: Any, after: Any) -> str | None:
         pairs = self.pairs(before)
@@ -79,7 +81,7 @@ class TreeMeaning(Meaning):
         rest = [pair for pair in pairs if pair[0] != node]
         # The node can stand before each of its siblings, or at the end.
         places = [*(index for index, pair in enumerate(rest) if pair[1] == parent), len(rest)]
-        place = request[3] if self._is_ordered else len(places) - 1
+        place = request[3] if self.is_ordered else len(places) - 1
         if not (isinstance(place, int) and 0 <= place < len(places)):
             raise Untested(f"{self.name} got {request!r} for {len(places) - 1} siblings; places count from 0")
         rest.insert(places[place], (node, parent))
@@ -197,6 +199,10 @@ class _TreeJudge(Judge):
             raise Untested(f"{self._meaning.name} got {update.request!r} again; make each node's name of `fresh`")
         self._placements[node] |= bit
         self._parent[update.number] = parent
+        if self._meaning.is_ordered:
+            for sibling in _children(self._shown[update.past]).get(parent, ()):
+                self._placements[sibling] |= bit
+                self._moves |= bit
 
     def _parents(self, placements: int) -> set[Node]:
         return {self._parent[number] for number in numbers_in(placements)}

@@ -81,7 +81,7 @@ def _test(kind: type[Replica], options: Options, seconds: float | None) -> None:
     line += str(search.tally)
     if search.was_cut_short and seconds is None:
         line += "; the type is slow, so fewer runs were made than usual, and `seconds=` gives it more time"
-    say("\n  ".join([line, *coverage(search)]))
+    say(line, *(f"  {steps}" for steps in coverage(search)))
     usual = options.hypothesis.max_examples
     if search.was_cut_short and search.batches < ENOUGH_RUNS * usual:
         warnings.warn(

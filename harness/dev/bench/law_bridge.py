@@ -11,10 +11,15 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from checkers.laws.dice import Dice
 from checkers.laws.replica import Replica
 from checkers.laws.runs import short_runs
+from checkers.laws.search import REPLICAS, STEPS, Search, options_of
+from checkers.laws.swarm import batch
 from harness.api.law_program import Program, Running
 from harness.support.places import ROOT
+
+BATCHES = 16
 
 
 class Counter(Replica):
@@ -42,15 +47,27 @@ class Counter(Replica):
 
 
 def bench() -> Iterator[str]:
-    yield f"the short runs of a counter, in this process: {_speed(Counter)}"
+    yield f"the short runs of a counter, in this process: {_short_speed(Counter)}"
+    yield f"its long runs: {_long_speed(Counter)}"
     with Running(Program([sys.executable, "-m", __name__], cwd=ROOT)) as kind:
-        yield f"the same runs and the same counter, in a program: {_speed(kind)}"
+        yield f"the same runs and the same counter, in a program: {_short_speed(kind)}"
+        yield f"its long runs: {_long_speed(kind)}"
 
 
-def _speed(kind: type[Replica]) -> str:
+def _short_speed(kind: type[Replica]) -> str:
     began = time.perf_counter()
     runs = short_runs(kind)
     return f"{runs / (time.perf_counter() - began):,.0f} runs/s, {runs:,} runs"
+
+
+def _long_speed(kind: type[Replica]) -> str:
+    search = Search(kind, options_of(None, REPLICAS, STEPS, {}), sends_messages=True)
+    began = time.perf_counter()
+    for number in range(1, BATCHES + 1):
+        for run in batch(search, Dice(number), number):
+            run()
+    steps = search.tally.steps
+    return f"{steps / (time.perf_counter() - began):,.0f} steps/s, {steps:,} steps"
 
 
 def _serve() -> None:
