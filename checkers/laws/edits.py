@@ -73,6 +73,3 @@ class SequenceMeaning(Meaning):
         removed = self.items(before[edit.place : edit.place + edit.removes])
         # A set gives another item to an element that any replica may have touched.
         return Touch([*removed, *edit.items], is_for_all=request[0] == "set")
-
-    def untouched(self, value: Any, touched: set[Any]) -> list[Any]:
-        return [item for item in self.items(value) if item not in touched]

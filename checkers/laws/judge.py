@@ -61,8 +61,8 @@ class Meaning(ABC):
     def touch(self, before: Any, request: Any) -> Touch:
         return Touch([])
 
-    def untouched(self, value: Any, touched: set[Any]) -> list[Any]:
-        """The other items of the value, in their order."""
+    def items(self, value: Any) -> list[Any]:
+        """The items of a text or a list, in their order.  Other values have none."""
         return []
 
     def __repr__(self) -> str:

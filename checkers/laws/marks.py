@@ -85,8 +85,8 @@ class RichTextMeaning(Meaning):
     def touch(self, before: Any, request: Any) -> Touch:
         return Touch([]) if request[0] in MARKING else self.text.touch(self.text_of(before), request)
 
-    def untouched(self, value: Any, touched: set[Any]) -> list[Any]:
-        return self.text.untouched(self.text_of(value), touched)
+    def items(self, value: Any) -> list[Any]:
+        return list(self.text_of(value))
 
 
 def _is_piece(piece: Any) -> bool:

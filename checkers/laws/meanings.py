@@ -17,7 +17,7 @@ from checkers.laws.movable import MovableListMeaning
 from checkers.laws.replica import OneOf
 from checkers.laws.sequences import ListMeaning
 from checkers.laws.trees import TreeMeaning
-from checkers.laws.undo import WithUndo
+from checkers.laws.undo import UndoMeaning, WithUndo
 from checkers.types import ewflag, orset, rwset, twopset
 from checkers.types.update import MeaningOf, Seen, Update, latest
 
@@ -42,6 +42,7 @@ __all__ = [
     "sequence_without_interleaving_both_ways",
     "tree",
     "two_phase_set",
+    "undo",
     "weak_sequence",
 ]
 _COLLECTIONS = (set, frozenset, list, tuple)
@@ -189,6 +190,7 @@ rich_text = RichTextMeaning("meanings.rich_text", merges_marks=False)
 peritext = RichTextMeaning("meanings.peritext", merges_marks=True)
 tree = TreeMeaning("meanings.tree", is_ordered=False)
 ordered_tree = TreeMeaning("meanings.ordered_tree", is_ordered=True)
+undo = UndoMeaning()
 
 _ADD_AND_REMOVE = Forms(add=("item",), remove=("item",))
 grow_only_set = _set("grow_only_set", Forms(add=("item",)), orset.meaning)

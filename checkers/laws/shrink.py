@@ -68,6 +68,7 @@ class _Shrinker:
             self._apply(_without_deliveries)
             self._apply(_with_fewer_replicas)
             self._delete_steps()
+            self._apply(_with_a_whole_exchange)
             for edits in (_without_a_request, _with_lower_places, _without_two_steps, _renumbered):
                 self._apply(edits)
             rounds_without_gain = rounds_without_gain + 1 if self.best is before else 0
@@ -197,6 +198,14 @@ def _with_numbers(steps: list[Step], numbers: dict[int, int]) -> list[Step]:
         peer = None if step.peer is None else numbers.get(step.peer, step.peer)
         changed.append(step._replace(at=numbers.get(step.at, step.at), peer=peer))
     return changed
+
+
+def _with_a_whole_exchange(script: Script) -> Iterator[Script]:
+    """Replace one message of a sync protocol, which has two lines, by an exchange to the end."""
+    for index, step in enumerate(script.steps):
+        if step.method == "send":
+            exchange = Step("sync", step.at, peer=step.peer)
+            yield Script(script.size, [*script.steps[:index], exchange, *script.steps[index + 1 :]])
 
 
 def _without_a_request(script: Script) -> Iterator[Script]:

@@ -31,7 +31,9 @@ USUAL_RUNS = 4
 """The mixed runs in a batch with up to twice `steps` moves."""
 LONGER_RUNS = 7
 """Those with up to seven times `steps` moves."""
-SYNC_CHANCE = 0.35
+LONE_RUNS = 3
+"""The runs of one replica, with up to twice `steps` requests.  A third of them begin with a short burst."""
+SYNC_CHANCE = 0.5
 """The share of the runs that deliver by the sync protocol, if the type also has another way."""
 RUNS_WITH_A_SHORT_BURST = 2
 SHORT_BURSTS = (4, 8, 10, 16, 16, 32, 32, 64, 64)
@@ -62,7 +64,8 @@ def batch(search: Search, dice: Dice, number: int) -> Iterator[Callable[[], None
         yield partial(_mixed_run, search, dice, moves)
     if is_limited:
         return
-    yield partial(_lone_run, search, dice, dice.between(steps // 4, 2 * steps))
+    for _ in range(LONE_RUNS):
+        yield partial(_lone_run, search, dice, dice.between(steps // 4, 2 * steps))
     for _ in range(LONGER_RUNS):
         yield partial(_mixed_run, search, dice, dice.between(2 * steps, 7 * steps))
     for _ in range(RUNS_WITH_A_SHORT_BURST):
@@ -87,10 +90,17 @@ def _mixed_run(search: Search, dice: Dice, moves: int) -> None:
 def _lone_run(search: Search, dice: Dice, requests: int) -> None:
     """One replica hears nothing until the end.  A meaning knows most about such a replica, also about its undo."""
     with search.run(2) as mesh:
-        player = Player(mesh, dice, Habit(dice, (1, 2), MANNERS_IN_A_MIX))
+        at = mesh.members[0]
+        player = Player(mesh, dice, Habit(dice, WEIGHTS_IN_A_BURST, MANNERS_IN_A_BURST))
+        if dice.chance(1 / 3):  # a library may keep a large value in another structure
+            for _ in range(dice.pick(SHORT_BURSTS) + dice.between(1, 4)):
+                player.request(at)
+        player.habit = Habit(dice, (1, 2), MANNERS_IN_A_MIX)
         for _ in range(requests):
-            player.request(mesh.members[0])
-        _end(player)
+            if dice.chance(0.03):
+                player.restart(at)
+            player.request(at)
+        mesh.settle()
 
 
 def _run_with_burst(search: Search, dice: Dice, round_number: int) -> None:

@@ -13,7 +13,7 @@ RECENT = 3
 
 def possible_sync_moves(parts: Parts) -> Moves:
     """Whole exchanges get a third of the weight, because a meaning can judge only the updates between these."""
-    moves = Moves([_sync, _take_turns, _send_or_receive], [])
+    moves = Moves([_sync, _sync, _take_turns, _send_or_receive, _write_while_syncing, _write_while_syncing], [])
     if parts.has_connections:
         moves.disturbances.append(_reconnect)
     if parts.has_state or parts.has_snapshot:
@@ -45,6 +45,19 @@ def _send_or_receive(player: Player, at: Member) -> None:
         at.receive(waiting[0])
     else:
         at.receive(dice.pick(waiting[-RECENT:] if dice.chance(0.7) else waiting))
+
+
+def _write_while_syncing(player: Player, at: Member) -> None:
+    """Make requests between the first messages of an exchange.  Then finish it, before a later update can mend it."""
+    peer = player.neighbour(at)
+    if peer is at:
+        return
+    for _ in range(player.dice.between(1, 2)):
+        player.request(at)
+        peer.receive(at.send(peer))
+        at, peer = peer, at
+    player.request(at)
+    at.sync(peer)
 
 
 def _take_turns(player: Player, at: Member) -> None:

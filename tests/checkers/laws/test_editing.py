@@ -194,6 +194,11 @@ def test_each_bundled_meaning_knows_undo():
     script_of_failure(TakesBackTheFirst, "the undo must give", meanings.counter)
 
 
+def test_the_meaning_undo_takes_any_requests():
+    assert_passes(Undoing, meanings.undo)
+    script_of_failure(RedoesOneLetter, "the redo must give", meanings.undo)
+
+
 def test_the_pieces_of_a_delta_do_not_count():
     whole = [{"insert": "ab", "attributes": {"bold": True, "link": None}}, {"insert": "c"}]
     divided = [{"insert": letter, "attributes": {"bold": True}} for letter in "ab"] + [

@@ -162,7 +162,7 @@ RIGHT_AND_WRONG = {
 
 
 def test_each_meaning_has_its_types():
-    in_other_files = {"movable_list", "ordered_tree", "peritext", "rich_text", "tree"}
+    in_other_files = {"movable_list", "ordered_tree", "peritext", "rich_text", "tree", "undo"}
     assert {name for name in meanings.__all__ if "sequence" not in name} == {*RIGHT_AND_WRONG, *in_other_files}
 
 

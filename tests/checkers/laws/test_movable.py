@@ -75,7 +75,27 @@ class Replayed(DeleteWins):
         return [((element,), element, items[element]) for element in elements if element not in deleted]
 
 
-@pytest.mark.parametrize("kind", [DeleteWins, LaterMoveWins, Replayed], ids=name_of)
+class UndoesAMove(DeleteWins):
+    """It can undo its last request, if that was a move."""
+
+    way_back = None
+
+    def requests(self, fresh):
+        return super().requests(fresh) + ([("undo",)] if self.way_back else [])
+
+    def change(self, request, name):
+        way_back, self.way_back = self.way_back, None
+        if request == ("undo",):
+            return self.undone(*way_back, name)
+        if request[0] == "move":
+            self.way_back = self.shown()[request[1]]
+        return super().change(request, name)
+
+    def undone(self, position, element, item, name):
+        return "move", element, position, None
+
+
+@pytest.mark.parametrize("kind", [DeleteWins, LaterMoveWins, Replayed, UndoesAMove], ids=name_of)
 def test_a_correct_list_passes(kind):
     assert_passes(kind, meanings.movable_list)
 
@@ -119,6 +139,16 @@ class DropsAConcurrentSet(DeleteWins):
             super().apply(entry, positions, items, deleted)
 
 
+class UndoesByACopy(UndoesAMove):
+    """If a concurrent move has won, the undo inserts the item at its old place, and finds nothing to delete."""
+
+    def undone(self, position, element, item, name):
+        own_move = self.log[max(name for name in self.log if name[1] == self.me)]
+        if own_move.change[2] in (shown[0] for shown in self.shown()) or item not in self.value():
+            return super().undone(position, element, item, name)
+        return "insert", name, position, item
+
+
 class CountsTheMovedElement(DeleteWins):
     def change(self, request, name):
         if request[0] == "move" and request[1] < request[2]:
@@ -130,6 +160,7 @@ class CountsTheMovedElement(DeleteWins):
     ("kind", "objection"),
     [
         (DeletesAndInserts, "stands twice"),
+        (UndoesByACopy, "stands twice, although no request"),
         (LosesOnConflict, "is lost"),
         (DropsAConcurrentMove, "no move explains"),
         (DropsAConcurrentDelete, "was deleted"),
