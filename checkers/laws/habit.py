@@ -12,6 +12,13 @@ from checkers.laws.dice import Dice
 
 Manner = Literal["any", "first", "second", "middle", "last", "front", "back", "same", "next", "near"]
 """In a text, "next" types a word, "same" types it backward, and "middle" halves one gap again and again."""
+MANNERS_IN_A_MIX: tuple[Manner, ...] = (
+    *("front", "front", "front", "front", "back", "back", "back"),
+    *("any", "any", "first", "last", "same", "next", "near"),
+)
+MANNERS_IN_A_BURST: tuple[Manner, ...] = ("any", "first", "second", "middle", "last", "same", "next")
+WEIGHTS_IN_A_BURST = (0, 1, 20)
+"""So far apart that one action usually takes most of the burst, or all of it."""
 NEAR_AN_END = (0, 0, 1, 1, 2)
 
 

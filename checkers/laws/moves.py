@@ -44,6 +44,14 @@ class Player:
         self._cursors[at.number] = choice.place
         self.mesh.do(at, choice.request, choice)
 
+    def request_action(self, at: Member, action: str) -> None:
+        """Take the first request with this action, if there is one."""
+        fresh = self.mesh.request_count
+        offers = self.mesh.offers(at, fresh)
+        if action in offers:
+            choice = choose(offers, action, 0, fresh)
+            self.mesh.do(at, choice.request, choice)
+
     def hear_oldest(self, at: Member) -> None:
         if missing := self._deliverable(at):
             at.hear(missing[0])

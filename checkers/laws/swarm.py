@@ -20,10 +20,11 @@ from functools import partial
 
 from checkers.laws.dice import Dice
 from checkers.laws.drawn import STATES_JOINED, hear_all, hear_in_two_orders
-from checkers.laws.habit import Habit, Manner
+from checkers.laws.habit import MANNERS_IN_A_BURST, MANNERS_IN_A_MIX, WEIGHTS_IN_A_BURST, Habit
 from checkers.laws.mesh import Member, Mesh
 from checkers.laws.moves import Move, Moves, Player, possible_moves
 from checkers.laws.search import REPLICAS, STEPS, Search
+from checkers.laws.sequential import lone_run, run_with_late_readers
 from checkers.laws.sync_moves import possible_sync_moves
 
 __tracebackhide__ = True  # pytest shows the script of a run, and not this module
@@ -32,7 +33,6 @@ USUAL_RUNS = 4
 LONGER_RUNS = 7
 """Those with up to seven times `steps` moves."""
 LONE_RUNS = 3
-"""The runs of one replica, with up to twice `steps` requests.  A third of them begin with a short burst."""
 SYNC_CHANCE = 0.5
 """The share of the runs that deliver by the sync protocol, if the type also has another way."""
 RUNS_WITH_A_SHORT_BURST = 2
@@ -46,13 +46,6 @@ HUGE_BURST_EVERY = 400
 """Only a search with so many batches has a huge burst, because that can take as long as all other runs of a test."""
 FURTHER_REPLICAS = (-1, 0, 0, 0, 1, 2)
 FURTHER_REPLICAS_IF_LONGER = (0, 1, 1, 2, 2)
-MANNERS_IN_A_MIX: tuple[Manner, ...] = (
-    *("front", "front", "front", "front", "back", "back", "back"),
-    *("any", "any", "first", "last", "same", "next", "near"),
-)
-MANNERS_IN_A_BURST: tuple[Manner, ...] = ("any", "first", "second", "middle", "last", "same", "next")
-WEIGHTS_IN_A_BURST = (0, 1, 20)
-"""So far apart that one action usually takes most of the burst, or all of it."""
 
 
 def batch(search: Search, dice: Dice, number: int) -> Iterator[Callable[[], None]]:
@@ -65,7 +58,9 @@ def batch(search: Search, dice: Dice, number: int) -> Iterator[Callable[[], None
     if is_limited:
         return
     for _ in range(LONE_RUNS):
-        yield partial(_lone_run, search, dice, dice.between(steps // 4, 2 * steps))
+        yield partial(lone_run, search, dice, dice.between(steps // 4, 2 * steps))
+    if search.sends_messages and search.kind.order != "causal":
+        yield partial(run_with_late_readers, search, dice)
     for _ in range(LONGER_RUNS):
         yield partial(_mixed_run, search, dice, dice.between(2 * steps, 7 * steps))
     for _ in range(RUNS_WITH_A_SHORT_BURST):
@@ -85,22 +80,6 @@ def _mixed_run(search: Search, dice: Dice, moves: int) -> None:
         for _ in range(parts):
             _mix(search, player, moves // parts)
         _end(player)
-
-
-def _lone_run(search: Search, dice: Dice, requests: int) -> None:
-    """One replica hears nothing until the end.  A meaning knows most about such a replica, also about its undo."""
-    with search.run(2) as mesh:
-        at = mesh.members[0]
-        player = Player(mesh, dice, Habit(dice, WEIGHTS_IN_A_BURST, MANNERS_IN_A_BURST))
-        if dice.chance(1 / 3):  # a library may keep a large value in another structure
-            for _ in range(dice.pick(SHORT_BURSTS) + dice.between(1, 4)):
-                player.request(at)
-        player.habit = Habit(dice, (1, 2), MANNERS_IN_A_MIX)
-        for _ in range(requests):
-            if dice.chance(0.03):
-                player.restart(at)
-            player.request(at)
-        mesh.settle()
 
 
 def _run_with_burst(search: Search, dice: Dice, round_number: int) -> None:

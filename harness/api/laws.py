@@ -82,10 +82,7 @@ def _test(kind: type[Replica], options: Options, seconds: float | None) -> None:
     if search.was_cut_short and seconds is None:
         line += "; the type is slow, so fewer runs were made than usual, and `seconds=` gives it more time"
     say(line, *(f"  {steps}" for steps in coverage(search)))
-    usual = options.hypothesis.max_examples
-    if search.was_cut_short and search.batches < ENOUGH_RUNS * usual:
-        warnings.warn(
-            f"{kind.__name__} had time for only {search.batches / usual:.0%} of the usual long runs, in {limit_s:g} s;"
-            " give `laws` more time with `seconds=`",
-            stacklevel=1,
-        )
+    share = search.batches / options.hypothesis.max_examples
+    if search.was_cut_short and share < ENOUGH_RUNS:
+        too_few_runs = f"{kind.__name__} had time for only {share:.0%} of the usual long runs, in {limit_s:g} s"
+        warnings.warn(f"{too_few_runs}; `seconds=` gives it more time", stacklevel=1)
