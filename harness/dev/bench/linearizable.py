@@ -20,15 +20,15 @@ from resource import RUSAGE_SELF, getrusage
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from checkers.linear.model import ILLEGAL, Call, Model
 from harness.api.histories import check, read_text
+from harness.dev.bench.own_models import OWN_MODELS
 
 HISTORIES = "KNHK_HISTORIES"
 """Names a folder with Porcupine's test data.  The default is the test data in its Go module."""
 PEER = Path(__file__).with_name("porcupine")
 PEER_SECONDS = 20
 SHORT_SECONDS, MEMORY_MB = 3, 1000
-"""The limits of both sides for the mutex, the queue and the stack.  The memory limit holds for all cases."""
+"""The limits of both sides for the histories with time-outs.  The memory limit holds for all cases."""
 SEEDS = range(3)
 CLIENTS, UNKNOWN = 20, 0.01
 OURS = [sys.executable, "-P", "-m", "harness.dev.bench.linearizable"]
@@ -39,17 +39,30 @@ class Measured(NamedTuple):
     peak_mb: float
     verdicts: list[str]
 
-
-def _stack_step(stack: tuple[int, ...], call: Call) -> object:
-    if call.action == "push":
-        return (*stack, call.value)
-    return stack[:-1] if call.result == (stack[-1] if stack else None) else ILLEGAL
+    @property
+    def is_decided(self) -> bool:
+        return "unknown" not in self.verdicts
 
 
-STACK = Model(initial=(), step=_stack_step)
-"""The manual's example of an own model, of which the checker knows only the step."""
-ACTIONS = {"mutex": ("acquire", "release"), "queue": ("enqueue", "dequeue"), "stack": ("push", "pop")}
-SIZES = [("mutex", 10_000), ("queue", 200), ("queue", 10_000), ("stack", 200), ("stack", 500)]
+class Sides(NamedTuple):
+    """The runs on one history.  `theirs` is None without Porcupine."""
+
+    ours: Measured
+    theirs: Measured | None
+
+
+ACTIONS = {
+    "mutex": ("acquire", "release"),
+    "queue": ("enqueue", "dequeue"),
+    "stack": ("push", "pop"),
+    "priority-queue": ("insert", "take-least"),
+}
+SIZES = [("mutex", 10_000), ("queue", 200), ("queue", 10_000)]
+OWN_SIZES = (100, 200, 500)
+OWN = "own "
+"""Begins the name of a model of `OWN_MODELS`, because a bundled model is called "queue" too."""
+PRIORITIES = range(100_000, 1_000_000)
+"""All have six digits, so that Porcupine's model can compare them as text."""
 
 
 def bench() -> Iterator[str]:
@@ -71,11 +84,24 @@ def bench() -> Iterator[str]:
             with (path := directory / "unique.edn").open("w") as stream:
                 stream.writelines(unique_values(size))
             yield _beside(f"{size:,} unique-value operations", "cas-register", [path], peer if size == 10**4 else None)
-        for (model, size), valid in product(SIZES, (True, False)):
-            paths = [directory / f"{seed}.edn" for seed in SEEDS]
-            for seed, path in enumerate(paths):
-                path.write_text("".join(with_timeouts(model, size, seed, valid=valid)))
-            yield _each_beside(f"{model}, {size:,} operations, {'valid' if valid else 'invalid'}", model, paths, peer)
+        for (model, size), validity in product(SIZES, ("valid", "invalid")):
+            runs = _run_each(model, size, validity, directory, peer)
+            yield f"{model}, {size:,} operations, {validity}: {_each(runs)}"
+        for validity in ("valid", "invalid"):
+            yield from _own_models(validity, directory, peer)
+
+
+def _own_models(validity: str, directory: Path, peer: Path | None) -> Iterator[str]:
+    of_all_models: list[Sides] = []
+    for model in OWN_MODELS:
+        of_model: list[Sides] = []
+        for size in OWN_SIZES:
+            runs = _run_each(OWN + model, size, validity, directory, peer)
+            yield f"{OWN}{model}, {size:,} operations, {validity}: {_each(runs)}"
+            of_model += runs
+        yield f"  together: {_totals(of_model)}"
+        of_all_models += of_model
+    yield f"all own models, {validity}: {_totals(of_all_models)}"
 
 
 def with_timeouts(model: str, operations: int, seed: int, *, valid: bool) -> Iterator[str]:
@@ -87,6 +113,7 @@ def with_timeouts(model: str, operations: int, seed: int, *, valid: bool) -> Ite
     processes, held, taken = list(range(5)), list[str](), "0"
     flying: dict[int, tuple[str, str, str]] = {}
     spare = 2
+    values = random.sample(PRIORITIES, operations) if model == "priority-queue" else range(1, operations + 1)
     while invoked < operations or flying:
         client = random.randrange(len(processes))
         stage, action, value = flying.pop(client, ("idle", "", ""))
@@ -97,7 +124,7 @@ def with_timeouts(model: str, operations: int, seed: int, *, valid: bool) -> Ite
             elif stage == "ok" or random.random() < 0.5:
                 if action == put:
                     held.append(value)
-                elif held and (taken := held.pop(0 if model == "queue" else -1)) and stage == "ok":
+                elif held and (taken := held.pop(_next_out(model, held))) and stage == "ok":
                     value = taken
             spare += stage == "info" and action == take
             flying[client] = stage, action, value
@@ -107,12 +134,18 @@ def with_timeouts(model: str, operations: int, seed: int, *, valid: bool) -> Ite
                 continue
             invoked += 1
             action = random.choice((put, take))
-            value = f"{invoked}" if action == put and model != "mutex" else "nil"
+            value = f"{values[invoked - 1]}" if action == put and model != "mutex" else "nil"
             stage, _, _ = flying[client] = "invoke", action, value
         yield _line(processes[client], stage, action, value)
         processes[client] += len(processes) * (stage == "info")
     for action, value in () if valid else [(put, "nil")] * spare if model == "mutex" else [(take, taken)] * 2:
         yield _line(processes[0], "invoke", action, "nil") + _line(processes[0], "ok", action, value)
+
+
+def _next_out(model: str, held: list[str]) -> int:
+    if model == "priority-queue":
+        return held.index(min(held))
+    return 0 if model == "queue" else -1
 
 
 def _line(process: int, stage: str, action: str, value: str) -> str:
@@ -167,16 +200,48 @@ def _beside(what: str, model: str, paths: list[Path], peer: Path | None) -> str:
     return f"{line}; Porcupine {theirs.seconds:.3f} s, {agreed}: {theirs.seconds / ours.seconds:.1f} times our time"
 
 
-def _each_beside(what: str, model: str, paths: list[Path], peer: Path | None) -> str:
-    """The time of a search differs widely between histories, so each one is shown, from one run."""
-    sides = {"ours": [*OURS, model, str(SHORT_SECONDS), "verdicts"]}
-    if peer:
-        sides["Porcupine"] = [str(peer), model, str(SHORT_SECONDS), str(MEMORY_MB)]
-    parts = []
-    for side, command in sides.items():
-        runs = [_measure(command, [path], repeats=1) for path in paths]
-        parts.append(f"{side} {', '.join(f'{run.seconds:.3f} s {run.verdicts[0]}' for run in runs)}")
-    return f"{what}: {'; '.join(parts)}"
+def _run_each(model: str, size: int, validity: str, directory: Path, peer: Path | None) -> list[Sides]:
+    """Run both sides once on the history of each seed."""
+    kind, path = model.removeprefix(OWN), directory / "timeouts.edn"
+    runs = []
+    for seed in SEEDS:
+        path.write_text("".join(with_timeouts(kind, size, seed, valid=validity == "valid")))
+        ours = _measure([*OURS, model, str(SHORT_SECONDS), "verdicts"], [path], repeats=1)
+        theirs = None
+        if peer:
+            theirs = _measure([str(peer), kind, str(SHORT_SECONDS), str(MEMORY_MB)], [path], repeats=1)
+        runs.append(Sides(ours, theirs))
+    return runs
+
+
+def _each(runs: list[Sides]) -> str:
+    """The time of a search differs widely between histories, so each one is shown."""
+
+    def listed(side: list[Measured]) -> str:
+        return ", ".join(f"{run.seconds:.3f} s {run.verdicts[0]}" for run in side)
+
+    line = f"ours {listed([run.ours for run in runs])}"
+    if theirs := [run.theirs for run in runs if run.theirs]:
+        line += f"; Porcupine {listed(theirs)}"
+    return line
+
+
+def _totals(runs: list[Sides]) -> str:
+    """A run without a verdict only shows the limit.  So the histories that both sides decide get a sum of their own."""
+
+    def total(side: list[Measured]) -> str:
+        decided = sum(run.is_decided for run in side)
+        return f"{sum(run.seconds for run in side):.3f} s, {decided} of {len(side)} decided"
+
+    line = f"ours {total([run.ours for run in runs])}"
+    pairs = [(ours, theirs) for ours, theirs in runs if theirs]
+    if not pairs:
+        return line
+    line += f"; Porcupine {total([theirs for _, theirs in pairs])}"
+    decided = [(ours, theirs) for ours, theirs in pairs if ours.is_decided and theirs.is_decided]
+    our_seconds = sum(ours.seconds for ours, _ in decided)
+    their_seconds = sum(theirs.seconds for _, theirs in decided)
+    return f"{line}; the {len(decided)} that both decide: ours {our_seconds:.3f} s, Porcupine {their_seconds:.3f} s"
 
 
 def _measure(command: list[str], paths: list[Path], *, repeats: int = 5) -> Measured:
@@ -192,5 +257,6 @@ if __name__ == "__main__":
     begun = time.process_time()
     name, limit, mode, *files = sys.argv[1:]
     judge = partial(check, seconds=float(limit), memory_mb=MEMORY_MB, explain=mode == "explain")
-    found = [judge(file, STACK if name == "stack" else name).validity for file in files]
+    chosen = OWN_MODELS[name.removeprefix(OWN)] if name.startswith(OWN) else name
+    found = [judge(file, chosen).validity for file in files]
     print(*found, time.process_time() - begun, getrusage(RUSAGE_SELF).ru_maxrss)

@@ -9,7 +9,8 @@ import knhk
 from checkers.linear.decide import decide
 from checkers.linear.model import Call
 from checkers.linear.models import MODELS
-from harness.dev.bench.linearizable import STACK, with_timeouts
+from harness.dev.bench.linearizable import with_timeouts
+from harness.dev.bench.own_models import STACK
 
 
 @pytest.fixture

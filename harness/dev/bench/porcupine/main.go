@@ -95,7 +95,13 @@ func step(state, call, result any) (bool, any) {
 		return true, now + in.value + " "
 	case ":push":
 		return true, in.value + " " + now
-	case ":dequeue", ":pop":
+	case ":insert": // All priorities have the same number of digits.
+		at := 0
+		for at < len(now) && now[at:at+len(in.value)] < in.value {
+			at += len(in.value) + 1
+		}
+		return true, now[:at] + in.value + " " + now[at:]
+	case ":dequeue", ":pop", ":take-least":
 		first, rest, found := strings.Cut(now, " ")
 		return out.unknown || out.value == first || !found && out.value == "nil", rest
 	case ":cas":
@@ -124,7 +130,7 @@ func main() {
 	if os.Args[1] == "kv" {
 		model = porcupine.Model{Init: func() any { return "" }, Step: step, Partition: byKey}
 	}
-	if os.Args[1] == "queue" || os.Args[1] == "stack" {
+	if os.Args[1] == "queue" || os.Args[1] == "stack" || os.Args[1] == "priority-queue" {
 		model.Init = func() any { return "" }
 	}
 	seed := maphash.MakeSeed()
