@@ -15,7 +15,8 @@ from typing import Any, NamedTuple
 
 from checkers.linear.explain import about_key, anomaly, contradiction, unexplained_anomaly
 from checkers.linear.model import Call, Model, UnknownAction
-from checkers.linear.search import TURN, Search
+from checkers.linear.search import Search
+from checkers.linear.timeline import TURN
 from checkers.linear.zones import suspects
 from checkers.places import named
 from checkers.ties import has_ties, views, with_whole_times
@@ -106,7 +107,8 @@ def linearizable(
 
 def decide(calls: Sequence[Call], model: Model, steps_max: int, watch: Watch = lambda furthest: None) -> Decision:
     """Decide the calls of one key.  None of them is a read with an unknown outcome."""
-    found = suspects(calls, model) if model.is_register else _by_own_method(calls, model)
+    has_zones = model.is_register and not model.nondeterministic
+    found = suspects(calls, model) if has_zones else _by_own_method(calls, model)
     if found is not None:
         return Decision(not found, found, len(found))
     search, steps = Search(calls, model), 0

@@ -26,6 +26,7 @@ Needs = Callable[[Call], Iterable[Call]]
 class Model:
     """A sequential object.  `step(state, call)` returns the next state, or `Model.ILLEGAL`.  States are hashable.
 
+    With `nondeterministic`, the step returns a list of all possible next states, or yields them.
     The other fields are optional.  They make the search faster, and explanations shorter.
     """
 
@@ -47,6 +48,8 @@ class Model:
     """Yields parts of the calls that are linearizable if the whole is.  An explanation applies them repeatedly."""
     suspects: Callable[[Sequence[Call]], list[Call] | None] | None = None
     """Decides without a search.  Returns a part that is not linearizable, [] if the calls are, or None if it cannot."""
+    nondeterministic: bool = False
+    """Whether a call may have several next states.  It is illegal if it has none."""
 
     ILLEGAL: ClassVar[Any] = ILLEGAL
 

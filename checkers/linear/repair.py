@@ -9,22 +9,24 @@ The costs were tuned on the stacks of the benchmark.  They affect only the time.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
 from heapq import heappop, heappush
 from itertools import count
+from math import inf
 from typing import Any, Literal, NamedTuple
 
 from checkers.linear.model import Call
+from checkers.linear.timeline import TURN, Configuration, Order, Pending, Timeline
 
-Configuration = tuple[int, int, Any, int]
-"""The place, the linearized pending calls, the model's state, and the used calls of unknown outcome."""
 Kind = Literal["usual", "likely", "late"]
-"""The moves of completed calls; of these and recent unknown calls; of all unknown calls."""
-Moves = Callable[[Configuration, Kind, tuple[Call, ...]], Iterator[tuple[Call, Configuration]]]
-"""Yields the legal calls with their configurations, those of the preferred calls first."""
+"""The usual moves; these and the moves of recent unknown calls; the moves of all unknown calls."""
+UsualCalls = Callable[[int, int], Sequence[Pending]]
+"""For a place and `done`, returns the calls that an attempt may take, the likeliest first."""
 
 _COSTS: dict[Kind, int] = {"likely": 1, "late": 100}
 _NEAR = 4
+_RECENT = 8
+"""An unknown call most likely takes effect within so many completions after its start."""
 
 
 class _Node(NamedTuple):
@@ -34,15 +36,17 @@ class _Node(NamedTuple):
 
 
 class Repair:
-    """Proves only that calls are linearizable.  `last` is the place after all completions."""
+    """Proves only that calls are linearizable.  Without `usual`, it prefers the write whose middle is earliest."""
 
-    def __init__(self, moves: Moves, last: int, turn: int) -> None:
-        self._moves, self._last, self._turn = moves, last, turn
+    def __init__(self, timeline: Timeline, usual: UsualCalls | None = None) -> None:
+        self._timeline, self._last = timeline, timeline.completions
+        self._usual = usual or self._by_middle
+        self._sorted_writes: dict[int, list[Pending]] = {}
         self._choices: dict[tuple[int, int], tuple[Call, ...]] = {}
         self._steps = 0
 
-    def run(self, start: Configuration) -> Generator[None, None, bool]:
-        best = _Node(start, None, None)
+    def run(self) -> Order:
+        best = _Node(self._timeline.start(), None, None)
         while best.at[0] < self._last:
             if (found := (yield from self._pass(best))) is None:
                 return False
@@ -77,7 +81,7 @@ class Repair:
         attempt: list[_Node] = []
         while True:
             self._steps += 1
-            if not self._steps % self._turn:
+            if not self._steps % TURN:
                 yield
             if (at := node.at) in seen:
                 return attempt
@@ -86,6 +90,34 @@ class Repair:
             if at[0] == self._last or not (move := next(self._moves(at, "usual", self._choices.get(at[:2], ())), None)):
                 return attempt
             node = _Node(move[1], move[0], node)
+
+    def _moves(self, at: Configuration, kind: Kind, first: tuple[Call, ...]) -> Iterator[tuple[Call, Configuration]]:
+        """Yield the legal calls with their configurations, those of `first` before the others."""
+        timeline, (place, done, _, _) = self._timeline, at
+        writes, groups = timeline.in_turn(place, done)
+        for wanted in first:
+            for bits, call in writes if wanted.ok else groups:
+                if call is wanted:
+                    for following in timeline.after(at, bits, call):
+                        yield call, following
+        if kind != "usual":
+            since = timeline.ends[place - _RECENT].end if kind == "likely" and place >= _RECENT else -inf
+            states = []  # of the unknown calls that have the same effect, only the latest is tried
+            for bits, call in reversed(groups):
+                for following in timeline.after(at, bits, call) if call.start > since else ():
+                    if following[2] not in states:
+                        states.append(following[2])
+                        yield call, following
+        if kind != "late":
+            for bits, call in self._usual(place, done):
+                for following in timeline.after(at, bits, call):
+                    yield call, following
+
+    def _by_middle(self, place: int, done: int) -> list[Pending]:
+        if place not in self._sorted_writes or self._timeline.has_ties:  # with ties, the writes depend on `done`
+            writes, _ = self._timeline.in_turn(place, done)
+            self._sorted_writes[place] = sorted(writes, key=lambda write: write[1].start + write[1].end)
+        return self._sorted_writes[place]
 
     def _remember(self, tip: _Node, root: _Node) -> None:
         """Unknown calls do not change the key, so a key has a list: these calls, and then a completed one."""

@@ -8,6 +8,7 @@ import pytest
 import knhk
 from checkers.calls import Call
 from checkers.linear.models import MODELS
+from checkers.linear.repair import Repair
 from checkers.linear.search import Search
 from checkers.ties import precedes
 from tests.checkers.jepsen.coarse_histories import KINDS, history, in_another_order, is_linearizable
@@ -78,7 +79,7 @@ ORACLES = {"rw-register": MODELS["multi-register"](), "list-append": knhk.Model(
 
 def test_the_repairing_order_of_the_search_keeps_ties_too(monkeypatch):
     def only_repair(search):
-        return search._repair()
+        return Repair(search._timeline).run()
 
     monkeypatch.setattr(Search, "run", only_repair)
     for seed in range(60):

@@ -8,11 +8,13 @@ from random import Random
 
 import pytest
 
-from checkers.linear import search
 from checkers.linear.decide import decide, linearizable
+from checkers.linear.depth_first import depth_first
 from checkers.linear.explain import _fewest
 from checkers.linear.model import ANY, ILLEGAL, Call
 from checkers.linear.models import MODELS
+from checkers.linear.repair import Repair
+from checkers.linear.timeline import Timeline
 from checkers.linear.zones import suspects
 
 KINDS = ("unique", "cas-register", "multi-register", "kv", "mutex", "lock", "queue", "unique-queue")
@@ -76,14 +78,14 @@ def agree(kind, seed):
     calls, model = history(kind, Random(seed))
     valid = brute_force(calls, model.step, model.initial)
     assert decide(calls, replace(model, is_register=False, suspects=None), 10**6).valid == valid, seed
-    assert ending(search.Search(calls, model)._visit("frugal")) in (valid, None), seed
-    assert valid or not ending(search.Search(calls, model)._repair()), seed
+    assert ending(depth_first(Timeline(calls, model), "frugal")) in (valid, None), seed
+    assert valid or not ending(Repair(Timeline(calls, model)).run()), seed
     assert kind != "unique" or (suspects(calls, model) == []) == valid, seed
     assert kind not in ("mutex", "unique-queue") or (model.suspects(calls) == []) == valid, seed
     found = linearizable(calls, model)
     assert found.validity == ("valid" if valid else "invalid"), seed
     if valid:  # whatever an explanation may delete, a valid history stays valid
-        assert ending(search.Search(calls, model)._visit("relaxed")) is not False, seed
+        assert ending(depth_first(Timeline(calls, model), "relaxed")) is not False, seed
         coin = Random(seed)
         parts = [_fewest(calls, model, lambda _: coin.random() < 0.5), *(model.suffixes or (lambda _: ()))(calls)]
         assert all(brute_force(part, model.step, model.initial) for part in parts), seed
@@ -112,7 +114,7 @@ def agree_on_longer(kind, seed):
         calls += [call] * (random.random() < 0.95)
     plain = replace(model, suspects=None)
     valid, part = decide(calls, plain, 10**7).valid, model.suspects(calls)
-    assert valid or not ending(search.Search(calls, model)._repair()), seed
+    assert valid or not ending(Repair(Timeline(calls, model)).run()), seed
     assert part is None or (part == []) == valid, seed
     assert not part or decide(part, plain, 10**7).valid is False, seed
     return valid

@@ -1,5 +1,6 @@
 """Histories with time-outs that a plain search cannot decide.  The limit is in steps, so the tests repeat."""
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,7 +11,7 @@ from checkers.linear.decide import decide
 from checkers.linear.model import Call
 from checkers.linear.models import MODELS
 from harness.dev.bench.linearizable import with_timeouts
-from harness.dev.bench.own_models import STACK
+from harness.dev.bench.own_models import OWN_MODELS
 
 
 @pytest.fixture
@@ -34,15 +35,34 @@ def test_a_repeated_element_is_explained_by_its_own_calls(written):
     assert [call["action"] for call in calls] == ["enqueue", "dequeue", "dequeue"]
 
 
-@pytest.mark.parametrize("seed", [5, 6, 7])
-def test_an_own_stack_is_decided_in_few_steps(written, seed):
-    steps = iter(range(200_000))
+def with_limited_steps(model, steps_max):
+    steps = iter(range(steps_max))
 
-    def step(stack, call):
+    def step(state, call):
         assert next(steps, None) is not None
-        return STACK.step(stack, call)
+        return model.step(state, call)
 
-    assert knhk.check(written("stack", 200, seed), replace(STACK, step=step)).validity == "valid"
+    return replace(model, step=step)
+
+
+@pytest.mark.parametrize("name", OWN_MODELS)
+@pytest.mark.parametrize("seed", [5, 6, 7])
+def test_a_valid_history_of_an_own_model_takes_few_steps(written, name, seed):
+    model = with_limited_steps(OWN_MODELS[name], 50_000)
+    assert knhk.check(written(name, 500, seed), model).validity == "valid"
+
+
+@pytest.mark.parametrize("seed", [5, 6, 7])
+def test_an_own_stack_is_decided_in_few_steps(tmp_path, seed):
+    """The values repeat, so that no result tells its push."""
+    text = "".join(with_timeouts("stack", 200, seed, valid=True))
+    (path := tmp_path / "history.edn").write_text(re.sub(r":value \d*(\d)", r":value \1", text))
+    assert knhk.check(path, with_limited_steps(OWN_MODELS["stack"], 200_000)).validity == "valid"
+
+
+def test_an_invalid_history_of_an_own_model_is_not_searched_once_by_each_order(written):
+    model = with_limited_steps(OWN_MODELS["stack"], 400_000)
+    assert knhk.check(written("stack", 200, 2, valid=False), model, explain=False).validity == "invalid"
 
 
 @pytest.mark.parametrize(("initial", "shown"), [(None, 1), (99, 2)])
