@@ -109,6 +109,24 @@ def test_an_invariant_that_nothing_tested_is_unknown():
     assert found == ["unknown", "valid", "invalid"]
 
 
+def maybe_add(count, call):
+    if call.action == "add":
+        return [count + call.value, count]
+    return [count] if call.result == count else knhk.Model.ILLEGAL
+
+
+@pytest.mark.parametrize(("read", "validity"), [(0, "valid"), (2, "valid"), (3, "valid"), (4, "invalid")])
+def test_several_next_states_with_an_unknown_outcome(read, validity):
+    events = history(("add", 1), ("add", 2, "info"), ("read", read))
+    assert knhk.check(events, knhk.Model(0, maybe_add, nondeterministic=True)).validity == validity
+
+
+@pytest.mark.parametrize("state", [(1, 2), "ab", frozenset([1]), 1, None])
+def test_one_state_in_place_of_several_is_refused(state):
+    with pytest.raises(knhk.BadInput, match="returns a list of states or yields them"):
+        knhk.check(STALE, knhk.Model((), lambda *_: state, nondeterministic=True))
+
+
 def test_a_list_as_a_state_is_explained():
     with pytest.raises(knhk.BadInput, match="a state must be hashable"):
         knhk.check(STALE, knhk.Model((), lambda state, call: [*state, call.value]))

@@ -1,5 +1,7 @@
 """Workloads as a user writes them: copies of `register` and `owned-keys` under other names, and a few new ones."""
 
+from msgspec.structs import replace
+
 import knhk
 
 
@@ -34,6 +36,14 @@ REGISTER = knhk.Workload(
     void=["write", "cas"],
     spread=["cas"],
 )
+
+
+def lossy_register_step(state, call):
+    after = register_step(state, call)
+    return [] if after is knhk.Model.ILLEGAL else [after, state]
+
+
+LOSSY_REGISTER = replace(REGISTER, checker=knhk.Model(None, lossy_register_step, reads=["read"], nondeterministic=True))
 
 
 def key_operations(shares, random, values):

@@ -77,6 +77,18 @@ def test_a_copy_of_register_gives_the_same_run(tmp_path, campaign, read, validit
 
 
 @pytest.mark.parametrize(
+    ("read", "validity"), [("return await super().read(key)", "valid"), ("return self.values.get(key)", "invalid")]
+)
+def test_a_model_with_several_next_states_judges_a_run(tmp_path, read, validity):
+    shutil.copy(Path(__file__).with_name("one_copy.py"), tmp_path)
+    subject = read_subject(a_program(tmp_path, REGISTER.format(read=read), type=f"{OWN}:LOSSY_REGISTER"))
+    workloads = [{"type": f"{OWN}:LOSSY_REGISTER"}]
+    outcome = run(knhk.campaign("x", cluster={"nodes": 3}, load={"duration_s": 1}, workloads=workloads), subject)
+    [result] = [result for result in outcome.verdict.results if "LOSSY_REGISTER" in result.checker]
+    assert result.validity == validity
+
+
+@pytest.mark.parametrize(
     ("campaign", "subject", "validity"),
     [
         ("power-cuts", key_subject(), "valid"),
