@@ -15,6 +15,7 @@ from harness.api import law_process
 from harness.api.law_calls import LibraryError, ProgramStopped
 from harness.api.law_program import Program, Running
 from harness.support.errors import BadInput
+from knhk import LawBroken, laws
 from tests.waiting import PATIENCE_S, wait_for
 
 COUNTER = Path(__file__).with_name("counter_program.py")
@@ -105,6 +106,13 @@ def test_a_new_replica_replaces_the_one_with_its_number():
         assert kind(0).value() == 0
         with pytest.raises(Untested, match="replaced"):
             old.value()
+
+
+def test_a_run_is_not_blamed_for_the_damage_of_an_earlier_error():
+    panics = "if damaged: sys.exit(1)\nif method == 'value' and total == 4: damaged = True; raise ValueError('panic')"
+    with pytest.raises(LawBroken, match="value raised LibraryError: panic") as broken:
+        laws(counter(start="damaged = False", before=panics), derandomize=True)()
+    assert str(broken.value).endswith("for _ in range(4): a.do(['add', 1])")
 
 
 def test_the_program_goes_on_after_an_error():
