@@ -1,4 +1,4 @@
-"""What docs/crdt-laws.md shows of programs is true, and so are the findings in Yjs, Automerge and Loro."""
+"""What docs/crdt-laws.md shows of programs is true, and so are the findings in the libraries that they test."""
 
 import re
 import runpy
@@ -16,7 +16,17 @@ from tests.waiting import PATIENCE_S
 DOCS = Path(__file__).parents[2] / "docs"
 EXAMPLES = DOCS / "examples" / "crdt-laws"
 PAGE = (DOCS / "crdt-laws.md").read_text().partition("## A type in another language")[2]
-AROUND_THE_BUGS = {"yjs": " --retry", "automerge": " --reread", "loro": " --new-id"}
+AROUND_THE_BUGS = {
+    "yjs": "--retry",
+    "automerge": "--reread",
+    "loro": "--new-id",
+    "collabs": "--causal --no-merge",
+}
+LIBRARY_TESTS = re.findall(r"^test_(\w+) =", (EXAMPLES / "javascript/test_libraries.py").read_text(), re.MULTILINE)
+# The way around this example's bug is --jitter, whose runs do not repeat. So a fixed run tests the example.
+LIBRARY_TESTS.remove("loro_tree_undo")
+
+pytestmark = pytest.mark.filterwarnings("ignore:.* had time for only")
 
 
 @pytest.fixture(scope="module")
@@ -49,15 +59,33 @@ def test_the_first_example_passes(javascript, briefly, capsys):
     assert "the meaning judged" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("type", ["text", "list", "map"])
-@pytest.mark.parametrize("library", AROUND_THE_BUGS)
-def test_a_library_keeps_the_laws_apart_from_its_finding(javascript, briefly, library, type, monkeypatch, capsys):
-    def around_the_bug(command, **options):
-        return laws(Program(command + AROUND_THE_BUGS[library], cwd=javascript), **options)
+@pytest.mark.parametrize("name", LIBRARY_TESTS)
+def test_a_library_keeps_the_laws_apart_from_its_finding(javascript, briefly, name, monkeypatch, capsys):
+    library = name.partition("_")[0]
 
-    monkeypatch.setattr(knhk, "laws", around_the_bug)
-    runpy.run_path(str(javascript / "test_libraries.py"))[f"test_{library}_{type}"]()
-    assert re.search(f"{library}_mjs_{type}.* kept the laws .* the meaning judged", capsys.readouterr().out)
+    def around_the_bugs(command, **options):
+        program = Program(f"{command} {AROUND_THE_BUGS[library]}", cwd=javascript)
+        return laws(program, derandomize=True, **options)
+
+    monkeypatch.setattr(knhk, "laws", around_the_bugs)
+    runpy.run_path(str(javascript / "test_libraries.py"))[f"test_{name}"]()
+    assert re.search(f"{library}_mjs_.* kept the laws .* the meaning judged", capsys.readouterr().out)
+
+
+@pytest.mark.parametrize(
+    ("library", "meaning"), [("yjs", meanings.rich_text), ("automerge", meanings.peritext)], ids=["yjs", "automerge"]
+)
+def test_a_sync_protocol_passes_marks_on_after_a_restart(javascript, library, meaning):
+    """A brief search may end before its first run with a sync protocol."""
+    with Running(Program(f"node {library}.mjs rich-text", cwd=javascript)) as kind:
+        a, b, c = Mesh(kind, 3, meaning=meaning)
+        a.do(["paste", 0, "abc"])
+        a.sync(b)
+        b.restart()
+        a.do(["mark", 0, 2, "bold", True])
+        a.sync(b)
+        b.sync(c)
+        assert c.replica.value() == [{"insert": "ab", "attributes": {"bold": True}}, {"insert": "c"}]
 
 
 def test_the_script_of_the_page_repeats_the_failure_of_automerge(javascript, monkeypatch):
@@ -86,11 +114,66 @@ def test_the_laws_see_that_yjs_keeps_updates_back(javascript):
     read_out_of_order(Program("node yjs.mjs text --retry", cwd=javascript))
 
 
+def test_the_laws_see_that_yjs_undoes_a_part_of_a_word(javascript):
+    with Running(Program("node yjs.mjs text-ranges --undo", cwd=javascript)) as kind:
+        a, _ = Mesh(kind, 2, meaning=meanings.sequence)
+        for request in (["paste", 0, "abc"], ["delete", 0, 2], ["undo"], ["insert", 1, "x"], ["undo"]):
+            a.do(request)
+        with pytest.raises(LawBroken, match="a shows 'b', but the undo must give"):
+            a.do(["undo"])
+
+
+def test_the_sync_of_yjs_passes_on_an_update_that_was_kept_back(javascript):
+    with Running(Program("node yjs.mjs text", cwd=javascript)) as kind:
+        a, b, c = Mesh(kind, 3, meaning=meanings.sequence)
+        c.do(["insert", 0, "c"])
+        c.sync(a)
+        b.receive(c.send(b))
+        b.receive(a.send(b))
+        a.do(["insert", 1, "a"])
+        b.receive(a.send(b))  # b keeps "a" back until it gets "c" from c
+        c.sync(b)
+        assert c.replica.value() == "ca"
+
+
+def undo_a_move_among_concurrent_siblings(program):
+    with Running(program) as kind:
+        a, b = Mesh(kind, 2, meaning=meanings.ordered_tree)
+        message = a.do(["create", 0, None, 0])
+        b.do(["create", 1, None, 0])
+        b.hear(message)
+        first_node, _ = b.replica.value()[0]
+        b.do(["move", first_node, None, 1])
+        b.do(["undo"])
+
+
+def test_the_laws_see_that_loro_undoes_a_move_wrongly(javascript):
+    with pytest.raises(LawBroken, match="the undo must give"):
+        undo_a_move_among_concurrent_siblings(Program("node loro.mjs tree --undo", cwd=javascript))
+    undo_a_move_among_concurrent_siblings(Program("node loro.mjs tree --undo --jitter", cwd=javascript))
+
+
+def test_the_laws_see_that_collabs_keeps_a_deleted_item(javascript):
+    with Running(Program("node collabs.mjs list", cwd=javascript)) as kind:
+        a, b, c = Mesh(kind, 3, meaning=meanings.sequence)
+        b.do(["insert", 0, 0])
+        c.hear(b.tell())
+        a.do(["insert", 0, 1])
+        b.do(["delete", 0])
+        a.hear(b.tell())
+        with pytest.raises(LawBroken, match=r"c shows \[1, 0\]"):
+            c.hear(a.tell())
+
+
 @pytest.mark.parametrize(
     ("script", "expected"),
     [
         ("yjs-stuck-updates.mjs", "the writers show abcde, and the reader shows ab"),
+        ("yjs-partial-undo.mjs", 'with 0 steps left to undo, the text is "b"'),
         ("automerge-stale-key.mjs", "b shows new, c shows newold, and c shows new after it is loaded again"),
+        ("loro-equal-positions.mjs", "after the delete of y, xy becomes xny; after a move and its undo, yx"),
+        ("collabs-deleted-letter.mjs", "a has the letters a, and c has ab"),
+        ("collabs-early-update.mjs", "the second writer shows undefined, and the reader shows 1"),
     ],
 )
 def test_a_finding_shows_without_the_harness(javascript, script, expected):
@@ -111,7 +194,7 @@ def test_a_missing_library_is_named(javascript, tmp_path):
 
 def test_the_page_names_the_versions_of_the_examples():
     versions = re.findall(r'"(\d+\.\d+\.\d+)"', (EXAMPLES / "javascript/package.json").read_text())
-    assert len(versions) == 3
+    assert len(versions) == 6
     assert [version for version in versions if version not in PAGE] == []
 
 

@@ -1,34 +1,35 @@
-// A document of Automerge for the laws: `node automerge.mjs text`, `list` or `map`.
+// A document of Automerge for the laws: `node automerge.mjs text`, or another type of automerge-types.mjs.
+//   --reread  takes each value from the operations, and not from the object that Automerge updates by patches
 import * as Automerge from "@automerge/automerge";
+import { types } from "./automerge-types.mjs";
+import { readCommand } from "./command.mjs";
 import { requestsFor } from "./requests.mjs";
 import { decode, encode, serve } from "./serve.mjs";
 
-const type = process.argv[2];
-// Automerge updates its JavaScript object by patches. With --reread, each value comes from the operations instead.
-const rereads = process.argv.includes("--reread");
+const { type, options } = readCommand(types, ["reread"]);
+const content = types[type];
 const NO_CLOCK = { time: 0 }; // the time is part of a change's hash, and runs must repeat
 
 // All replicas begin with the same change. Otherwise each would make its own object, and only one object would win.
-const empty = { text: "", list: [], map: {} }[type];
-const origin = Automerge.save(Automerge.change(Automerge.init("00"), NO_CLOCK, (doc) => (doc.shared = empty)));
+const origin = Automerge.save(Automerge.change(Automerge.init("00"), NO_CLOCK, (doc) => (doc.shared = content.empty)));
+
+// Only a part of a peer's state outlives a connection: the changes that both ends are known to have.
+const storePeer = (state) => encode(Automerge.encodeSyncState(state));
+const loadPeer = (stored) => Automerge.decodeSyncState(decode(stored));
 
 class Replica {
   constructor(me) {
-    this.doc = Automerge.load(origin, { actor: (0x10 + me).toString(16) });
+    this.actor = (0x10 + me).toString(16);
+    this.doc = Automerge.load(origin, { actor: this.actor });
+    this.peers = new Map();
   }
 
   requests(fresh) {
     return requestsFor[type](this.value(), fresh);
   }
 
-  do([action, where, item]) {
-    this.doc = Automerge.change(this.doc, NO_CLOCK, (doc) => {
-      if (action === "put") doc.shared[where] = item;
-      else if (action === "remove") delete doc.shared[where];
-      else if (type === "text") Automerge.splice(doc, ["shared"], where, action === "delete" ? 1 : 0, item);
-      else if (action === "insert") doc.shared.splice(where, 0, item);
-      else doc.shared.splice(where, 1);
-    });
+  do([action, ...details]) {
+    this.doc = Automerge.change(this.doc, NO_CLOCK, (doc) => content[action](doc, ...details));
     return encode(Automerge.getLastLocalChange(this.doc));
   }
 
@@ -41,7 +42,37 @@ class Replica {
   }
 
   value() {
-    return (rereads ? Automerge.toJS(this.doc) : this.doc).shared;
+    const rereads = options.reread && type !== "rich-text"; // spans always come from the operations
+    return content.value(rereads ? Automerge.toJS(this.doc) : this.doc);
+  }
+
+  save() {
+    const peers = [...this.peers].map(([peer, state]) => [peer, storePeer(state)]);
+    return { doc: this.tell(), peers };
+  }
+
+  load({ doc, peers }) {
+    this.free();
+    // A saved document includes the changes that still wait for earlier ones.
+    this.doc = Automerge.load(decode(doc), { actor: this.actor, allowMissingChanges: true });
+    this.peers = new Map(peers.map(([peer, stored]) => [peer, loadPeer(stored)]));
+  }
+
+  sync_start(peer) {
+    const earlier = this.peers.get(peer);
+    this.peers.set(peer, earlier ? loadPeer(storePeer(earlier)) : Automerge.initSyncState());
+  }
+
+  sync_send(peer) {
+    const [state, message] = Automerge.generateSyncMessage(this.doc, this.peers.get(peer));
+    this.peers.set(peer, state);
+    return message ? encode(message) : null;
+  }
+
+  sync_receive([peer, message]) {
+    const [doc, state] = Automerge.receiveSyncMessage(this.doc, this.peers.get(peer), decode(message));
+    this.doc = doc;
+    this.peers.set(peer, state);
   }
 
   free() {
@@ -49,4 +80,4 @@ class Replica {
   }
 }
 
-serve(Replica, { order: "buffered" });
+serve(Replica, { order: "buffered", save: true, sync: "connections" });

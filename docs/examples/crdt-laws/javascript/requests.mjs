@@ -1,21 +1,100 @@
-// What a client may ask of a text, a list or a map that shows `value`. The meanings of knhk understand these requests.
+// What a client may ask of a type that shows `value`. The meanings of knhk understand these requests.
 
-function edits(length, item) {
-  const requests = [];
-  for (let place = 0; place <= length; place++) requests.push(["insert", place, item]);
-  for (let place = 0; place < length; place++) requests.push(["delete", place]);
+// Ranges, marks, moves and trees have many requests for each item. So these types stop growing at a small size.
+const RANGES_LENGTH_MAX = 12;
+const MOVES_LENGTH_MAX = 6;
+const NODES_MAX = 6;
+const WORD_LENGTH = 3;
+
+// Each letter is new, so that a meaning can tell the inserts apart. The letters from U+0100 on are one unit of UTF-16.
+const letter = (number) => String.fromCharCode(number < 26 ? 0x61 + number : 0x100 + number);
+const below = (count) => Array.from({ length: count }, (_, number) => number);
+const newItems = (fresh) => below(WORD_LENGTH).map((offset) => WORD_LENGTH * fresh + offset);
+const newWord = (fresh) => newItems(fresh).map(letter).join("");
+
+const inserts = (length, item) => below(length + 1).map((place) => ["insert", place, item]);
+const pastes = (length, items) => below(length + 1).map((place) => ["paste", place, items]);
+const deletes = (length) => below(length).map((place) => ["delete", place]);
+
+// Pairs of a place and a count: one item, two items, and all up to the end.
+function ranges(length) {
+  const pairs = [];
+  for (let place = 0; place < length; place++) {
+    const rest = length - place;
+    for (const count of new Set([1, Math.min(2, rest), rest])) pairs.push([place, count]);
+  }
+  return pairs;
+}
+
+function editsOfRanges(length, items) {
+  const requests = ranges(length).map(([place, count]) => ["delete", place, count]);
+  if (length < RANGES_LENGTH_MAX) requests.push(...inserts(length, items[0]), ...pastes(length, items));
   return requests;
 }
 
-// Each letter is new, so that a meaning can tell the inserts apart. The letters from U+0100 on are one unit of UTF-16.
-const letter = (fresh) => String.fromCharCode(fresh < 26 ? 0x61 + fresh : 0x100 + fresh);
+function richText(delta, fresh) {
+  const length = delta.map((piece) => piece.insert).join("").length;
+  const requests = editsOfRanges(length, newWord(fresh));
+  for (const [place, count] of ranges(Math.min(length, RANGES_LENGTH_MAX))) {
+    requests.push(["mark", place, count, "bold", true], ["mark", place, count, "link", fresh]);
+    requests.push(["unmark", place, count, "bold"], ["unmark", place, count, "link"]);
+  }
+  return requests;
+}
+
+function movableList(items, fresh) {
+  const requests = deletes(items.length);
+  if (items.length < MOVES_LENGTH_MAX) requests.push(...inserts(items.length, fresh));
+  const places = below(Math.min(items.length, MOVES_LENGTH_MAX));
+  for (const source of places) {
+    requests.push(["set", source, fresh]);
+    for (const target of places) {
+      if (target !== source) requests.push(["move", source, target]);
+    }
+  }
+  return requests;
+}
+
+function tree(pairs, fresh) {
+  const parents = new Map(pairs);
+  const nodes = [...parents.keys()].slice(0, NODES_MAX);
+  const isWithin = (node, top) => node !== null && (node === top || isWithin(parents.get(node), top));
+
+  const requests = nodes.map((node) => ["delete", node]);
+  for (const parent of [null, ...nodes]) {
+    const children = nodes.filter((node) => parents.get(node) === parent);
+    if (nodes.length < NODES_MAX) {
+      for (const place of below(children.length + 1)) requests.push(["create", fresh, parent, place]);
+    }
+    for (const node of nodes) {
+      if (isWithin(parent, node)) continue; // a library refuses to make a cycle
+      const siblings = children.filter((child) => child !== node);
+      for (const place of below(siblings.length + 1)) requests.push(["move", node, parent, place]);
+    }
+  }
+  return requests;
+}
+
+function map(entries, fresh) {
+  const removes = Object.keys(entries).sort().map((key) => ["remove", key]);
+  return [["put", "x", fresh], ["put", "y", fresh], ...removes];
+}
 
 export const requestsFor = {
-  text: (value, fresh) => edits(value.length, letter(fresh)),
-  list: (value, fresh) => edits(value.length, fresh),
-  map: (value, fresh) => [
-    ["put", "x", fresh],
-    ["put", "y", fresh],
-    ...Object.keys(value).sort().map((key) => ["remove", key]),
-  ],
+  text: (text, fresh) => [...inserts(text.length, letter(fresh)), ...deletes(text.length)],
+  list: (items, fresh) => [...inserts(items.length, fresh), ...deletes(items.length)],
+  "text-ranges": (text, fresh) => editsOfRanges(text.length, newWord(fresh)),
+  "list-ranges": (items, fresh) => editsOfRanges(items.length, newItems(fresh)),
+  "rich-text": richText,
+  "movable-list": movableList,
+  tree,
+  map,
 };
+
+// `history` is the undo manager of a library.
+export function undoRequests(history) {
+  const requests = [];
+  if (history.canUndo()) requests.push(["undo"]);
+  if (history.canRedo()) requests.push(["redo"]);
+  return requests;
+}

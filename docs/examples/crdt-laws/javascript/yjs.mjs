@@ -1,44 +1,72 @@
-// A shared type of Yjs for the laws: `node yjs.mjs text`, `list` or `map`.
+// A document of Yjs for the laws: `node yjs.mjs text`, or another type of yjs-types.mjs.
+//   --undo   also offers undo and redo
+//   --retry  tries the updates that Yjs has kept back again after each message, because Yjs can forget them
 import * as Y from "yjs";
-import { requestsFor } from "./requests.mjs";
+import { readCommand } from "./command.mjs";
+import { requestsFor, undoRequests } from "./requests.mjs";
 import { decode, encode, serve } from "./serve.mjs";
+import { Connection } from "./yjs-connection.mjs";
+import { types } from "./yjs-types.mjs";
 
-const type = process.argv[2];
-// Yjs can forget to apply the updates that it has kept back. With --retry, they are tried again after each message.
-const retries = process.argv.includes("--retry");
+const { type, options } = readCommand(types, ["undo", "retry"]);
+const CLIENT = "client"; // the origin of the updates that undo takes back
 
 class Replica {
   constructor(me) {
-    this.doc = new Y.Doc();
     this.me = me;
+    this.doc = new Y.Doc();
     this.doc.clientID = 0; // see `do`
-    this.shared = this.doc.get("shared", { text: Y.Text, list: Y.Array, map: Y.Map }[type]);
+    this.content = new types[type](this.doc);
+    if (options.undo) {
+      this.history = new Y.UndoManager(this.content.shared, { captureTimeout: 0, trackedOrigins: new Set([CLIENT]) });
+    }
+    this.connections = new Map();
+    this.doc.on("update", (update) => {
+      for (const connection of this.connections.values()) connection.passOn(update);
+    });
   }
 
   requests(fresh) {
-    return requestsFor[type](this.value(), fresh);
+    const edits = requestsFor[type](this.value(), fresh);
+    return this.history ? [...edits, ...undoRequests(this.history)] : edits;
   }
 
-  do([action, where, item]) {
+  do([action, ...details]) {
     // After a restart, a replica hears its own updates. If it had its id already, Yjs would print a warning on standard
     // output and take a random id. Runs would not repeat then.
     this.doc.clientID = this.me + 1;
-    let message;
-    this.doc.once("update", (update) => (message = encode(update)));
-    if (action === "insert") this.shared.insert(where, type === "text" ? item : [item]);
-    else if (action === "put") this.shared.set(where, item);
-    else if (action === "delete") this.shared.delete(where, 1);
-    else this.shared.delete(where);
-    return message;
+    return this.ownUpdatesDuring(() => {
+      if (action === "undo") this.history.undo();
+      else if (action === "redo") this.history.redo();
+      else this.doc.transact(() => this.content[action](...details), CLIENT);
+    });
   }
 
+  // After a merge, a rich text deletes the marks that have become redundant. The other replicas need these deletes.
   hear(message) {
-    Y.applyUpdate(this.doc, decode(message));
+    return this.ownUpdatesDuring(() => {
+      Y.applyUpdate(this.doc, decode(message));
+      if (options.retry) this.retry();
+    });
+  }
+
+  retry() {
     const waiting = this.doc.store.pendingStructs;
-    if (retries && waiting) {
-      this.doc.store.pendingStructs = null;
-      Y.applyUpdateV2(this.doc, waiting.update);
-    }
+    if (!waiting) return;
+    this.doc.store.pendingStructs = null;
+    Y.applyUpdateV2(this.doc, waiting.update);
+  }
+
+  // Returns one message with the updates that this replica has made during `work`, or null.
+  ownUpdatesDuring(work) {
+    const updates = [];
+    const collect = (update, origin, doc, transaction) => {
+      if (transaction.local) updates.push(update);
+    };
+    this.doc.on("update", collect);
+    work();
+    this.doc.off("update", collect);
+    return updates.length > 0 ? encode(Y.mergeUpdates(updates)) : null;
   }
 
   tell() {
@@ -46,8 +74,22 @@ class Replica {
   }
 
   value() {
-    return this.shared.toJSON();
+    return this.content.value();
+  }
+
+  sync_start(peer) {
+    this.connections.set(peer, new Connection(this.doc));
+  }
+
+  sync_send(peer) {
+    const message = this.connections.get(peer).nextMessage();
+    return message ? encode(message) : null;
+  }
+
+  sync_receive([peer, message]) {
+    this.connections.get(peer).receive(decode(message));
+    if (options.retry) this.retry();
   }
 }
 
-serve(Replica, { order: "buffered" });
+serve(Replica, { order: "buffered", sync: "connections", hear_returns_updates: type === "rich-text" });
