@@ -170,6 +170,9 @@ def test_the_laws_see_that_collabs_keeps_a_deleted_item(javascript):
     [
         ("yjs-stuck-updates.mjs", "the writers show abcde, and the reader shows ab"),
         ("yjs-partial-undo.mjs", 'with 0 steps left to undo, the text is "b"'),
+        ("yjs-undo-of-remove.mjs", "x was first, and is undefined after all edits are undone"),
+        ("yjs-lost-mark.mjs", '[{"insert":"def","attributes":{"bold":true}}] becomes [{"insert":"def"}]'),
+        ("yjs-spreading-mark.mjs", 'only a was bold, and now: [{"insert":"ac","attributes":{"bold":true}}]'),
         ("automerge-stale-key.mjs", "b shows new, c shows newold, and c shows new after it is loaded again"),
         ("loro-equal-positions.mjs", "after the delete of y, xy becomes xny; after a move and its undo, yx"),
         ("collabs-deleted-letter.mjs", "a has the letters a, and c has ab"),

@@ -92,4 +92,6 @@ class Replica {
   }
 }
 
-serve(Replica, { order: "buffered", sync: "connections", hear_returns_updates: type === "rich-text" });
+// A rich text can lose a mark if a delete overtakes other updates (yjs-lost-mark.mjs), so it gets the causal order.
+const isRich = type === "rich-text";
+serve(Replica, { order: isRich ? "causal" : "buffered", sync: "connections", hear_returns_updates: isRich });
