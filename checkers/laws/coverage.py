@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from checkers.laws.parts import parts_of
 from checkers.laws.search import Search
-from checkers.laws.tally import StepKind
+from checkers.laws.tally import STEP_KINDS, StepKind
 from checkers.words import clip
 
 ACTIONS_SHOWN = 200
@@ -16,14 +16,14 @@ NO_RUN = "no run came to it"
 def coverage(search: Search) -> Iterator[str]:
     tally = search.tally
     requests = f"requests ({clip(', '.join(sorted(tally.actions)), ACTIONS_SHOWN)})"
-    yield "had: " + ", ".join([requests, *(kind for kind in StepKind if kind in tally.kinds)])
+    yield "had: " + ", ".join([requests, *(kind for kind in STEP_KINDS if kind in tally.kinds)])
     reasons = _reasons(search)
-    lacked = [f"{kind} ({reasons[kind]})" for kind in StepKind if kind in reasons and kind not in tally.kinds]
+    lacked = [f"{kind} ({reasons[kind]})" for kind in STEP_KINDS if kind in reasons and kind not in tally.kinds]
     if lacked:
         yield "lacked: " + ", ".join(lacked)
 
 
-def _reasons(search: Search) -> dict[StepKind, str]:
+def _reasons(search: Search) -> dict[str, str]:
     """Why each kind would be lacking.  A kind is left out if the lack of another one says it all."""
     kind = search.kind
     parts = parts_of(kind)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from copy import deepcopy
 from pickle import dumps, loads
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from checkers.laws.judge import Judge, Meaning
 from checkers.laws.tally import Tally
@@ -20,16 +20,17 @@ JUDGED_ONE_IN = 16
 """In a longer run, a search lets the meaning judge one value in 16, such as those with 65, 129 or 257 updates."""
 
 
-class View(NamedTuple):
-    """What the replica with this name knew when it showed a value."""
+class Reader(Protocol):
+    """A replica at the moment at which it shows a value.  `Member` explains the fields."""
 
-    name: str
-    known: int
-    is_complete: bool
-    """Whether it also knew all updates that the known ones saw."""
-    is_exact: bool
-    """Whether the value follows from exactly the known updates.  It does not if the type keeps some of them back, or
-    if a sync protocol may have brought more."""
+    @property
+    def name(self) -> str: ...
+    @property
+    def known(self) -> int: ...
+    @property
+    def complete(self) -> bool: ...
+    @property
+    def is_exact(self) -> bool: ...
 
 
 class _Shown(NamedTuple):
@@ -67,29 +68,29 @@ class Law:
         after = self._shown.get(update.past | 1 << update.number)
         return bool(before and after and before.comparable != after.comparable)
 
-    def objection(self, view: View, value: Any, tally: Tally, *, may_sample: bool) -> str | None:
+    def objection(self, at: Reader, value: Any, tally: Tally, *, may_sample: bool) -> str | None:
         """Say what is wrong with the value."""
-        if not view.is_exact:
+        if not at.is_exact:
             return None
-        before = self._shown.get(view.known)
+        before = self._shown.get(at.known)
         if before is not None:
             if before.comparable == self.meaning.comparable(value):
                 return None
-            return f"{view.name} shows {value!r}, but {before.by} showed {before.value!r} with the same updates"
+            return f"{at.name} shows {value!r}, but {before.by} showed {before.value!r} with the same updates"
         copy = copy_of(value)
-        self._shown[view.known] = _Shown(copy, self.meaning.comparable(copy), view.name)
-        if self._judge is None or not view.is_complete or view.known & self._vague:
+        self._shown[at.known] = _Shown(copy, self.meaning.comparable(copy), at.name)
+        if self._judge is None or not at.complete or at.known & self._vague:
             return None
         # A function reads all updates for each value.  So it would take most of the time of a very long run.
         is_sampled = may_sample and self._judge.may_skip and self._updates > ALL_JUDGED_UP_TO
-        if is_sampled and view.known.bit_count() % JUDGED_ONE_IN != 1:
+        if is_sampled and at.known.bit_count() % JUDGED_ONE_IN != 1:
             return None
-        objection = self._judge.objection(view.known, copy)
+        objection = self._judge.objection(at.known, copy)
         if objection is ...:
             tally.unjudged += 1
         elif objection is not None:
-            return f"{view.name} shows {value!r}, but {objection}"
-        elif view.known:
+            return f"{at.name} shows {value!r}, but {objection}"
+        elif at.known:
             tally.judged += 1
         return None
 

@@ -165,4 +165,4 @@ class Links:
             value = at.call("value")
             if comparable(value) != comparable(shown):
                 self._mesh.fail(f"{at.name} shows {value!r}, but {first.name} shows {shown!r}, and sync is at rest")
-        self._mesh.check_value(first.view(), shown)
+        self._mesh.check_value(first, shown)

@@ -5,11 +5,9 @@ A set of updates is an integer here, with one bit for each update.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from checkers.laws.errors import Untested
-from checkers.laws.law import View
 from checkers.laws.offers import Offers
 from checkers.laws.script import NAMES
 
@@ -61,6 +59,7 @@ class Member:
         """The greatest Lamport time of the known updates."""
         self.replica = mesh.kind(number)
         self._mesh = mesh
+        self._buffers = mesh.kind.order == "buffered"
 
     @property
     def complete(self) -> bool:
@@ -70,11 +69,14 @@ class Member:
     @property
     def keeps_back(self) -> bool:
         """Whether the replica waits for some updates before it applies others.  The type decides which these are."""
-        return self._mesh.kind.order == "buffered" and not self.complete
+        return self._buffers and not self.complete
 
-    def view(self) -> View:
-        is_exact = not self.keeps_back and not self.perhaps_known & ~self.known
-        return View(self.name, self.known, self.complete, is_exact)
+    @property
+    def is_exact(self) -> bool:
+        """Whether its value follows from exactly the known updates.  A sync protocol may have brought more."""
+        if self.perhaps_known & ~self.known:
+            return False
+        return not (self._buffers and self.needed & ~self.known)
 
     def requests(self, fresh: int) -> Offers:
         return self._mesh.offers(self, fresh)
@@ -114,15 +116,16 @@ class Member:
 
     def call(self, method: str, *arguments: Any) -> Any:
         """Call the type under test, and wait for the result."""
-        result = self.outcome(method, lambda: getattr(self.replica, method)(*arguments))
-        self._mesh.catch_up()  # a program answers in order, so the earlier answers are here now
+        try:
+            result = getattr(self.replica, method)(*arguments)
+        except BaseException as error:
+            self.blame(method, error)
+        if self._mesh.runs_ahead:
+            self._mesh.catch_up()  # a program answers in order, so the earlier answers are here now
         return result
 
-    def outcome(self, method: str, call: Callable[[], Any]) -> Any:
-        """The result of a call.  Any error breaks the law, also one that is no Exception, such as a Rust panic."""
-        try:
-            return call()
-        except (KeyboardInterrupt, SystemExit, GeneratorExit, Untested):
-            raise
-        except BaseException as error:
-            self._mesh.fail(f"{self.name}.{method} raised {type(error).__name__}: {error}", error)
+    def blame(self, method: str, error: BaseException) -> NoReturn:
+        """Any error of the type breaks the law, also one that is no Exception, such as a Rust panic."""
+        if isinstance(error, KeyboardInterrupt | SystemExit | GeneratorExit | Untested):
+            raise error
+        self._mesh.fail(f"{self.name}.{method} raised {type(error).__name__}: {error}", error)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from enum import StrEnum
 
 from checkers.laws.errors import Untested
 from checkers.words import counted
@@ -12,8 +11,8 @@ __tracebackhide__ = True  # pytest shows the message, and not this module
 ACTIONS_NAMED = 5
 
 
-class StepKind(StrEnum):
-    """The kinds of step besides requests, with their words in the result."""
+class StepKind:
+    """The kinds of step besides requests, with their words in the result.  An enum would slow each step."""
 
     MESSAGES = "messages"
     OVERTAKING_MESSAGES = "overtaking messages"
@@ -24,6 +23,9 @@ class StepKind(StrEnum):
     SYNC = "sync"
     LOST_SYNC_MESSAGES = "lost sync messages"
     BROKEN_CONNECTIONS = "broken connections"
+
+
+STEP_KINDS = [words for name, words in vars(StepKind).items() if name.isupper()]
 
 
 @dataclass(slots=True)
@@ -43,7 +45,8 @@ class Tally:
     actions: set[str] = field(default_factory=set)
     effective: set[str] = field(default_factory=set)
     """The actions that have changed the value of the replica that carried them out."""
-    kinds: set[StepKind] = field(default_factory=set)
+    kinds: set[str] = field(default_factory=set)
+    """The kinds of step that some run had."""
 
     def require_evidence(self, name: str, *, has_meaning: bool) -> None:
         """Raise Untested if a wrong type would have passed these runs, too."""

@@ -14,6 +14,7 @@ import select
 import signal
 import subprocess
 import time
+from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -51,6 +52,8 @@ class LineProcess:
         self._timeout_s = timeout_s
         self._unsent = bytearray()
         self._received = bytearray()
+        self._lines: deque[bytes] = deque()
+        """Whole lines that were taken from `_received`, and not read yet."""
         self._stderr_tail = b""
         self._has_answered = False
         self._processor_s = 0.0
@@ -78,9 +81,14 @@ class LineProcess:
 
     def read_line(self) -> bytes:
         """Return the next line that is not blank.  Raises NoLine."""
+        if not self._lines:
+            self._await_lines()
+        return self._lines.popleft()
+
+    def _await_lines(self) -> None:
         began = time.monotonic()
         deadline = began + self._timeout_s
-        while (line := self._take_line()) is None:
+        while not self._take_lines():
             now = time.monotonic()
             if now >= self._next_look:
                 self._next_look = now + LOOK_EVERY_S
@@ -94,7 +102,6 @@ class LineProcess:
             if now >= deadline and b"\n" not in self._received.lstrip():
                 raise Stopped(self._why_silent(deadline - began))
         self._has_answered = True
-        return line
 
     def last_words(self) -> str:
         """Return the line of standard error that most likely says what went wrong."""
@@ -119,15 +126,16 @@ class LineProcess:
             for pipe in (self._stdin, self._stdout, self._stderr):
                 pipe.close()
 
-    def _take_line(self) -> bytes | None:
-        while (end := self._received.find(b"\n")) >= 0:
-            line = bytes(self._received[:end])
+    def _take_lines(self) -> bool:
+        """Return whether there is a line to read now."""
+        if (end := self._received.rfind(b"\n")) >= 0:
+            self._lines.extend(filter(bytes.strip, bytes(self._received[:end]).split(b"\n")))
             del self._received[: end + 1]
-            if line.strip():
-                return line
+        if self._lines:
+            return True
         if len(self._received) > LINE_MAX:
             raise NoLine(f"printed a line of more than {LINE_MAX // 2**20} MiB: {shown(bytes(self._received))}")
-        return None
+        return False
 
     def _exchange(self, seconds: float) -> bool:
         """Write what fits, and wait once for output.  Return False at the end of standard output."""
