@@ -1,4 +1,4 @@
-# The harness in a container, for amd64 and arm64. docs/install.md says what the two security options give up.
+# The harness in a container, for amd64 and arm64. docs/guides/install.md says what the two security options give up.
 #
 #   docker build -t knhk .
 #   docker run --rm --security-opt seccomp=unconfined --security-opt systempaths=unconfined knhk knhk doctor

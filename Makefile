@@ -150,7 +150,7 @@ docs: $(INSTALLED)-docs ## build the manual into build/manual; a broken link is 
 
 .PHONY: reference
 reference: $(INSTALLED)-run ## renew the generated parts of the pages in docs/
-	@$(VENV_PYTHON) -m docs.reference
+	@$(VENV_PYTHON) -m docs.generate
 
 setup: $(INSTALLED) ## install what the tests and the checks need into .venv
 

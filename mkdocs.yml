@@ -40,60 +40,60 @@ nav:
   - Overview: index.md
   - All pages: contents.md
   - Start here:
-      - tutorial-asyncio.md
-      - tutorial.md
-      - tutorial-compose.md
-      - shrinking.md
-      - ci.md
+      - tutorials/asyncio.md
+      - tutorials/server.md
+      - tutorials/compose.md
+      - guides/shrinking.md
+      - guides/ci.md
   - Daily use:
-      - install.md
-      - project.md
-      - subject.md
-      - claims.md
-      - unknown.md
-      - sweeps.md
-      - nightly.md
-      - concepts.md
+      - guides/install.md
+      - guides/project.md
+      - reference/subject.md
+      - reference/claims.md
+      - guides/unknown.md
+      - reference/sweeps.md
+      - guides/nightly.md
+      - reference/concepts.md
   - Your kind of system:
-      - servers.md
-      - compose.md
-      - test-commands.md
-      - images.md
-      - asyncio.md
-      - maelstrom.md
-      - virtual-time.md
-      - virtual-containers.md
-      - compose-keys.md
-      - own-mesh.md
-      - node-contract.md
+      - guides/servers.md
+      - guides/compose.md
+      - guides/test-commands.md
+      - guides/images.md
+      - guides/asyncio.md
+      - guides/maelstrom.md
+      - guides/virtual-time.md
+      - guides/virtual-containers.md
+      - reference/compose-keys.md
+      - guides/own-mesh.md
+      - reference/node-contract.md
   - What to check:
-      - actions.md
-      - linearizability.md
-      - transactions.md
-      - causal.md
-      - queues.md
-      - job-queues.md
-      - owned-keys.md
-      - latency.md
-      - crdt-laws.md
-      - crdt-meanings.md
-      - invariants.md
-      - extending.md
+      - reference/actions.md
+      - guides/linearizability.md
+      - guides/transactions.md
+      - guides/causal.md
+      - guides/queues.md
+      - tutorials/job-queue.md
+      - guides/owned-keys.md
+      - guides/latency.md
+      - guides/crdt-laws.md
+      - reference/crdt-meanings.md
+      - guides/invariants.md
+      - guides/extending.md
   - Faults:
-      - campaigns.md
-      - disks-and-clocks.md
-      - resets.md
-      - http-errors.md
-      - dns.md
-      - byzantine.md
-      - tutorial-byzantine.md
+      - reference/campaigns.md
+      - guides/disks-and-clocks.md
+      - guides/resets.md
+      - guides/http-errors.md
+      - guides/dns.md
+      - guides/byzantine.md
+      - tutorials/byzantine.md
   - Results:
       - findings.md
       - performance.md
       - comparison.md
   - The reference mesh:
-      - reference-mesh.md
-      - mesh-library.md
+      - guides/reference-mesh.md
+      - guides/mesh-library.md
       - specification/README.md
       - specification/decisions.md
       - specification/byzantine.md
@@ -103,9 +103,9 @@ nav:
       - repository/CONTRIBUTING.md
       - repository/CHANGELOG.md
   - Reference:
-      - api.md
-      - limits.md
-      - commands.md
-      - checkers.md
-      - bundled-campaigns.md
-      - faults-and-backends.md
+      - reference/api.md
+      - reference/limits.md
+      - reference/commands.md
+      - reference/checkers.md
+      - reference/bundled-campaigns.md
+      - reference/faults-and-backends.md

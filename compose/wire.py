@@ -61,7 +61,7 @@ def make_keys() -> None:
 
 
 def configuration(number: int, agents: list[str], roster: Roster) -> str:
-    """Return the text of node.toml, as docs/node-contract.md describes it."""
+    """Return the text of node.toml, as docs/reference/node-contract.md describes it."""
     own = {
         "network": MESH_NAME,
         "agent": agents[number],

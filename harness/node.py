@@ -14,7 +14,8 @@ These are optional:
         def leave(self, now): ...                   # the node is about to go for good
         def members(self, now): ...                 # returns the names of the live members, its own too; no effects
 
-A node never acts.  Each call returns a list of effects, or yields them, or returns None.  docs/own-mesh.md explains it.
+A node never acts.  Each call returns a list of effects, or yields them, or returns None.
+docs/guides/own-mesh.md explains it.
 """
 
 from __future__ import annotations

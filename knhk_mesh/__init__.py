@@ -1,6 +1,7 @@
 """The reference mesh: nodes that replicate CRDTs by gossip of signed commits.
 
-A program embeds a node with `Mesh`; docs/mesh-library.md explains it.  The names in `__all__` are the public API.
+A program embeds a node with `Mesh`; docs/guides/mesh-library.md explains it.
+The names in `__all__` are the public API.
 
 The core does no I/O: time, random source and ticks are arguments, and a node returns its actions as effects.  Start
 reading it at `node`.

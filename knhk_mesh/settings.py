@@ -1,4 +1,4 @@
-"""Reads the configuration file of a node, a TOML file that docs/node-contract.md describes.
+"""Reads the configuration file of a node, a TOML file that docs/reference/node-contract.md describes.
 
 Every error is one ConfigError that names the file and the place.  A file with a secret is refused if others than its
 owner have access to it.
@@ -98,7 +98,7 @@ class PeerTable(_Table, frozen=True):
 
 
 class DiscoveryTable(_Table, frozen=True):
-    """[discovery]: this node's admission, and how it finds its peers.  docs/node-contract.md has the keys."""
+    """[discovery]: this node's admission, and how it finds its peers.  docs/reference/node-contract.md has the keys."""
 
     authority: Hex32
     admission: Hex64

@@ -1,4 +1,4 @@
-# One night: new seeds of every campaign, and a report that compares it with the earlier nights (docs/nightly.md).
+# One night: new seeds of every campaign, and a report that compares it with the earlier nights (docs/guides/nightly.md).
 # The pages need "GitHub Actions" as their source, in the settings of the repository.
 name: nightly
 on:

@@ -1,4 +1,6 @@
-"""A Jepsen-style test harness: run a system under faults, and judge its history.  docs/api.md is the reference.
+"""A Jepsen-style test harness: run a system under faults, and judge its history.
+
+docs/reference/api.md is the reference.
 
 Each name is imported when it is first used, because every process of a node may import this package.
 """

@@ -1,4 +1,7 @@
-"""Laws for replicated data types: an author writes one class, and `test_cart = laws(Cart)` (docs/crdt-laws.md)."""
+"""Laws for replicated data types: an author writes one class, and `test_cart = laws(Cart)`.
+
+See docs/guides/crdt-laws.md.
+"""
 
 from checkers.laws.errors import LawBroken, Untested
 from checkers.laws.mesh import Mesh

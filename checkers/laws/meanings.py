@@ -1,6 +1,7 @@
 """What the values of the usual replicated types should be: `laws(Text, meaning=meanings.sequence)`.
 
-docs/crdt-meanings.md has the requests and the value of each.  The definitions of the sets and of the enable-wins flag
+docs/reference/crdt-meanings.md has the requests and the value of each.
+The definitions of the sets and of the enable-wins flag
 are those of `checkers.types`, by which campaigns are judged.
 """
 

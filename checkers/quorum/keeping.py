@@ -4,7 +4,8 @@
                             certificate of that commit
 
 Core nodes are the correct nodes that must become equal after the heal.
-Definition: docs/node-contract.md, "GET /certificates".  After the heal, the harness asks each core node for some of the
+Definition: docs/reference/node-contract.md, "GET /certificates".
+After the heal, the harness asks each core node for some of the
 certificates that it has given.  The operation is "certificate", its value is the commit.
 
 Unknown: a core node that kept its disk was not asked, or did not answer; a certificate is missing and the history does

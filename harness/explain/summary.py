@@ -110,7 +110,8 @@ def run_record(history: History, verdict: Verdict) -> dict[str, Any]:
 def summary_lines(history: History, verdict: Verdict) -> list[str]:
     """Return the summary.  Unless the verdict is valid, the valid checkers have no figures.
 
-    Each checker has a line that begins with its validity and its name.  docs/commands.md promises that to scripts.
+    Each checker has a line that begins with its validity and its name.
+    docs/reference/commands.md promises that to scripts.
     """
     lines = [f"verdict: {verdict.validity}{reservation(verdict)}", *tested_lines(history, verdict)]
     if expected := history.header.plan.get("expect", {}).get("anomalies"):

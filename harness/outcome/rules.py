@@ -1,4 +1,4 @@
-"""The only reasons to leave out or to repeat a seed.  The table in docs/claims.md is made from RULES.
+"""The only reasons to leave out or to repeat a seed.  The table in docs/reference/claims.md is made from RULES.
 
 A rule that applies after the run can hide a bug.  So `rule_for` lets none apply to an invalid run, and each must say
 how much of one campaign it may take.  A seed that is left out is evidence for no claim.  Before you add a rule, try to

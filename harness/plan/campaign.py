@@ -4,7 +4,8 @@ A campaign makes a claim and describes how to test it: cluster, network, load, f
 A campaign contains no seed.  Only `name` and `shows` are required.  Unknown keys, wrong types and impossible values are
 refused with the file and the place, such as `halves.toml: faults[0].shape: ...`.
 
-The name of a time ends with its unit.  Nodes are numbered from 0.  All fields, with examples, are in docs/campaigns.md.
+The name of a time ends with its unit.  Nodes are numbered from 0.
+All fields, with examples, are in docs/reference/campaigns.md.
 """
 
 from __future__ import annotations

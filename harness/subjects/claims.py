@@ -4,7 +4,7 @@ Each claim has the short runs that test it, and the evidence that counts.  These
 sweep.  Some claims are made *by default*, because bundled campaigns can be red for them although the file has no word
 about them.  These have no short runs, and a sweep need not test them.  The key `unclaimed` gives such a claim up.
 
-`harness.outcome` says when a claim has held, and docs/claims.md has this table for users.
+`harness.outcome` says when a claim has held, and docs/reference/claims.md has this table for users.
 """
 
 from __future__ import annotations

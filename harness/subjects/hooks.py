@@ -16,7 +16,7 @@ from harness.subjects.adapter.outline import has_hook
 from harness.subjects.adapter.own_hooks import SIGN, has, lacks
 from harness.subjects.subject import Subject, class_of, not_tolerated
 
-MANUAL = "docs/byzantine.md"
+MANUAL = "docs/guides/byzantine.md"
 
 
 @lru_cache(maxsize=8)

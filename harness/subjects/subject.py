@@ -1,4 +1,4 @@
-"""The subject: the program that runs as the nodes.  A TOML file describes it; docs/subject.md has the keys.
+"""The subject: the program that runs as the nodes.  A TOML file describes it; docs/reference/subject.md has the keys.
 
 Without a file, the subject is the reference mesh.
 """

@@ -12,7 +12,7 @@ from harness.support.errors import require
 
 POSIX_MODULES = ("fcntl", "resource")
 NO_POSIX = "runs need a POSIX system such as Linux; on Windows, use WSL. `knhk check` and `knhk show` work here"
-USE_LINUX = "use a Linux machine, or the harness's Dockerfile or dev container: docs/install.md#in-a-container"
+USE_LINUX = "use a Linux machine, or the harness's Dockerfile or dev container: docs/guides/install.md#in-a-container"
 
 
 def is_linux() -> bool:

@@ -1,4 +1,4 @@
-"""The node contract over HTTP. docs/node-contract.md describes the routes.
+"""The node contract over HTTP. docs/reference/node-contract.md describes the routes.
 
 Writes, reads and members are calls of `Mesh`, so campaigns test what an embedding program uses.  The other routes are
 for observers, and look into the node's `NodeServer`.

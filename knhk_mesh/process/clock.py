@@ -1,4 +1,7 @@
-"""The clocks of a node process.  POST /clock and the clock file of docs/node-contract.md set the wall clock."""
+"""The clocks of a node process.
+
+POST /clock and the clock file of docs/reference/node-contract.md set the wall clock.
+"""
 
 from __future__ import annotations
 

@@ -24,7 +24,7 @@ from harness.cli.init import WORKFLOW
 from harness.support.places import ROOT
 from tests.docs.test_examples import blocks
 
-GITHUB_COMMIT, GITHUB_NIGHTLY, GITHUB_PAGES, GITLAB, GITLAB_SHELL_RUNNER = blocks("ci.md", "yaml")
+GITHUB_NIGHTLY, GITHUB_PAGES, GITLAB, GITLAB_SHELL_RUNNER = blocks("guides/ci.md", "yaml")
 WHOLE_JOBS = os.environ.get("WHOLE_JOBS")
 SOURCE = "knhk.whl"
 JOB_S = 1200
@@ -109,10 +109,13 @@ class Job:
 
 
 class Service:
-    """Runs the jobs of the last commit of `project`.  `variables` are those that ci.md tells its user to set."""
+    """Runs the jobs of the last commit of `project`.  `variables` are those that the manual tells its user to set.
 
-    def __init__(self, project, installed, variables):
-        self.project, self.installed = project, installed
+    `guide` names the page that has the GitHub workflow for this kind of project.
+    """
+
+    def __init__(self, project, installed, guide, variables):
+        self.project, self.installed, self.guide = project, installed, guide
         self.variables = {"KNHK_SOURCE": SOURCE, **variables}
         self.cache = project.parent / "cache"
         self._numbers = count(1)
@@ -144,7 +147,8 @@ class Service:
 
 class GitHub(Service):
     def commit_job(self):
-        return self._run(GITHUB_COMMIT, "test", self.variables)
+        (workflow,) = [text for text in blocks(f"guides/{self.guide}.md", "yaml") if text.startswith("name: knhk")]
+        return self._run(workflow, "test", self.variables)
 
     def nightly_job(self):
         """The workflow is the one that `init` wrote, with the step for pages.  Its user fills in only the source."""

@@ -1,4 +1,4 @@
-"""The jobs of docs/ci.md and the workflow of `init` really run, in a new project of each kind.  See ci_machines.py."""
+"""The jobs of the guides and the workflow of `init` really run, in a new project of each kind.  See ci_machines.py."""
 
 import json
 import secrets
@@ -40,12 +40,12 @@ def project(tmp_path, monkeypatch):
 def push(service, project, installed):
     """Commit the project, and return the service that runs its jobs."""
 
-    def push(**variables):
+    def push(guide, **variables):
         if not WHOLE_JOBS:  # a short night has no bundled campaigns, and only these can test the words
             for file in project.rglob("subject.toml"):
                 file.write_text(file.read_text().replace('tolerates = ["http-errors", "dns"]', ""))
         commit(project)
-        return service(project, installed, variables)
+        return service(project, installed, guide, variables)
 
     return push
 
@@ -58,17 +58,17 @@ def edit(file, old, new):
 
 @on_each_service
 @pytest.mark.parametrize(
-    "template",
+    ("template", "guide"),
     [
-        "class",
-        "asyncio",
-        pytest.param("maelstrom", marks=needs_virtual_time),
-        pytest.param("server", marks=needs_namespaces),
+        ("class", "byzantine"),
+        ("asyncio", "asyncio"),
+        pytest.param("maelstrom", "maelstrom", marks=needs_virtual_time),
+        pytest.param("server", "servers", marks=needs_namespaces),
     ],
 )
-def test_both_jobs_are_green_for_an_example(push, template):
+def test_both_jobs_are_green_for_an_example(push, template, guide):
     assert main(["init", "--template", template]) == 0
-    assert_both_jobs_are_green(push())
+    assert_both_jobs_are_green(push(guide))
 
 
 @on_each_service
@@ -77,7 +77,7 @@ def test_both_jobs_are_green_for_a_maelstrom_line(push):
     Path("node").write_text(f"#!{sys.executable}\n" + (TEMPLATES / "maelstrom_node.py.txt").read_text())
     Path("node").chmod(0o755)
     assert main(["init", "--maelstrom", LINE]) == 0
-    assert_both_jobs_are_green(push())
+    assert_both_jobs_are_green(push("maelstrom"))
 
 
 def next_seed_after(job):
@@ -94,7 +94,7 @@ def seeds_of(job):
 def test_red_jobs_keep_their_failure_and_a_night_has_new_seeds_even_without_its_cache(push):
     main(["init"])
     edit("my_mesh.py", "ACKNOWLEDGE_EARLY = False", "ACKNOWLEDGE_EARLY = True")
-    service = push()
+    service = push("asyncio")
     job = service.commit_job()
     assert not job.passed and job.missing == [], job.log
     assert list(job.artifacts.glob("*/my-campaign/*/plan.json"))
@@ -123,7 +123,7 @@ class TestImage:
             edit("subject.toml", "types =", f'image = "{image}"\ntypes =')
             WORKFLOW.unlink()
             assert main(["init"]) == 0
-            assert_both_jobs_are_green(push(KNHK_IMAGES=image), before_each=partial(remove_images, image))
+            assert_both_jobs_are_green(push("servers", KNHK_IMAGES=image), before_each=partial(remove_images, image))
 
 
 @needs_compose
@@ -145,19 +145,19 @@ class TestCompose:
     def test_both_jobs_pull_the_images_and_are_green(self, push, project, forget_images):
         assert main(["init", "--compose", "compose.yaml"]) == 0
         shutil.copy(SHOP / "client.py", project)
-        assert_both_jobs_are_green(push(COMPOSE_FILE="compose.yaml"), before_each=forget_images)
+        assert_both_jobs_are_green(push("compose", COMPOSE_FILE="compose.yaml"), before_each=forget_images)
 
     @pytest.mark.parametrize("service", [GitHub])
     def test_both_jobs_are_green_with_test_commands(self, push, project, forget_images):
         shutil.copytree(SHOP / "tests", "tests")
         shutil.copy(SHOP / "tests.yaml", project)
         assert main(["init", "--compose", "compose.yaml", "--compose", "tests.yaml"]) == 0
-        assert_both_jobs_are_green(push(COMPOSE_FILE="compose.yaml:tests.yaml"), before_each=forget_images)
+        assert_both_jobs_are_green(push("compose", COMPOSE_FILE="compose.yaml:tests.yaml"), before_each=forget_images)
 
     @pytest.mark.parametrize("service", [GitHub])
     @pytest.mark.usefixtures("forget_images")
     def test_a_job_that_pulls_nothing_is_red_and_names_the_image(self, push, project):
         assert main(["init", "--compose", "compose.yaml"]) == 0
         shutil.copy(SHOP / "client.py", project)
-        job = push().commit_job()
+        job = push("asyncio").commit_job()  # that job has no step for images
         assert not job.passed and "services.redis.image" in job.log, job.log

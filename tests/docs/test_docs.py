@@ -34,7 +34,7 @@ SECONDS_MIN, SECONDS_MAX = 8, 120
 
 @pytest.mark.parametrize("name", CHECKERS)
 def test_every_checker_is_described(name):
-    assert f"| [`{name}`](#{name}) |" in (ROOT / "docs" / "checkers.md").read_text()
+    assert f"| [`{name}`](#{name}) |" in (ROOT / "docs" / "reference/checkers.md").read_text()
 
 
 def rows(text):
@@ -47,13 +47,13 @@ def row_names(text):
 
 
 def test_each_anomaly_has_one_row_with_its_causes():
-    text = (ROOT / "docs" / "checkers.md").read_text().partition("## Anomalies\n")[2].partition("\n## ")[0]
+    text = (ROOT / "docs" / "reference/checkers.md").read_text().partition("## Anomalies\n")[2].partition("\n## ")[0]
     assert row_names(text) == sorted(f"{name}/{anomaly}" for name in CHECKERS for anomaly in CHECKERS[name].anomalies)
     assert all(all(cells) for cells in rows(text))
 
 
 def test_an_anomaly_without_a_meaning_in_its_row_has_a_definition():
-    text = (ROOT / "docs" / "checkers.md").read_text()
+    text = (ROOT / "docs" / "reference/checkers.md").read_text()
     names = row_names(text.partition("### Under the node contract")[2].partition("\n## ")[0])
     assert names and [name for name in names if f"\n- `{name.partition('/')[2]}`: " not in text] == []
 
@@ -62,25 +62,25 @@ def test_each_key_of_a_subject_has_one_row():
     set_by_reading = {"directory", "file", "compose_project", "maelstrom_workload", "option_choices"}
     keys = set(Subject.__struct_fields__) - {"owned_keys"} - set_by_reading
     keys |= {f"owned_keys.{key}" for key in Keys.__struct_fields__}
-    assert row_names((ROOT / "docs" / "subject.md").read_text().partition("## Offers")[0]) == sorted(keys)
+    assert row_names((ROOT / "docs" / "reference/subject.md").read_text().partition("## Offers")[0]) == sorted(keys)
 
 
 @pytest.mark.parametrize(("heading", "words"), [("Offers", Offer), ("Takes", Takes), ("Tolerates", Tolerated)])
 def test_each_word_in_the_lists_of_a_subject_has_one_row(heading, words):
-    section = (ROOT / "docs" / "subject.md").read_text().partition(f"## {heading}\n")[2].partition("\n## ")[0]
+    section = (ROOT / "docs" / "reference/subject.md").read_text().partition(f"## {heading}\n")[2].partition("\n## ")[0]
     assert row_names(section) == sorted(get_args(words))
 
 
 def test_the_index_links_to_each_page():
     docs = ROOT / "docs"
-    pages = {*docs.glob("*.md"), *docs.glob("specification/*.md")} - {docs / "README.md"}
+    pages = {*docs.glob("*.md"), *docs.glob("*/*.md")} - {docs / "README.md"}
     linked = {docs / target for target in re.findall(r"\]\((.*?)\)", (docs / "README.md").read_text())}
     assert pages - linked == set()
 
 
 def described_actions():
     """For each type in the table of actions, the arguments of each method."""
-    table = (ROOT / "docs" / "actions.md").read_text().partition("\n## ")[0]
+    table = (ROOT / "docs" / "reference/actions.md").read_text().partition("\n## ")[0]
     described = {}
     types = []
     for first, methods in re.findall(r"^\|(.*?)\| (`.*?) \|", table, re.M):
@@ -103,7 +103,7 @@ def test_the_table_of_actions_has_the_methods_that_a_type_calls(name):
 
 
 def test_the_limits_of_a_campaign_are_those_of_the_code():
-    text = (ROOT / "docs" / "limits.md").read_text()
+    text = (ROOT / "docs" / "reference/limits.md").read_text()
     assert f"{limits.NODES.le:,} nodes, {limits.LOAD_S.le:,} s of load" in text
     assert f"{limits.OPERATIONS_MAX:,} operations" in text
 
@@ -115,7 +115,7 @@ def test_every_bench_is_named():
 
 
 def test_the_api_reference_has_each_public_name_with_arguments_that_exist():
-    table = (ROOT / "docs" / "api.md").read_text().partition("## All names")[2]
+    table = (ROOT / "docs" / "reference/api.md").read_text().partition("## All names")[2]
     described = dict(re.findall(r"`(\w+)([^`]*)`", " ".join(re.findall(r"^\|(.*?)\|", table, re.M))))
     assert set(described) == set(knhk.__all__)
     for name, arguments in described.items():
@@ -130,7 +130,7 @@ def test_the_changelog_has_the_version_of_the_package():
 
 @pytest.mark.parametrize("shape", GRUDGES)
 def test_every_grudge_is_named(shape):
-    assert f"`{shape}`" in (ROOT / "docs" / "campaigns.md").read_text()
+    assert f"`{shape}`" in (ROOT / "docs" / "reference/campaigns.md").read_text()
 
 
 @pytest.mark.parametrize("path", bundled().values(), ids=bundled())
@@ -148,8 +148,8 @@ def test_the_campaigns_cover_the_sizes_and_the_faults():
     assert {campaign.cluster.nodes for campaign in campaigns} >= {3, 4, 7, 25}
     campaigns.append(read_campaign(ROOT / "docs/examples/etcd/toxics.toml"))  # a toxic names a port of its subject
     head = 'name = "lies"\nshows = "The example of the manual."\nworkloads = [{ type = "gset" }]\n'
-    lies = head + blocks("byzantine.md", "toml")[-1]  # and a lie names a kind of message
-    campaigns.append(parse_campaign(lies.encode(), source="byzantine.md"))
+    lies = head + blocks("guides/byzantine.md", "toml")[-1]  # and a lie names a kind of message
+    campaigns.append(parse_campaign(lies.encode(), source="guides/byzantine.md"))
     kinds = {type(fault).__name__ for campaign in campaigns for fault in campaign.faults}
     kinds.add("OldMessagesSpec")  # an ambush injects it
     kinds.add("ClientToxicSpec")  # it is for scripts
@@ -194,7 +194,7 @@ def test_a_campaign_that_asks_for_certificates_or_quorum_reads_says_how_many_mus
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_every_strategy_is_described(strategy):
-    assert f"`{strategy}`" in (ROOT / "docs" / "reference-mesh.md").read_text()
+    assert f"`{strategy}`" in (ROOT / "docs" / "guides/reference-mesh.md").read_text()
 
 
 def test_code_refers_to_decisions_and_documents_that_exist():

@@ -80,11 +80,11 @@ def test_commands_have_options_campaigns_and_files_that_exist(page):
 
 
 CAMPAIGN_PARTS = [
-    *blocks("checkers.md", "toml"),
-    *blocks("campaigns.md", "toml"),
-    *blocks("sweeps.md", "toml")[1:],  # the first has options of a subject
-    *blocks("reference-mesh.md", "toml"),
-    *(sample for sample in blocks("byzantine.md", "toml") if sample.startswith("faults")),
+    *blocks("reference/checkers.md", "toml"),
+    *blocks("reference/campaigns.md", "toml"),
+    *blocks("reference/sweeps.md", "toml")[1:],  # the first has options of a subject
+    *blocks("guides/reference-mesh.md", "toml"),
+    *(sample for sample in blocks("guides/byzantine.md", "toml") if sample.startswith("faults")),
 ]
 
 
@@ -97,28 +97,28 @@ def test_a_part_of_a_campaign_compiles(sample):
 def test_the_samples_of_subjects_and_settings_are_read(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("campaigns").mkdir()
-    Path("adapter.py").write_text(blocks("servers.md", "python")[0])
-    *faults, ports, toxic = blocks("resets.md", "toml")
+    Path("adapter.py").write_text(blocks("guides/servers.md", "python")[0])
+    *faults, ports, toxic = blocks("guides/resets.md", "toml")
     for fault in faults:
         assert parse_campaign(tomli_w.dumps(LEAST | tomllib.loads(fault)).encode(), source="docs").faults
     for sample in (
-        *blocks("images.md", "toml"),
-        *blocks("owned-keys.md", "toml"),
-        blocks("sweeps.md", "toml")[0],
+        *blocks("guides/images.md", "toml"),
+        *blocks("guides/owned-keys.md", "toml"),
+        blocks("reference/sweeps.md", "toml")[0],
         ports,
     ):
-        table = tomllib.loads(blocks("servers.md", "toml")[0]) | tomllib.loads(sample)
+        table = tomllib.loads(blocks("guides/servers.md", "toml")[0]) | tomllib.loads(sample)
         Path("subject.toml").write_text(tomli_w.dumps(table))
         assert list(read_subject(Path("subject.toml")).types) == table["types"]
     assert parse_campaign(tomli_w.dumps(LEAST | tomllib.loads(toxic)).encode(), source="docs").faults[0].port == "peer"
-    Path("pyproject.toml").write_text(blocks("project.md", "toml")[0])
+    Path("pyproject.toml").write_text(blocks("guides/project.md", "toml")[0])
     assert find_project().subject.name == "subject.toml"
 
 
 def test_the_adapter_of_an_asyncio_program(tmp_path):
     (tmp_path / "async_set.py").write_text((DOCS / "examples/async-set/async_set.py").read_text())
     (tmp_path / "mysets.py").write_text(MYSETS)
-    (tmp_path / "adapter.py").write_text(blocks("asyncio.md", "python")[0])
+    (tmp_path / "adapter.py").write_text(blocks("guides/asyncio.md", "python")[0])
     (tmp_path / "subject.toml").write_text('name = "mysets"\nadapter = "adapter.py"\ntypes = ["gset"]')
     assert knhk.run("halves", seed=1, subject=tmp_path / "subject.toml", store=tmp_path).verdict.validity == "valid"
 
@@ -132,8 +132,8 @@ def test_the_adapter_of_a_server(tmp_path, monkeypatch, capsys):
     Path("mydb").chmod(0o755)
     Path("mydb.py").write_text(MYDB)
     empties_the_data = "def prepare(nodes): open(mydb.__file__ + '.db', 'w').close()"
-    Path("adapter.py").write_text(blocks("servers.md", "python")[0] + empties_the_data)
-    Path("subject.toml").write_text(blocks("servers.md", "toml")[0])
+    Path("adapter.py").write_text(blocks("guides/servers.md", "python")[0] + empties_the_data)
+    Path("subject.toml").write_text(blocks("guides/servers.md", "toml")[0])
     # The stand-in for mydb has one file for all nodes.  The probes before that of the data's place must pass.
     assert main(["check-subject", "subject.toml"]) == 64
     assert re.search(r"ok +refusals.*\nFAILED +place of the data.*\n.*outside node\.data", capsys.readouterr().out)

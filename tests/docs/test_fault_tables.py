@@ -15,7 +15,7 @@ from harness.backends import registry
 from harness.backends.local import disks, slow_syncs, vdso_clock
 from harness.backends.namespaces import faketime, server_clocks
 
-PAGE = (Path(__file__).parents[2] / "docs" / "faults-and-backends.md").read_text()
+PAGE = (Path(__file__).parents[2] / "docs" / "reference/faults-and-backends.md").read_text()
 
 
 def cells(kind, backend):

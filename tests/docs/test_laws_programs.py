@@ -1,4 +1,4 @@
-"""What docs/crdt-laws.md shows of programs is true, and so are the findings in the libraries that they test."""
+"""What docs/guides/crdt-laws.md shows of programs is true, and so are the findings in the libraries that they test."""
 
 import re
 import runpy
@@ -15,7 +15,7 @@ from tests.waiting import PATIENCE_S
 
 DOCS = Path(__file__).parents[2] / "docs"
 EXAMPLES = DOCS / "examples" / "crdt-laws"
-PAGE = (DOCS / "crdt-laws.md").read_text().partition("## A type in another language")[2]
+PAGE = (DOCS / "guides/crdt-laws.md").read_text().partition("## A type in another language")[2]
 AROUND_THE_BUGS = {
     "yjs": "--retry",
     "automerge": "--reread",

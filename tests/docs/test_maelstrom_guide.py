@@ -34,7 +34,7 @@ def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert main(["init", "--template", "maelstrom"]) == 0
     subject = tmp_path / "subject.toml"
-    assert blocks("maelstrom.md", "toml")[0] in subject.read_text()
+    assert blocks("guides/maelstrom.md", "toml")[0] in subject.read_text()
     subject.write_text(subject.read_text().replace("python3", sys.executable))
     return tmp_path
 

@@ -1,4 +1,4 @@
-"""The programs of docs/mesh-library.md, as they are written there."""
+"""The programs of docs/guides/mesh-library.md, as they are written there."""
 
 import re
 import subprocess
@@ -12,7 +12,7 @@ from knhk_mesh.crdt import TYPES
 from tests.node_process import ROOT
 from tests.waiting import PATIENCE_S
 
-PAGE = (ROOT / "docs/mesh-library.md").read_text()
+PAGE = (ROOT / "docs/guides/mesh-library.md").read_text()
 FILES = dict(re.findall(r"```(?:python|toml)\n# ([\w.]+)\n(.*?)```", PAGE, re.S))
 CAMPAIGN = """
 name = "short"

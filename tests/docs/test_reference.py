@@ -7,7 +7,7 @@ import pytest
 
 from checkers.checker import Checker, Options, Share
 from checkers.compose import CHECKERS
-from docs.reference import fill, pages
+from docs.generate import fill, pages
 from harness.cli.parser import build_parser
 
 ROOT = Path(__file__).parents[2]
@@ -24,7 +24,7 @@ def sections(text):
 
 
 @pytest.mark.smoke
-@pytest.mark.parametrize("page", [page.name for page in pages()])
+@pytest.mark.parametrize("page", [str(page.relative_to(DOCS)) for page in pages()])
 def test_no_generated_part_is_stale(page):
     is_fresh = fill(committed(page)) == committed(page)
     assert is_fresh, f"docs/{page} is stale: run `make reference`, and commit the page"
@@ -39,16 +39,20 @@ def test_a_part_is_written_anew_and_the_text_around_it_stays():
 
 
 def test_each_bundled_campaign_has_a_row_that_links_to_its_file():
-    rows = re.findall(r"^\| \[`(.*?)`\]\((.*?)\) \| (.*) \| (.*) \|$", committed("bundled-campaigns.md"), re.M)
+    rows = re.findall(
+        r"^\| \[`(.*?)`\]\((.*?)\) \| (.*) \| (.*) \|$", committed("reference/bundled-campaigns.md"), re.M
+    )
     files = sorted((ROOT / "harness/campaigns").rglob("*.toml"))
-    assert [(name, (DOCS / link).resolve()) for name, link, *_ in rows] == [(file.stem, file) for file in files]
+    assert [(name, (DOCS / "reference" / link).resolve()) for name, link, *_ in rows] == [
+        (file.stem, file) for file in files
+    ]
     faults = {name: faults for name, _, _, faults in rows}
     assert (faults["baseline"], faults["halves"]) == ("none", "`partition`")
     assert "a swarm" in faults["swarm-gossip"]
 
 
 def test_each_checker_has_its_anomalies_and_options():
-    described = sections(committed("checkers.md"))
+    described = sections(committed("reference/checkers.md"))
     assert described.keys() == CHECKERS.keys()
     for name, checker in CHECKERS.items():
         assert all(f"`{anomaly}`" in described[name] for anomaly in checker.anomalies), name
@@ -63,13 +67,13 @@ def test_a_new_option_needs_no_edit_of_a_page(monkeypatch):
         late_max: Share = 0.25
 
     monkeypatch.setitem(CHECKERS, "new", Checker("new", CHECKERS["crashes"].check, options=NewOptions))
-    described = sections(fill(committed("checkers.md")))["new"]
+    described = sections(fill(committed("reference/checkers.md")))["new"]
     assert "| `late_max` | number from 0 up to 1 | `0.25` |" in described
     assert r"`late_max` is for answers that take &lt;1 s \* n." in described
 
 
 def test_each_option_of_each_command_has_a_row_with_a_meaning():
-    described = sections(committed("commands.md"))
+    described = sections(committed("reference/commands.md"))
     commands = next(action.choices for action in build_parser()._actions if action.dest == "command")
     assert described.keys() == {f"knhk {name}" for name in commands}
     for name, parser in commands.items():

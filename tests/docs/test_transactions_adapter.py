@@ -9,7 +9,7 @@ from harness.subjects.subject import read_subject
 from knhk import Refused
 from tests.docs.test_examples import blocks
 
-(ADAPTER,) = blocks("transactions.md", "python")
+(ADAPTER,) = blocks("guides/transactions.md", "python")
 
 
 class DatabaseError(Exception):
@@ -44,7 +44,7 @@ def client(monkeypatch):
 
 def test_the_subject_is_one_server_that_claims_to_be_serializable(tmp_path):
     (tmp_path / "adapter.py").write_text(ADAPTER)
-    (tmp_path / "subject.toml").write_text(blocks("transactions.md", "toml")[0])
+    (tmp_path / "subject.toml").write_text(blocks("guides/transactions.md", "toml")[0])
     subject = read_subject(tmp_path / "subject.toml")
     assert (subject.types, subject.consistency, subject.nodes) == (("list-append",), "serializable", 1)
 

@@ -125,7 +125,7 @@ def follow(tmp_path):
 def test_the_tutorial_of_a_server(follow, tmp_path):
     (swarm,) = (tmp_path / "installed/harness/campaigns").rglob("swarm-gossip.toml")
     swarm.write_text(SHORT_SWARM)
-    page = (ROOT / "docs/tutorial.md").read_text()
+    page = (ROOT / "docs/tutorials/server.md").read_text()
     quick = page.replace("sweep --for", "sweep swarm-gossip --for").replace("--for 2m", "--for 3s")
     assert follow(quick.replace("store/CAMPAIGN/", "store/swarm-gossip/")) == [0, 0, 1, 0, 0, 0]
     assert "socket.create_connection" in (tmp_path / "my-project/adapter.py").read_text()
@@ -144,7 +144,7 @@ def test_the_tutorial_of_a_compose_project(follow, tmp_path):
     copytree(shop / "app", tmp_path / "my-project/app")
     (swarm,) = (tmp_path / "installed/harness/campaigns").rglob("swarm-gossip.toml")
     swarm.write_text(SHORT_KILL)
-    page = (ROOT / "docs/tutorial-compose.md").read_text()
+    page = (ROOT / "docs/tutorials/compose.md").read_text()
     quick = page.replace("$ knhk sweep --for", "$ knhk sweep swarm-gossip --for")
     quick = quick.replace("--for 2m --until-caught", "--for 20s --until-caught")  # a busy machine simulates slowly
     quick = quick.replace("--for 2m", "--for 3s")
@@ -152,13 +152,13 @@ def test_the_tutorial_of_a_compose_project(follow, tmp_path):
 
 
 def test_the_tutorial_of_an_asyncio_program(follow, tmp_path):
-    assert follow((ROOT / "docs/tutorial-asyncio.md").read_text()) == [0, 1, 0, 1, 0, 0]
+    assert follow((ROOT / "docs/tutorials/asyncio.md").read_text()) == [0, 1, 0, 1, 0, 0]
     assert "class Actions" in (tmp_path / "my-project/adapter.py").read_text()
 
 
 def test_the_tutorial_of_a_byzantine_protocol(follow, tmp_path):
     copytree(ROOT / "docs/examples/hotstuff", tmp_path / "my-project", dirs_exist_ok=True)
-    page = (ROOT / "docs/tutorial-byzantine.md").read_text()
+    page = (ROOT / "docs/tutorials/byzantine.md").read_text()
     assert follow(page.replace("sweep --for", "sweep swarm-liars --for")) == [0, 0, 1, 0, 1, 0]
     replica = (tmp_path / "my-project/hotstuff/replica.py").read_text()
     assert all(code in replica for code in re.findall(r"```python\n(.*?)```", page, re.DOTALL))
@@ -169,7 +169,7 @@ def test_the_guide_to_job_queues(follow, tmp_path):
     copytree(example, tmp_path / "my-project", dirs_exist_ok=True)
     (swarm,) = (tmp_path / "installed/harness/campaigns").rglob("swarm-gossip.toml")
     swarm.write_text(LOST_REPLIES)
-    page = (ROOT / "docs/job-queues.md").read_text()
+    page = (ROOT / "docs/tutorials/job-queue.md").read_text()
     quick = page.replace("sweep --for 2m --until-caught", "run swarm-gossip")
     assert follow(quick.replace("sweep --for 2m", "sweep swarm-gossip --seeds 0")) == [0, 1, 1, 0]
     files = "".join((example / name).read_text() for name in ("my_worker.py", "adapter.py", "subject.toml"))

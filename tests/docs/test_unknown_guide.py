@@ -7,7 +7,7 @@ from pathlib import Path
 from checkers.compose import CHECKERS
 
 ROOT = Path(__file__).parents[2]
-GUIDE = (ROOT / "docs/unknown.md").read_text(encoding="utf-8")
+GUIDE = (ROOT / "docs/guides/unknown.md").read_text(encoding="utf-8")
 ROWS = [line.split("|")[1:-1] for line in GUIDE.splitlines() if line.startswith("| ")]
 
 

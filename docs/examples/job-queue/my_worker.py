@@ -1,4 +1,4 @@
-"""A worker that ships orders.  It has two bugs, which docs/job-queues.md finds and repairs."""
+"""A worker that ships orders.  It has two bugs, which docs/tutorials/job-queue.md finds and repairs."""
 
 import asyncio
 

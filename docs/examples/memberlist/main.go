@@ -1,4 +1,4 @@
-// A grow-only set on HashiCorp's memberlist. This file keeps docs/node-contract.md, gossip.go talks to the peers.
+// A grow-only set on HashiCorp's memberlist. This file keeps docs/reference/node-contract.md, gossip.go talks to the peers.
 //
 //	memberlist-gset [-merge-on-join-alone] CONFIG
 package main

@@ -4,7 +4,8 @@
 
 An add is durable here (SQLite, one synced transaction a request) before it is acknowledged, and is POSTed to every
 peer: one thread and one small queue a peer, a short timeout, no retry, no anti-entropy.  What a peer does not take
-at that moment it never gets.  That is the bug this subject is for; in all else it keeps to docs/node-contract.md.
+at that moment it never gets.
+That is the bug this subject is for; in all else it keeps to docs/reference/node-contract.md.
 """
 
 import hashlib

@@ -1,4 +1,4 @@
-"""Checks the answers of nodes against docs/node-contract.md: their size, their depth and their fields.
+"""Checks the answers of nodes against docs/reference/node-contract.md: their size, their depth and their fields.
 
 A node under test may answer anything, even without end.  Each error quotes the rule of the contract that was broken.
 """

@@ -1,4 +1,7 @@
-"""Writes the files that a node starts with: configuration, key and token, as docs/node-contract.md describes them."""
+"""Writes the files that a node starts with: configuration, key and token.
+
+docs/reference/node-contract.md describes them.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """The client of the nodes' control API.  It sends requests over HTTP, and turns the responses into answers.
 
-An answer is "fail" only if the operation was certainly not carried out.  docs/node-contract.md says when this is
+An answer is "fail" only if the operation was certainly not carried out.
+docs/reference/node-contract.md says when this is
 certain.
 """
 

@@ -34,7 +34,7 @@ class ToldEvent(msgspec.Struct, frozen=True):
 
 
 class ToldEvents(msgspec.Struct, frozen=True):
-    """The answer to GET /events, as docs/node-contract.md describes it."""
+    """The answer to GET /events, as docs/reference/node-contract.md describes it."""
 
     events: list[ToldEvent]
     next: Count

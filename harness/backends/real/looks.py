@@ -34,7 +34,7 @@ class ToldPhase(msgspec.Struct, frozen=True):
 
 
 class ToldTicks(msgspec.Struct, frozen=True):
-    """The answer to GET /ticks, as docs/node-contract.md describes it."""
+    """The answer to GET /ticks, as docs/reference/node-contract.md describes it."""
 
     tick_ns: Count
     phases: Annotated[dict[str, ToldPhase], Meta(max_length=PHASES_MAX)]

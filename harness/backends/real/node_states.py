@@ -256,7 +256,8 @@ class NodeStates:
         if restarts and (skews := await self._unseen_skews(node)):
             self._lost[fault] = (
                 f"node {node} restarted, and its clock did not show {', '.join(skews)}: "
-                f"a node must read {CLOCK} at its start (docs/node-contract.md), and a server must obey its skew"
+                f"a node must read {CLOCK} at its start (docs/reference/node-contract.md), "
+                "and a server must obey its skew"
             )
         await self.clocks.send(node)
         if not restarts and (skews := await self._unseen_skews(node)):

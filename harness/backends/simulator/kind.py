@@ -18,7 +18,7 @@ from harness.subjects.sans_io.watchdog.interrupt import Hung, guarded
 from harness.subjects.subject import REFERENCE, Subject, class_of, previous_of, subject_obstacles
 from harness.support.errors import BadInput
 
-NEEDS = "needs a Python class, see docs/own-mesh.md"
+NEEDS = "needs a Python class, see docs/guides/own-mesh.md"
 
 
 def _of_class(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:

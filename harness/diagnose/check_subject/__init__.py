@@ -1,1 +1,1 @@
-"""Checks in about 15 s that a mesh fulfils docs/node-contract.md."""
+"""Checks in about 15 s that a mesh fulfils docs/reference/node-contract.md."""

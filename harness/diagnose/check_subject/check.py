@@ -1,4 +1,4 @@
-"""The command `check-subject`: checks two nodes of a mesh against docs/node-contract.md, and prints each violation."""
+"""The command `check-subject`: checks two nodes of a mesh against the node contract, and prints each violation."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ def check_subject(
 
 
 def _check_contract(subject: Subject, transport: Transport | None) -> int:
-    """Check two nodes against docs/node-contract.md, and print each violation.
+    """Check two nodes against docs/reference/node-contract.md, and print each violation.
 
     Return 0 if there is no violation, 1 if there is one, and 2 if this machine or the harness could not finish.
     """
@@ -146,7 +146,7 @@ def _check_contract(subject: Subject, transport: Transport | None) -> int:
     left_out = [one for one in subject.offers if one not in OFFERED and one not in TRIED_ELSEWHERE]
     if others or left_out:
         say(f"not tried: {', '.join([*(f'--transport {one}' for one in others), *left_out])}")
-    what = f"{count} violation{'s' * (count != 1)} of docs/node-contract.md" if count else "no violation"
+    what = f"{count} violation{'s' * (count != 1)} of docs/reference/node-contract.md" if count else "no violation"
     say(f"{subject.name} over {chosen}: {what} in {time.monotonic() - begun:.0f} s")
     record({"subject": subject.name, "transport": chosen, "validity": "invalid" if count else "valid"})
     return EXIT_INVALID if count else EXIT_VALID

@@ -1,4 +1,4 @@
-"""The rules of docs/node-contract.md that probes check, quoted word for word.
+"""The rules of docs/reference/node-contract.md that probes check, quoted word for word.
 
 A test compares them with the document.
 """
@@ -9,7 +9,10 @@ from enum import StrEnum
 
 
 class Rule(StrEnum):
-    """Sentences of docs/node-contract.md, word for word.  A violation quotes the one that the mesh has broken."""
+    """Sentences of docs/reference/node-contract.md, word for word.
+
+    A violation quotes the one that the mesh has broken.
+    """
 
     READY = "once `GET /status` answers 200, at most 20 s after the start"
     SIGTERM = "finish open work, write what must be durable, exit with 0 within 10 s"

@@ -88,7 +88,7 @@ class Recipe(Functions):
         try:
             inspect.signature(getattr(self._module, name)).bind(None)
         except (AttributeError, TypeError):
-            raise WrongAdapter(f"{self._name} needs a {form}, see docs/servers.md") from None
+            raise WrongAdapter(f"{self._name} needs a {form}, see docs/guides/servers.md") from None
 
     def has_client(self, *, needed: bool) -> bool:
         if needed or hasattr(self._module, "Client"):

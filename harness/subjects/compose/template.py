@@ -30,7 +30,7 @@ start_s = 60       # the longest wait for the services to become ready
 # jobs = ["NAME"]  # further services that run once and end, such as a migration
 {claims}# If you have Antithesis test commands in {commands}, they can replace the client:
 # remove adapter and types.
-# The harness's docs/test-commands.md says how to write such programs.
+# The harness's docs/guides/test-commands.md says how to write such programs.
 
 """
 CLAIMS = """\

@@ -221,7 +221,7 @@ def test_the_manual_shows_what_the_command_prints(tmp_path, capsys):
     events.append({"process": "nemesis", "type": "info", "f": "kill", "value": ["n1"]})
     (tmp_path / "h").write_text("\n".join(map(json.dumps, events)))
     assert main(["check", str(tmp_path / "h"), "--model", "list-append", "--consistency-models", "serializable"]) == 1
-    page = (ROOT / "docs/transactions.md").read_text()
+    page = (ROOT / "docs/guides/transactions.md").read_text()
     printed = capsys.readouterr().out
     assert all(line in printed for line in re.search(r"```text\n(.*?)```", page, re.S)[1].splitlines())
     assert all(f"`{name}`" in page for name in MODELS if not name.startswith("strong"))

@@ -200,7 +200,7 @@ def test_one_very_stale_read_adds_few_passes_over_the_history(workload, monkeypa
 
 
 def test_the_manual_shows_what_the_command_prints_and_the_page_draws_it(tmp_path, capsys):
-    page = (ROOT / "docs/causal.md").read_text()
+    page = (ROOT / "docs/guides/causal.md").read_text()
     (tmp_path / "h").write_text(re.search(r"```clojure\n(.*?)```", page, re.S)[1])
     options = ["--model", "rw-register", "--consistency-models", "causal", "--html", str(tmp_path / "page.html")]
     assert main(["check", str(tmp_path / "h"), *options]) == 1

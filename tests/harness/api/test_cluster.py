@@ -11,7 +11,7 @@ from harness.cli.parser import main
 from harness.subjects.subject import REFERENCE
 from harness.support.places import ROOT
 
-BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/api.md").read_text(), re.S)
+BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/reference/api.md").read_text(), re.S)
 WITH_REDIS = "".join(file.read_text() for file in (ROOT / "docs/examples/redis-client").glob("*.py"))
 MANUAL = [code for code in BLOCKS if code not in WITH_REDIS]  # `make examples` runs the other blocks
 

@@ -13,7 +13,7 @@ from checkers.history import read_history
 from harness.cli.parser import main
 from harness.support.places import ROOT
 
-MANUAL = (ROOT / "docs/extending.md").read_text()
+MANUAL = (ROOT / "docs/guides/extending.md").read_text()
 IDS = ROOT / "docs/examples/unique-ids"
 ECHO = """
 import knhk
@@ -216,7 +216,7 @@ def test_the_import_is_light_and_names_a_module_that_hides_ours():
     Path("checkers.py").touch()
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
     assert "checkers.py hides it" in done.stderr.splitlines()[-1]
-    assert all(f"`{name}" in (ROOT / "docs/api.md").read_text() for name in knhk.__all__)
+    assert all(f"`{name}" in (ROOT / "docs/reference/api.md").read_text() for name in knhk.__all__)
 
 
 def test_a_fault_that_cannot_stop_is_unknown_even_if_it_is_not_required(echo):

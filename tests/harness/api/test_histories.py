@@ -134,7 +134,10 @@ def test_a_list_as_a_state_is_explained():
 
 def test_the_manual():
     names = {}
-    exec("\n".join(re.findall(r"```python\n(.*?)```", (ROOT / "docs/linearizability.md").read_text(), re.S)), names)
+    exec(
+        "\n".join(re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/linearizability.md").read_text(), re.S)),
+        names,
+    )
     pushes = [("push", 1), ("push", 2)]
     assert knhk.check(history(*pushes, ("pop", 1)), names["STACK"]).validity == "invalid"
     assert knhk.check(history(*pushes, ("pop", None, "info"), ("pop", 1)), names["STACK"]).validity == "valid"

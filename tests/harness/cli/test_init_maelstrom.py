@@ -34,7 +34,7 @@ def planned(line):
 
 
 def test_the_line_of_the_guide_gives_its_test(project):
-    line = shlex.split(blocks("maelstrom.md", "sh")[0].splitlines()[0])[-1]
+    line = shlex.split(blocks("guides/maelstrom.md", "sh")[0].splitlines()[0])[-1]
     plan = planned(line)
     assert read_subject(Path("subject.toml")).maelstrom_command == [str(project / "node")]
     assert (plan.cluster.nodes, plan.load_ns) == (5, 20 * 10**9)

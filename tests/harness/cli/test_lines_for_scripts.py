@@ -1,4 +1,7 @@
-"""Scripts may read some lines of the output, as docs/commands.md says under "Output".  These must never change."""
+"""Scripts may read some lines of the output, as docs/reference/commands.md says under "Output".
+
+These must never change.
+"""
 
 import re
 from contextlib import redirect_stdout
@@ -68,7 +71,7 @@ def run_small(validity: str, *flags: str) -> list[str]:
 
 
 def test_the_manual_promises_the_lines_that_this_file_tests():
-    assert PROMISE in " ".join((ROOT / "docs" / "commands.md").read_text().split())
+    assert PROMISE in " ".join((ROOT / "docs" / "reference/commands.md").read_text().split())
 
 
 @verbosity

@@ -114,5 +114,5 @@ def test_an_interrupt_leaves_nothing_behind():
 
 
 def test_the_quoted_lines_stand_in_the_contract():
-    document = " ".join((ROOT / "docs" / "node-contract.md").read_text().split())
+    document = " ".join((ROOT / "docs" / "reference/node-contract.md").read_text().split())
     assert [rule for rule in Rule if rule not in document] == []

@@ -49,7 +49,10 @@ OF_RECOVERY = {
     "paused holder", "paused thread", "kill", "restart", "join", "slow disk", "crash point", "ambush", "scenes", "lag",
     "burst",
 }  # fmt: skip
-"""The faults under which each subject must keep its types' guarantees and recover.  docs/claims.md names them."""
+"""The faults under which each subject must keep its types' guarantees and recover.
+
+docs/reference/claims.md names them.
+"""
 
 
 @pytest.fixture

@@ -77,7 +77,7 @@ def test_the_example_is_short():
 
 
 def test_the_mesh_in_the_document_is_one(capsys, tmp_path, own):
-    text = re.search("```python\n(.*?)```", (EXAMPLE.parents[1] / "own-mesh.md").read_text(), re.S)[1]
+    text = re.search("```python\n(.*?)```", (EXAMPLE.parents[1] / "guides/own-mesh.md").read_text(), re.S)[1]
     code, said = run(capsys, tmp_path, "halves", own(text))
     assert code == 0 and "verdict: valid" in said
 

@@ -1,4 +1,7 @@
-"""Makes the runner's container, with all that it may do beyond a plain one.  docs/images.md lists these rights."""
+"""Makes the runner's container, with all that it may do beyond a plain one.
+
+docs/guides/images.md lists these rights.
+"""
 
 from __future__ import annotations
 

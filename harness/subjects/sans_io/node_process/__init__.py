@@ -1,4 +1,4 @@
-"""Runs a mesh class in Python as a process that fulfils docs/node-contract.md.
+"""Runs a mesh class in Python as a process that fulfils docs/reference/node-contract.md.
 
     python -m harness.subjects.sans_io.node_process DIRECTORY my_mesh:Node CONFIG
 

@@ -57,7 +57,10 @@ class Asked(msgspec.Struct):
 
 
 class Control:
-    """Serves the control API of docs/node-contract.md.  If `state` is not "serving", it refuses operations."""
+    """Serves the control API of docs/reference/node-contract.md.
+
+    If `state` is not "serving", it refuses operations.
+    """
 
     def __init__(self, server: NodeServer, agent: str, token: str) -> None:
         self._server = server
