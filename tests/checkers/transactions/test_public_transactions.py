@@ -3,21 +3,15 @@
 import csv
 import gzip
 import json
-import os
 import re
-from pathlib import Path
 
 import pytest
 
 import knhk
 from harness.cli.parser import main
-from harness.dev.bench.linearizable import HISTORIES
-from harness.support.places import ROOT
+from tests.public_histories import PUBLIC, needs_public_histories
 
-PUBLIC = Path(os.environ.get(HISTORIES, ROOT.parent / "shared" / "histories"))
-pytestmark = pytest.mark.skipif(
-    not (PUBLIC / "expected.tsv").is_file(), reason=f"{HISTORIES} names no folder with public histories"
-)
+pytestmark = needs_public_histories
 
 
 def test_the_files_get_their_verdicts(capsys):

@@ -3,7 +3,6 @@
 import csv
 import gzip
 import json
-import os
 import re
 from pathlib import Path
 
@@ -12,11 +11,11 @@ import pytest
 import knhk
 from checkers.linear.runs import MODEL_OF
 from harness.cli.parser import main
-from harness.dev.bench.linearizable import HISTORIES, unique_values
+from harness.dev.bench.linearizable import unique_values
 from harness.support.places import ROOT
+from tests.public_histories import PUBLIC, needs_public_histories
 
 EXAMPLE = ROOT / "docs/examples/quorum-register"
-PUBLIC = Path(os.environ.get(HISTORIES, ROOT.parent / "shared" / "histories"))
 
 
 @pytest.fixture(autouse=True)
@@ -160,9 +159,8 @@ def test_one_stale_read_among_many_unique_values():
     assert 3 <= knhk.check("h", "cas-register").anomalies[0].data["count"] <= 5
 
 
+@needs_public_histories
 def test_public_histories_get_their_verdicts():
-    if not (PUBLIC / "expected.tsv").is_file():
-        pytest.skip(f"{HISTORIES} names no folder with public histories and their expected.tsv")
     for row in csv.DictReader((PUBLIC / "expected.tsv").read_text().splitlines(), delimiter="\t"):
         if row["model"] in ("list-append", "rw-register", "long-fork") or row["basis"] == "doubtful":
             continue
