@@ -189,7 +189,7 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
         lacking = why_untested(ledger.actions, claim.types) or _why_more_nodes(evidence, ledger) or evidence.in_doubt
         if lacking:
             return ClaimRow(name, "not tested", 0, lacking, claim.says, counts)
-        return ClaimRow(name, "held", evidence.held, "", claim.says, counts)
+        return ClaimRow(name, "held", evidence.held, evidence.caveat, claim.says, counts)
     if claim.later_runs:
         return ClaimRow(name, "not tested", 0, _why_default_is_untested(claim, ledger), claim.says, counts=False)
     own_runs = {run: ledger.campaigns.get(run, CampaignTally()) for run in claim.runs}

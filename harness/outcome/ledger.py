@@ -150,6 +150,8 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
 class ClaimEvidence(msgspec.Struct, kw_only=True):
     held: int = 0
     """The valid runs with the claim's evidence."""
+    caveat: str = ""
+    """What "held" does not mean here."""
     broken: int = 0
     first_broken: str = ""
     broken_in: str = ""
@@ -259,6 +261,7 @@ class Ledger(msgspec.Struct, kw_only=True):
         for name in run.claims_tested:
             evidence = self.evidence_for(name)
             evidence.held += 1
+            evidence.caveat = run.claim_caveats.get(name, evidence.caveat)
             if name == FAILOVER and run.node_away is not None:
                 evidence.held_in_part += 1
                 evidence.add_node_away(*run.node_away)

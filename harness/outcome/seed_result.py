@@ -97,6 +97,7 @@ class SeedResult(msgspec.Struct, frozen=True):
     claims_broken: list[str] = []
     claims_impossible: dict[str, str] = {}
     """Why the backend cannot test these claims, as this run has shown."""
+    claim_caveats: dict[str, str] = {}
     actions: ActionCounts = {}
     node_away: tuple[int, int] | None = None
     """The node that its failover kept away, and among how many nodes.  None if that was the leader."""

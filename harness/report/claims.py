@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from harness.outcome.conclusion import ClaimRow
 from harness.outcome.words import evidence_words
 from harness.report.promises import TICKS, Promise, Status
-from harness.subjects.claims import TICK_BUDGETS
+from harness.subjects.claims import NOT_THE_SPECIFICATIONS, TICK_BUDGETS
 
 
 class ShownClaim(NamedTuple):
@@ -27,5 +29,6 @@ def shown_claim(row: ClaimRow, promises: Sequence[Promise]) -> ShownClaim:
         return ShownClaim("broken" if row.counts else "partly", row.state, evidence)
     misses_specification = any(promise.name == TICKS and promise.status == "partly" for promise in promises)
     if row.name == TICK_BUDGETS and misses_specification:
-        return ShownClaim("partly", row.state, f"{evidence}; the campaigns' budgets held, but not the specification's")
+        with_caveat = replace(row, detail=NOT_THE_SPECIFICATIONS)  # a row that 0.6.0 has stored lacks it
+        return ShownClaim("partly", row.state, evidence_words(with_caveat))
     return ShownClaim("kept", row.state, evidence)

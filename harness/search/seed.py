@@ -38,7 +38,14 @@ from harness.fit.obstacles import plan_obstacles
 from harness.fit.pace import slower_round_s
 from harness.fit.service_stops import why_service_may_stop
 from harness.outcome.actions import count_actions
-from harness.outcome.evidence import broken_claims, facts_of_run, impossible_claims, node_away, tested_claims
+from harness.outcome.evidence import (
+    broken_claims,
+    claim_caveats,
+    facts_of_run,
+    impossible_claims,
+    node_away,
+    tested_claims,
+)
 from harness.outcome.extent import extent_of
 from harness.outcome.oddities import oddities_of
 from harness.outcome.protocols import protocol_use_of
@@ -181,6 +188,7 @@ def _with_claims(result: SeedResult, outcome: Result, where: Where) -> SeedResul
         claims_tested=tested_claims(claims, outcome, facts),
         claims_broken=broken_claims(claims, outcome, facts),
         claims_impossible=impossible_claims(claims, outcome),
+        claim_caveats=claim_caveats(outcome),
         actions=count_actions(outcome.evidence),
         node_away=node_away(outcome.plan),
     )

@@ -106,6 +106,7 @@ COMMON_RUNS = (*GUARANTEE.runs, "opening-power-loss", "opening-single-node", "op
 FAILOVER = "failover"
 RECOVERY = "recovery"
 TICK_BUDGETS = "tick budgets"
+NOT_THE_SPECIFICATIONS = "the campaigns' budgets held, but not the specification's"
 MEMORY = "memory"
 
 
