@@ -16,9 +16,10 @@ SEED_MAX = 1 << 62
 SHELLS = ("bash", "zsh")
 FOR_DEVELOPERS = ("mutants", "bench")
 GROUPS = {
-    "set up": ("init", "check-subject", "list", "doctor", "clean", "completion"),
-    "find failures": ("run", "campaigns", "sweep", "nightly"),
-    "work with stored runs": ("show", "replay", "shrink", "keep", "pack", "check", "export", "report", "serve"),
+    "begin here": ("init", "check-subject", "sweep", "show", "keep"),
+    "other ways to find failures": ("nightly", "run", "campaigns", "list"),
+    "more about a failure": ("replay", "shrink", "pack", "report", "serve", "check", "export"),
+    "this machine": ("doctor", "clean", "completion"),
     "develop the harness": FOR_DEVELOPERS,
 }
 

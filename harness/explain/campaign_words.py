@@ -9,25 +9,60 @@ from checkers.words import counted
 from faults.kinds.cut import CutSpec
 from harness.fit.fit import Where, fault_kinds, plan_for
 from harness.fit.guarantee import guarantee, has_users_sentence
+from harness.plan.bundled import bundled, large
 from harness.plan.campaign import Campaign, Network, OpenCampaign
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 
 SLOW_MS = 10.0
 """A smaller latency of the network is not worth a word."""
+OWN = "your campaigns"
+TOPICS = {
+    "network": "partitions and bad networks",
+    "crashes": "crashes, pauses and power loss",
+    "leaders": "changes of the leader",
+    "clocks": "wrong clocks",
+    "lifecycle": "restarts, upgrades and failing disks",
+    "membership": "members that find each other",
+    "linearizable": "registers, locks and leases",
+    "transactions": "transactions",
+    "keys": "keys that each node owns",
+    "quorum": "quorums",
+    "byzantine": "Byzantine nodes",
+    "measurements": "measurements",
+    "drawn": "each seed draws the cluster and its faults",
+    "swarm": "each seed draws a mix of faults",
+    "large": "large or long runs",
+    "opening": "the short runs with which a sweep begins",
+}
+"""The heading of each folder of bundled campaigns.  Those that a new user understands best come first."""
+HOW_TO_RUN = "You need not choose: `knhk sweep --for 2m` searches with all of these. `knhk run NAME` runs one."
 
 
 def campaign_lines(campaigns: Sequence[Campaign], where: Where) -> list[str]:
     """Under the node contract, each campaign shows another promise.  Any other subject has one guarantee for all."""
     subject = where.subject
-    lines = []
-    if campaigns and not subject.kind.contract:
-        lines += [f"{guarantee(subject, subject.types)} These campaigns test that:", ""]
+    if not campaigns:
+        return []
+    lines = [HOW_TO_RUN]
+    if not subject.kind.contract:
+        lines.insert(0, f"{guarantee(subject, subject.types)} These campaigns test that.")
+    files = bundled() | large()
+    by_heading: dict[str, list[str]] = {heading: [] for heading in (OWN, *TOPICS.values())}
     for campaign in campaigns:
-        plan = plan_for(campaign, 0, where, source=campaign.name, outline=True)
-        has_own_point = subject.kind.contract or has_users_sentence(campaign) or plan.expect.validity != "valid"
-        lines.append(f"{campaign.name:24} {plan.shows if has_own_point else _what_it_does(campaign, plan)}")
+        file = files.get(campaign.name) if campaign.is_bundled else None
+        heading = TOPICS[file.parent.name] if file else OWN
+        by_heading[heading].append(_line(campaign, where))
+    for heading, rows in by_heading.items():
+        if rows:
+            lines += ["", f"{heading}:", *rows]
     return lines
+
+
+def _line(campaign: Campaign, where: Where) -> str:
+    plan = plan_for(campaign, 0, where, source=campaign.name, outline=True)
+    has_own_point = where.subject.kind.contract or has_users_sentence(campaign) or plan.expect.validity != "valid"
+    return f"{campaign.name:24} {plan.shows if has_own_point else _what_it_does(campaign, plan)}"
 
 
 def _what_it_does(campaign: Campaign, plan: Plan) -> str:

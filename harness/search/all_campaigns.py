@@ -99,7 +99,7 @@ def run_all(
         in_turn = [*broadest_first(in_simulator, seed), *broadest_first(on_real_nodes, seed)]
     else:
         in_turn = rows
-    totals = _run_rows(in_turn, cores, store, until)
+    totals = _run_rows(in_turn, cores, store, seconds=seconds, begun=begun)
 
     for row in runnable:
         if row.last_run is None and row.error is None and not row.result.lacking:
@@ -123,19 +123,33 @@ def run_all(
     return totals.exit_code
 
 
-def _run_rows(rows: Sequence[Row], cores: int, store: Path, until: float) -> SweepTotals:
-    """Run the campaigns, and print each verdict when its run ends."""
+def _run_rows(rows: Sequence[Row], cores: int, store: Path, *, seconds: float | None, begun: float) -> SweepTotals:
+    """Run the campaigns, and print each verdict when its run ends.
+
+    The count before a verdict must reach its end.  So it counts seconds for the runs that `seconds` limits.
+    """
     runnable = [row for row in rows if row.seeds_left]
     simulated = sum(has_virtual_time(row.where.backend) for row in runnable)
+    real = len(runnable) - simulated
     real_at_once = max(1, cores // CORES_A_RUN)
-    say(f"{counted(simulated, 'campaign')} in the simulator, {cores} at a time")
-    say(f"{counted(len(runnable) - simulated, 'campaign')} on real processes, {real_at_once} at a time")
+    in_simulator = f"{counted(simulated, 'campaign')} in the simulator, {cores} at a time"
+    on_real_nodes = f"{counted(real, 'campaign')} on real processes, {real_at_once} at a time"
+    limit = f": as many as begin within {seconds:g} s" if seconds else ""
+    if simulated:
+        say(in_simulator + limit, on_real_nodes)
+    else:
+        say(in_simulator, on_real_nodes + limit)
     totals = SweepTotals()
     done = 0
-    for row in simulated_then_real(rows, cores, real_at_once, store, totals, until):
-        if isinstance(row, Row) and row.verdict != "skipped":
+    total = real if seconds else len(runnable)
+    for row in simulated_then_real(rows, cores, real_at_once, store, totals, begun + (seconds or inf)):
+        if not isinstance(row, Row) or row.verdict == "skipped":
+            continue
+        if seconds and (has_virtual_time(row.where.backend) or not simulated):
+            _say_verdict(row, f"[{min(time.monotonic() - begun, seconds):2.0f}/{seconds:.0f} s]")
+        else:
             done += 1
-            _say_verdict(row, f"[{done:2}/{len(runnable)}]")
+            _say_verdict(row, f"[{done:2}/{total}]")
     return totals
 
 

@@ -17,7 +17,7 @@ from typing import TextIO
 
 import msgspec
 
-_VERDICT = r"^(?: *verdict: | +|\S.*? seed -?\d+: |\[ *\d+/\d+\] [^:]*: |[^ ]+: |the nightly run is )"
+_VERDICT = r"^(?: *verdict: | +|\S.*? seed -?\d+: |\[ *\d+/\d+(?: s)?\] [^:]*: |[^ ]+: |the nightly run is )"
 _RED, _GREEN, _YELLOW, _BOLD = "1;31", "32", "1;33", "1"
 _STYLES = (
     (rf"{_VERDICT}(\w+(?: \(as expected\)|, as expected))", _GREEN),

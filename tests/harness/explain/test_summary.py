@@ -107,6 +107,7 @@ def test_json_is_strict_whatever_a_subject_prints(capsys):
         ("a seed 1: unknown (expected valid)", "33munknown"),
         ("a seed 1: valid (expected invalid)", "31mvalid"),
         ("[ 1/2] a (local): invalid, as expected", "32minvalid"),
+        ("[ 3/15 s] a: valid", "32mvalid"),
     ],
 )
 def test_only_a_terminal_without_no_color_gets_colour(line, painted, capsys, monkeypatch):
@@ -249,6 +250,12 @@ def test_campaigns_names_a_valid_campaign_once_and_has_the_table_on_request(knhk
     assert re.search(r"^small +x +valid +\d of 1", knhk("campaigns", "small.toml", "--verbose"), re.M)
 
 
+def test_with_a_time_limit_campaigns_counts_the_seconds(knhk):
+    first, *lines = knhk("campaigns", "small.toml", "--for", "50s").splitlines()
+    assert "within 50 s" in first
+    assert [line for line in lines if re.fullmatch(r"\[ ?\d+/50 s\] small: valid", line)]
+
+
 def test_list_has_one_line_for_each_reason(knhk, monkeypatch):
     others = [*((name, "no leader") for name in "abcdef"), ("g", "no lock")]
     monkeypatch.setattr("harness.cli.search_commands.runnable_campaigns", lambda _, where: ([], others))
@@ -260,8 +267,8 @@ def test_list_prints_the_claim_as_fitted_to_the_subject(knhk, monkeypatch):
     ticks = read_campaign(bundled()["ticks"])
     monkeypatch.setattr("harness.cli.search_commands.runnable_campaigns", lambda _, where: ([(ticks, where)], []))
     assert ticks.fit.shows and ticks.fit.shows != ticks.shows
-    assert knhk("list").split(maxsplit=1) == ["ticks", f"{ticks.shows}\n"]
-    assert knhk("list", *HASTY).split(maxsplit=1) == ["ticks", f"{ticks.fit.shows}\n"]
+    assert knhk("list").splitlines()[-1].split(maxsplit=1) == ["ticks", ticks.shows]
+    assert knhk("list", *HASTY).splitlines()[-1].split(maxsplit=1) == ["ticks", ticks.fit.shows]
 
 
 def test_the_length_of_a_fault_that_ends_at_once_has_no_exponent():
