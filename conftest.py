@@ -2,12 +2,13 @@
 
 A bundled campaign is found by its path without the topic, such as harness/campaigns/halves.toml.
 
-`--part` selects among four parts, which together have all tests:
+`--part` selects among five parts, which together have all tests:
 
     quick        what `make test` runs: the tests that are in no other part, and those with the mark `smoke`
     slow         the tests without real nodes that tests/slow.txt lists; see tests/timing.py
     real         the tests with real nodes as processes
     containers   the tests that need a Docker engine
+    nightly      the tests with the mark `nightly`, whatever their nodes; see tests/further_cases.py
 
 A test with the mark `smoke` leaves `slow` and `real`.  It stays in `containers`, because `make test` starts no engine.
 
@@ -22,7 +23,7 @@ import pytest
 
 from harness.plan.bundled import in_topic
 
-PARTS = ("quick", "slow", "real", "containers")
+PARTS = ("quick", "slow", "real", "containers", "nightly")
 OPTIONS_THAT_NAME_TESTS = ("file_or_dir", "keyword", "markexpr", "lf")
 
 
@@ -60,6 +61,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 def _parts_of(item: pytest.Item) -> set[str]:
     marks = {mark.name for mark in item.iter_markers()}
+    if "nightly" in marks:
+        return {"nightly"}
     if "containers" in marks:
         return {"containers", "quick"} if "smoke" in marks else {"containers"}
     if "smoke" in marks:

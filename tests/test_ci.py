@@ -5,10 +5,13 @@ import re
 import subprocess
 import sys
 from pathlib import Path
-from shutil import copytree
+from shutil import copy, copytree
 
 import pytest
 import yaml
+
+from conftest import PARTS
+from harness.dev.mutants import read_bugs
 
 ROOT = Path(__file__).parents[1]
 WORKFLOWS = {path.stem: yaml.safe_load(path.read_text()) for path in (ROOT / ".github/workflows").iterdir()}
@@ -16,6 +19,7 @@ NOTES_ITS_CALL = """#!/bin/sh
 echo "${0##*/} $*" >>calls
 case "${0##*/} $*" in $FAILS) echo "it broke"; exit 1 ;; esac
 """
+SOME_BUGS = "tests/planted_bugs/each_change.txt"
 SUMMARY = "store/nights/latest/report/summary.md"
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason=".ci/run needs the tail of GNU")
 
@@ -29,6 +33,8 @@ def stages(group):
 def ci(tmp_path):
     """Runs .ci/run, and returns it with its calls.  The calls that match the pattern `fails` fail."""
     copytree(ROOT / ".ci", tmp_path / ".ci")
+    (tmp_path / SOME_BUGS).parent.mkdir(parents=True)
+    copy(ROOT / SOME_BUGS, tmp_path / SOME_BUGS)
     programs = ("bin/make", "bin/docker", "bin/dpkg", "faults/install-toxiproxy", ".ci/install", ".ci/lowest", "knhk")
     for name in programs:
         (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -50,7 +56,7 @@ def ci(tmp_path):
 
 def results(done):
     """The table at the end of the output."""
-    return dict(re.findall(r"^([\w-]+) +\d+:\d\d +\d+:\d\d  (\w+)$", done.stdout, re.M))
+    return dict(re.findall(r"^([\w-]+) +\d+:\d\d +\d+:\d\d +\d+:\d\d  (\w+)$", done.stdout, re.M))
 
 
 def test_each_change_gets_all_tests_the_planted_bugs_and_the_mesh_in_containers(ci):
@@ -66,8 +72,15 @@ def test_each_change_gets_all_tests_the_planted_bugs_and_the_mesh_in_containers(
     assert calls.index("--part containers") < calls.index("make acceptance")
 
 
+def test_the_planted_bugs_of_each_change_exist():
+    named = {line for line in (ROOT / SOME_BUGS).read_text().splitlines() if not line.startswith("#")}
+    assert named and named <= {bug.name for bug in read_bugs(ROOT / "tests/planted_bugs")}
+
+
 def test_all_adds_the_stages_of_the_night(ci):
-    done, _ = ci("all")
+    done, calls = ci("all")
+    assert sorted(["quick", *re.findall(r"--part (\w+)", calls)]) == sorted(PARTS)
+    assert re.search(r"^make mutants .*--jobs \d+ $", calls, re.M)  # it names no bug, and so hunts all
     assert results(done).keys() >= {*stages("EACH_CHANGE"), *stages("AT_NIGHT")}
     assert results(done).keys().isdisjoint(stages("BY_NAME"))
 
@@ -137,6 +150,13 @@ def test_the_output_ends_with_the_last_lines_of_each_failed_stage():
     _, of_long, of_early = done.stderr.split("== the last lines of the failed stage ")
     assert of_long.endswith("\n1000\nlost write\n\n") and "\n900\n" not in of_long
     assert of_early == "early\nno image\n.ci/run: failed: long early\n"
+
+
+def test_a_stage_that_waits_has_no_processor_time_and_one_that_computes_has_some():
+    computes = f"{sys.executable} -c 'import time\nwhile time.process_time() < 0.6: pass'"
+    done = run_stages(f"begin computes {computes}; stage waits sleep 0.6; stage computes")
+    processor = dict(re.findall(r"^(\w+) +\d+:\d\d +\d+:\d\d +(\d+:\d\d)  passed$", done.stdout, re.M))
+    assert processor == {"waits": "0:00", "computes": "0:01"}
 
 
 def test_an_early_end_waits_until_the_stages_have_cleaned_up(tmp_path):

@@ -33,6 +33,10 @@ def test_smoke(): pass
 
 @pytest.mark.containers(problem="no engine")
 def test_image(): pass
+
+@pytest.mark.real_nodes
+@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.nightly)])
+def test_seeds(seed): pass
 """
 
 
@@ -42,7 +46,8 @@ def test_image(): pass
         ("--part quick", "plain PASSED, both[sim] PASSED, law PASSED, smoke PASSED"),
         ("--part slow", "slow PASSED"),
         ("--part containers", "smoke PASSED, image SKIPPED (no engine)"),
-        ("--part real", "both[local] PASSED, real PASSED"),
+        ("--part real", "both[local] PASSED, real PASSED, seeds[0] PASSED"),
+        ("--part nightly", "seeds[1] PASSED"),
         ("--part quick test_it.py::test_real", "real PASSED"),
         ("--part quick -k both", "both[sim] PASSED, both[local] PASSED"),
         ("--part quick -m containers", "smoke PASSED, image SKIPPED (no engine)"),
