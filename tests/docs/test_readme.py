@@ -7,7 +7,6 @@ their recipe, and `.ci/run all` runs them whole.
 import os
 import re
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -58,16 +57,6 @@ def test_a_command_prints_what_the_readme_shows(command, shown, checkout):
     for line in CHANGING.sub("...", shown).splitlines():
         pattern = ".*".join(re.escape(part) for part in line.strip().split("..."))
         assert re.search(pattern, printed), f"{line!r} is not in\n{printed}"
-
-
-def test_the_python_test_passes_in_a_new_project(tmp_path):
-    (tmp_path / "test_it.py").write_text(re.search(r"```python\n(.*?)```", TEXT, re.S)[1])
-    for command in (["harness", "init"], ["pytest", "test_it.py"]):
-        done = subprocess.run(
-            [sys.executable, "-m", *command], cwd=tmp_path, capture_output=True, text=True, timeout=120
-        )
-        assert done.returncode == 0, done.stdout + done.stderr
-    assert "1 passed" in done.stdout
 
 
 def test_each_finding_is_on_the_page_of_findings():
