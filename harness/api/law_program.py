@@ -1,4 +1,4 @@
-"""The command of a program that `laws` tests, so that a type can be in any language (docs/guides/crdt-laws.md)."""
+"""The command of a program that `laws` tests, for a type in any language (docs/reference/crdt-laws.md)."""
 
 from __future__ import annotations
 

@@ -39,7 +39,7 @@ def laws(
 ) -> Callable[[], None]:
     """Return a test for pytest that checks whether a data type converges: `test_cart = laws(Cart)`.
 
-    In place of a class, `kind` may be the command of a program that speaks JSON lines (docs/guides/crdt-laws.md).
+    In place of a class, `kind` may be the command of a program that speaks JSON lines (docs/reference/crdt-laws.md).
 
     `meaning` replaces the meaning of the class.  With `seconds`, the test searches for that long.  `replicas` and
     `steps` are the size of a usual run.  Other arguments are settings of Hypothesis, such as `max_examples=1000`.

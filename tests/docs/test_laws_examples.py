@@ -1,4 +1,4 @@
-"""What docs/guides/crdt-laws.md shows is true."""
+"""What docs/reference/crdt-laws.md shows is true, and so are the findings in libraries for Python."""
 
 import re
 import runpy
@@ -77,9 +77,8 @@ def test_nothing_is_found_in_loro_with_a_new_id_after_each_restart():
 
 
 def test_the_cart_of_the_document_is_wrong_in_the_way_that_it_shows():
-    example, printed = re.findall(r"```(?:python)?\n(.*?)```", (DOCS / "guides/crdt-laws.md").read_text(), re.DOTALL)[
-        :2
-    ]
+    page = (DOCS / "reference/crdt-laws.md").read_text()
+    example, printed = re.findall(r"```(?:python)?\n(.*?)```", page, re.DOTALL)[:2]
     names: dict = {}
     exec(example, names)
     with pytest.raises(LawBroken) as broken:

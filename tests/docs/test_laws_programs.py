@@ -1,4 +1,4 @@
-"""What docs/guides/crdt-laws.md shows of programs is true, and so are the findings in the libraries that they test."""
+"""What the manual shows of programs is true, and so are the findings in the libraries that they test."""
 
 import re
 import runpy
@@ -15,7 +15,8 @@ from tests.waiting import PATIENCE_S
 
 DOCS = Path(__file__).parents[2] / "docs"
 EXAMPLES = DOCS / "examples" / "crdt-laws"
-PAGE = (DOCS / "guides/crdt-laws.md").read_text().partition("## A type in another language")[2]
+GUIDE = (DOCS / "guides/crdt-laws.md").read_text().partition("## A type in another language")[2]
+REFERENCE = (DOCS / "reference/crdt-laws.md").read_text().partition("## A type in another language")[2]
 AROUND_THE_BUGS = {
     "yjs": "--retry",
     "automerge": "--reread",
@@ -48,14 +49,14 @@ def briefly(monkeypatch):
     monkeypatch.setattr("harness.api.laws.LIMIT_S_PER_EXAMPLE", 0)
 
 
-def block(language, number=0):
-    return [text for name, text in re.findall(r"```(\w*)\n(.*?)```", PAGE, re.DOTALL) if name == language][number]
+def block(page, language):
+    return next(text for name, text in re.findall(r"```(\w*)\n(.*?)```", page, re.DOTALL) if name == language)
 
 
 def test_the_first_example_passes(javascript, briefly, capsys):
-    (javascript / "map.mjs").write_text(block("js"))
-    (javascript / "test_map.py").write_text(block("python"))
-    runpy.run_path(str(javascript / "test_map.py"))["test_map"]()
+    (javascript / "map.mjs").write_text(block(GUIDE, "js"))
+    (javascript / "test_yjs.py").write_text(block(GUIDE, "python"))
+    runpy.run_path(str(javascript / "test_yjs.py"))["test_map"]()
     assert "the meaning judged" in capsys.readouterr().out
 
 
@@ -89,7 +90,7 @@ def test_a_sync_protocol_passes_marks_on_after_a_restart(javascript, library, me
 
 
 def test_the_script_of_the_page_repeats_the_failure_of_automerge(javascript, monkeypatch):
-    what, *script = block("").removeprefix("LawBroken: ").rstrip().split("\n    ")
+    what, *script = block(REFERENCE, "").removeprefix("LawBroken: ").rstrip().split("\n    ")
     code = "\n".join(script).replace(".../my-laws", str(javascript))
     with pytest.raises(LawBroken, match=re.escape(what)):
         exec(code, {})
@@ -198,7 +199,7 @@ def test_a_missing_library_is_named(javascript, tmp_path):
 def test_the_page_names_the_versions_of_the_examples():
     versions = re.findall(r'"(\d+\.\d+\.\d+)"', (EXAMPLES / "javascript/package.json").read_text())
     assert len(versions) == 6
-    assert [version for version in versions if version not in PAGE] == []
+    assert [version for version in versions if version not in REFERENCE] == []
 
 
 @pytest.mark.skipif(not shutil.which("go"), reason="Go is not installed")
