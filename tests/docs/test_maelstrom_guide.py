@@ -1,4 +1,4 @@
-"""The start that `init` writes for a Maelstrom program works, and so do the guide's files."""
+"""The start that `init` writes for a Maelstrom program works, and so do the manual's files."""
 
 import json
 import re
@@ -34,7 +34,7 @@ def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert main(["init", "--template", "maelstrom"]) == 0
     subject = tmp_path / "subject.toml"
-    assert blocks("guides/maelstrom.md", "toml")[0] in subject.read_text()
+    assert blocks("tutorials/maelstrom.md", "toml")[0] in subject.read_text()
     subject.write_text(subject.read_text().replace("python3", sys.executable))
     return tmp_path
 
