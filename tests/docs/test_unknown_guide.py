@@ -1,17 +1,25 @@
-"""The guide for unknown verdicts covers every checker, and quotes only words that the code can print."""
+"""The list of reasons for unknown covers every checker.  It and its guide quote only words that the code can print."""
 
 import ast
 import re
+from functools import cache
 from pathlib import Path
+
+import pytest
 
 from checkers.compose import CHECKERS
 
 ROOT = Path(__file__).parents[2]
-GUIDE = (ROOT / "docs/guides/unknown.md").read_text(encoding="utf-8")
-ROWS = [line.split("|")[1:-1] for line in GUIDE.splitlines() if line.startswith("| ")]
+REFERENCE = "reference/unknown.md"
 
 
-def strings_of_the_code():
+def rows(page: str) -> list[list[str]]:
+    text = (ROOT / "docs" / page).read_text(encoding="utf-8")
+    return [line.split("|")[1:-1] for line in text.splitlines() if line.startswith("| ")]
+
+
+@cache
+def strings_of_the_code() -> str:
     files = [*(ROOT / "checkers").rglob("*.py")]
     for folder in ("run", "search", "outcome", "fit", "subjects", "backends/real", "backends/local"):
         files += (ROOT / "harness" / folder).glob("*.py")
@@ -19,14 +27,23 @@ def strings_of_the_code():
     return "\n".join(node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str))
 
 
-def test_each_checker_has_a_row():
-    named = {name for first, *_ in ROWS for name in re.findall(r"`([\w-]+)`", first)}
+def quoted_reasons(page: str) -> list[str]:
+    cells = [re.sub("`.*?`", "", cell) for row in rows(page) for cell in row]
+    return [reason for cell in cells for reason in re.findall(r'"(.*?)"', cell)]
+
+
+def reasons_missing_from_the_code(page: str) -> list[str]:
+    pieces = [piece.strip() for reason in quoted_reasons(page) for piece in reason.split("...")]
+    assert pieces
+    return [piece for piece in pieces if piece not in strings_of_the_code()]
+
+
+def test_each_checker_has_a_row() -> None:
+    named = {name for first, *_ in rows(REFERENCE) for name in re.findall(r"`([\w-]+)`", first)}
     assert CHECKERS.keys() - named == set()
+    assert len(quoted_reasons(REFERENCE)) > len(CHECKERS)
 
 
-def test_each_quoted_reason_is_in_the_code():
-    quoted = [reason for row in ROWS for cell in row for reason in re.findall(r'"(.*?)"', re.sub("`.*?`", "", cell))]
-    pieces = [piece.strip() for reason in quoted for piece in reason.split("...")]
-    strings = strings_of_the_code()
-    assert len(quoted) > len(CHECKERS)
-    assert [piece for piece in pieces if piece not in strings] == []
+@pytest.mark.parametrize("page", [REFERENCE, "guides/unknown.md"])
+def test_each_quoted_reason_is_in_the_code(page: str) -> None:
+    assert reasons_missing_from_the_code(page) == []
