@@ -47,7 +47,7 @@ class WholeCampaign(NamedTuple):
 
     @property
     def words(self) -> str:
-        return "every seed; but a named campaign needs one that counts"
+        return "none, but a campaign that you have named needs one run that counts"
 
 
 class Half(NamedTuple):
@@ -63,7 +63,7 @@ class Half(NamedTuple):
 
     @property
     def words(self) -> str:
-        return f"half of the seeds, or {self.grace} if the campaign was not named"
+        return f"half of the seeds; {self.grace} seeds are always allowed, unless you have named the campaign"
 
 
 class Tries(NamedTuple):
@@ -192,7 +192,7 @@ _RULES = (
     ),
     Rule(
         "size-refused",
-        "a drawn cluster is large or not 3f + 1, and all its nodes end or refuse before any serves",
+        "the seed has drawn a large cluster, or one that is not 3f + 1, and its nodes exit or refuse before any serves",
         "The subject's file does not ask for that size.",
         "leave out the seed",
         WholeCampaign(),
@@ -201,7 +201,7 @@ _RULES = (
     ),
     Rule(
         "service-may-stop",
-        "a run is unknown only for lack of answers, and with any seed its plan may stop the service",
+        "a run is unknown only for lack of answers, and its faults may stop a correct system with every seed",
         "For example, a front end cannot answer without its only database.",
         "leave out the seed",
         WholeCampaign(),
@@ -210,7 +210,7 @@ _RULES = (
     ),
     Rule(
         "too-few-answers",
-        "a run is unknown only for lack of answers, and its plan may stop the service by chance",
+        "a run is unknown only for lack of answers, and its faults may stop a correct system with some seeds",
         "Such faults may leave a correct subject no time to serve.",
         "leave out the seed",
         Half(grace=3),
@@ -220,7 +220,7 @@ _RULES = (
     Rule(
         "fault-impossible",
         "the run of a bundled campaign is unknown only because the backend could not carry out its fault",
-        "Only a run shows that, for example, native code writes the files of a simulated node.",
+        "For example, the simulator cannot undo writes of native code, and only a run shows such writes.",
         "leave out the seed",
         WholeCampaign(),
         _fault_impossible,
@@ -236,8 +236,8 @@ _RULES = (
     ),
     Rule(
         "time-over",
-        "the time ended before the run came to its heal",
-        "Up to the heal, a run that will fail takes no longer than one that will pass.",
+        "the time of the sweep was over while the load of the run still went on",
+        "That favours no verdict: a run that will fail becomes slower only after its load.",
         "leave out the seed",
         WholeCampaign(),
     ),
@@ -258,14 +258,14 @@ _RULES = (
     Rule(
         "neighbours",
         "a verdict depends on time, and other runs of the search shared the machine",
-        "They can make nodes late, but cannot make them give a wrong answer.",
+        "Other runs can make nodes late, but cannot make them give a wrong answer.",
         "repeat alone",
         Tries(TRIES + 1),
     ),
     Rule(
         "worker-died",
         "the process that ran the seed has died",
-        "The system may have ended it. After the last try, the search is unknown.",
+        "The operating system may have killed it. After the last try, the search is unknown.",
         "repeat",
         Tries(3),
     ),

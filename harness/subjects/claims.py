@@ -244,11 +244,11 @@ TABLE = (
         ),
     ),
     Row(
-        "`majority = true`; only reported if the file just implies a majority",
+        "`majority = true`; see [Failover](#failover)",
         _fails_over,
         Claim(
             FAILOVER,
-            "the others serve while any one node is away",
+            "the other nodes serve while any one node is away",
             ("opening-failover",),
             Needs(faults=("failover",), checker="failover"),
             checkers=("failover",),
@@ -258,7 +258,7 @@ TABLE = (
     Row(
         "offers `leader`",
         _offers("leader"),
-        Claim("leader changes", "nothing breaks when the leader falls", ("opening-leader",), Needs(faults=("leader",))),
+        Claim("leader changes", "nothing breaks when the leader fails", ("opening-leader",), Needs(faults=("leader",))),
     ),
     Row(
         "offers `stable`, `events` and `visibility`",
@@ -355,7 +355,7 @@ TABLE = (
     Row(
         "tolerates `leaves`, or implies it",
         lambda subject: subject.survives_leaves(subject.types),
-        _under("leaves", "the others go on when a node goes for good", _shown(LEAVE), "opening-leave"),
+        _under("leaves", "the other nodes go on when a node leaves for good", _shown(LEAVE), "opening-leave"),
     ),
     Row(
         "tolerates `lost-disks`, or implies it",
@@ -378,7 +378,10 @@ TABLE = (
         "tolerates `byzantine`, and has the hook `sign`",
         lambda subject: why_no_lies(subject) is None,
         Claim(
-            "lies", "a node that signs lies cannot break the correct ones", ("opening-liar",), Needs(faults=("lie",))
+            "lies",
+            "a node that signs false messages cannot break the correct ones",
+            ("opening-liar",),
+            Needs(faults=("lie",)),
         ),
     ),
     *map(_row_of_word, TOLERANCES.values()),
@@ -430,7 +433,7 @@ TABLE = (
         ),
     ),
     Row(
-        "by default, if its data is `durable` and the number of its nodes is open",
+        "by default, if its data is `durable` and the file fixes no number of nodes",
         _is_tried_alone,
         _judged_only_in(
             "single-node",

@@ -13,6 +13,7 @@ from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 
 MANUAL = (Path(__file__).parents[2] / "docs" / "reference/campaigns.md").read_text()
+GUIDE = (Path(__file__).parents[2] / "docs" / "guides/campaigns.md").read_text()
 TRANSACTIONS = (Path(__file__).parents[2] / "docs" / "guides/transactions.md").read_text()
 MESH = (Path(__file__).parents[2] / "docs" / "guides/reference-mesh.md").read_text()
 FIELDS = [
@@ -38,10 +39,10 @@ def fields(samples):
     return {place: value for sample in samples for place, value in leaves(tomllib.loads(sample))}
 
 
-def test_the_page_begins_with_a_whole_campaign():
-    campaign = parse_campaign(MANUAL.split("```toml\n")[1].split("```")[0].encode(), source="docs")
+def test_the_guide_begins_with_a_whole_campaign():
+    campaign = parse_campaign(GUIDE.split("```toml\n")[1].split("```")[0].encode(), source="docs")
     plan = compile_campaign(campaign, 0, source="docs")
-    assert plan.operations and len(plan.faults) == 1
+    assert plan.operations and len(plan.faults) == 2
 
 
 def test_every_field_is_shown_with_its_default_unless_its_comment_says_otherwise():

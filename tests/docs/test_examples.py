@@ -70,19 +70,20 @@ def blocks(page, language=r"\w*"):
 @pytest.mark.parametrize("page", sorted(str(path.relative_to(DOCS)) for path in DOCS.rglob("*.md")))
 def test_commands_have_options_campaigns_and_files_that_exist(page):
     text = "".join(blocks(page)).replace("\\\n", " ")
+    not_bundled = {*WRITTEN_BY_INIT, *re.findall(r"^# campaigns/(.*)\.toml$", text, re.M)}
     for line in re.findall(r"^(?:\$ |sudo )?(?:\./)?knhk (.*)", text, re.M):
         words = shlex.split(re.sub(r" [>|] .*", "", line), comments=True)
         options = build_parser().parse_args(words)
         assert all((ROOT / word).exists() for word in words if word.startswith("docs/")), line
         named = [*getattr(options, "campaigns", []), *filter(None, [getattr(options, "campaign", None)])]
-        for campaign in (name for name in named if name.name not in WRITTEN_BY_INIT and not name.suffix):
+        for campaign in (name for name in named if name.name not in not_bundled and not name.suffix):
             assert find_project().campaign_file(campaign).is_file(), line
 
 
 CAMPAIGN_PARTS = [
     *blocks("reference/checkers.md", "toml"),
     *blocks("reference/campaigns.md", "toml"),
-    *blocks("reference/sweeps.md", "toml")[1:],  # the first has options of a subject
+    *blocks("reference/sweeps.md", "toml")[:-1],  # the last has options of a subject
     *blocks("guides/reference-mesh.md", "toml"),
     *(sample for sample in blocks("guides/byzantine.md", "toml") if sample.startswith("faults")),
 ]
@@ -104,7 +105,8 @@ def test_the_samples_of_subjects_and_settings_are_read(tmp_path, monkeypatch):
     for sample in (
         *blocks("guides/images.md", "toml"),
         *blocks("guides/owned-keys.md", "toml"),
-        blocks("reference/sweeps.md", "toml")[0],
+        blocks("reference/sweeps.md", "toml")[-1],
+        blocks("reference/subject.md", "toml")[0],
         ports,
     ):
         table = tomllib.loads(blocks("guides/servers.md", "toml")[0]) | tomllib.loads(sample)
