@@ -1,6 +1,6 @@
 """Laws for replicated data types: an author writes one class, and `test_cart = laws(Cart)`.
 
-See docs/guides/crdt-laws.md.
+See docs/reference/crdt-laws.md.
 """
 
 from checkers.laws.errors import LawBroken, Untested

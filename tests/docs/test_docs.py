@@ -213,7 +213,7 @@ PAGES = {*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("compose/*.m
 @pytest.mark.parametrize("path", sorted(page for page in PAGES if "node_modules" not in page.parts), ids=str)
 def test_links_and_paths_in_documents_lead_somewhere(path):
     text = path.read_text()
-    for target, heading in re.findall(r"\]\((?!http)([^)#]*)(?:#([^)]*))?\)", text):
+    for target, heading in re.findall(r"\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)", text):
         linked = path.parent / target if target else path
         assert linked.exists(), target
         headings = re.findall(r"^#+ (.*)", linked.read_text(), re.M) if heading else []

@@ -1,4 +1,4 @@
-//! The options of the command line. docs/findings.md describes the bugs that the last three avoid.
+//! The options of the command line. docs/examples/causes.md describes the bugs that the last three avoid.
 
 #[derive(Clone, Default)]
 pub struct Options {
