@@ -23,10 +23,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
 
 
 class ObjectOptions(Options, frozen=True, kw_only=True):
-    """The options of a checker that judges only objects of certain CRDT types.
-
-    `objects` names the objects to judge.  The default is all objects of these types.
-    """
+    """`objects` names the objects to judge.  The default is all objects of the types that the checker knows."""
 
     objects: list[str] | None = None
 

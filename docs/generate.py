@@ -2,6 +2,9 @@
 
 A part stands between the lines `<!-- reference: NAME -->` and `<!-- end of reference -->`.  It is committed, so that
 the pages are whole on GitHub, too.  `make reference` renews all parts, and a test fails while one is stale.
+
+A checker is described by the docstring of its module, up to a paragraph that begins with "For maintainers:".  Where
+that text names a constant of the module, the manual has the constant's value.
 """
 
 import argparse
@@ -13,6 +16,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import groupby
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 import msgspec
@@ -38,6 +42,8 @@ ITEM = re.compile(r" {4}(?:- (?P<sentence>.*)|(?P<term>`[^`]+`(?= )|\S+(?=  )) +
 """The start of an item in a docstring: a dash, or a term with its meaning in a second column."""
 NO_LIMIT = 10**12
 """An upper bound from here on only guards against overflow, and is not shown."""
+FOR_MAINTAINERS = "\n\nFor maintainers:"
+CONSTANT = re.compile(r"`?\b(?P<name>[A-Z][A-Z0-9_]{2,})\b`?")
 
 
 def pages() -> list[Path]:
@@ -155,12 +161,41 @@ def checkers() -> Iterator[str]:
         module = inspect.getmodule(checker.check)
         assert module is not None
         yield f"### `{name}`\n"
-        yield _markdown(inspect.getdoc(module) or "") + "\n"
-        if checker.anomalies:
-            yield f"[Anomalies](#anomalies): {_names(checker.anomalies)}.\n"
+        definition = _for_users(inspect.getdoc(module) or "", module)
+        yield _with_bold_labels(definition) + "\n"
+        if undefined := [anomaly for anomaly in checker.anomalies if f"- `{anomaly}`: " not in definition]:
+            yield f"[Anomalies](#anomalies): {_names(undefined)}.\n"
         if checker.offers:
             yield f"The subject must [offer](subject.md#offers) `{checker.offers}`.\n"
         yield from _checker_options(checker)
+
+
+def _for_users(docstring: str, module: ModuleType | None) -> str:
+    """Return the part of a docstring that belongs in the manual, with the values of the module's constants."""
+
+    def value_of(word: re.Match[str]) -> str:
+        value = getattr(module, word["name"], None)
+        if not isinstance(value, int | float):
+            return word[0]
+        return _with_unit(word["name"], value)
+
+    public = docstring.partition(FOR_MAINTAINERS)[0]
+    return _markdown(CONSTANT.sub(value_of, public))
+
+
+def _with_bold_labels(text: str) -> str:
+    return text.replace("\nUnknown:", "\n**Unknown if:**").replace("\nCannot see:", "\n**Cannot see:**")
+
+
+def _with_unit(name: str, value: float) -> str:
+    """Return the value of a constant with the unit that its name has, as `SLACK_NS` or `WAIT_S_MAX` do."""
+    words = name.split("_")
+    if "NS" in words:
+        return f"{value / 1e9:,.12g} s"
+    for unit in ("ms", "s", "bytes"):
+        if unit.upper() in words:
+            return f"{value:,.12g} {unit}"
+    return f"{value:,.12g}"
 
 
 def _checker_options(checker: Checker) -> Iterator[str]:
@@ -172,7 +207,7 @@ def _checker_options(checker: Checker) -> Iterator[str]:
     yield from _table(("option", "values", "default"), _option_rows(options))
     for described in reversed(checker.options.__mro__):
         if issubclass(described, Options) and described is not Options and described.__doc__:
-            yield _markdown(inspect.cleandoc(described.__doc__)) + "\n"
+            yield _for_users(inspect.cleandoc(described.__doc__), inspect.getmodule(described)) + "\n"
 
 
 def _option_rows(options: types.StructType, prefix: str = "") -> Iterator[tuple[str, str, str]]:

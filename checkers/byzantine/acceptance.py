@@ -5,16 +5,17 @@
     `invalid-commit-voted`     a correct node voted for such a commit, although no correct node accepted it
     `bad-frame-answered`       a correct node answered a frame that was malformed, or that it had received before
 
-A forgery shows in two ways.  A Byzantine node reports each commit that it sends although all must refuse it (the event
-`flawed`).  That is evidence whatever happens to the other nodes.  And each author reports the commits that it makes, so
-a commit that no node reported is forged.  That holds only if all reports are complete: an author may be killed before
-its report arrives.  It reports its commits again when it restarts with its disk.
+This checker is never unknown.  If reports of the nodes are missing, `visibility` and `accountability` say so.
 
-Definition: docs/specification/checks.md.
-
-Never unknown: `visibility` and `accountability` say which reports are missing.  Complexity: O(1) an accepted commit.
 Cannot see: a forgery that no Byzantine node reports, such as an altered frame, while some reports may be missing; an
 invalid commit that a node stores and never accepts.
+
+For maintainers: A forgery shows in two ways.  A Byzantine node reports each commit that it sends although all must
+refuse it (the event `flawed`).  That is evidence whatever happens to the other nodes.  And each author reports the
+commits that it makes, so a commit that no node reported is forged.  That holds only if all reports are complete: an
+author may be killed before its report arrives.  It reports its commits again when it restarts with its disk.
+
+Definition: docs/specification/checks.md.  Complexity: O(1) an accepted commit.
 """
 
 from __future__ import annotations

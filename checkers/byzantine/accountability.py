@@ -1,30 +1,33 @@
 """Accountability: every node proves a fork in time, no correct node is proven, and no commit is retracted.
 
 An author forks if it signs two commits for one slot, which is a place in its chain of commits.  The two signed headers
-are a proof against the author.  Core nodes are the correct nodes that must become equal after the heal.
+are a proof against the author.
 
-    `wrongly-proven`     a correct node reports a proof against a correct node
-    `stranger-proven`    a correct node reports a proof against an agent that is no member. Any program can make a key
-                         and fork with it.
-    `bad-proof`          a correct node reports a proof that is invalid, or that is against another agent than the
-                         report says (`evidence.signed`)
-    `not-proven-everywhere`   an author forked, and a core node has no proof in time
-    `correct-fork`       a correct node reported two commits of its own for one slot
-    `suspicion-stands`   a correct node suspects another correct node for too long (`suspicions`)
-    `vouched-for-proven` a core node accepted a commit that depends on an author against whom the commit's own past has
-                         a proof (`vouching`)
-    `retracted`          a core node reported that it had accepted a commit, and its own final read, from the same disk,
-                         does not include the commit
+    `wrongly-proven`         a correct node reports a proof against a correct node
+    `stranger-proven`        a correct node reports a proof against an agent that is no member.  Any program can make a
+                             key and fork with it.
+    `bad-proof`              a correct node reports a proof that is invalid, or that is against another agent than the
+                             report says
+    `not-proven-everywhere`  an author forked, and a core node has no proof in time
+    `correct-fork`           a correct node reported two commits of its own for one slot
+    `suspicion-stands`       a correct node suspects another correct node for too long
+    `vouched-for-proven`     a core node accepted a commit that depends on an author against whom the commit's own past
+                             has a proof
+    `retracted`              a core node reported that it had accepted a commit, and its own final read, from the same
+                             disk, does not include the commit
 
 The time for a proof begins when core nodes have accepted two branches of the fork, or when one of them has a proof.
-Each core node must have a proof after deadline.total_ns in which no fault disturbs the core.
+Each core node must have a proof after one deadline in which no fault disturbs the core nodes.
 
-Definition: docs/specification/byzantine.md, "Accepted commits are never retracted" and "What the checkers verify";
-Haeberlen, Kouznetsov and Druschel, "PeerReview", SOSP 2007.
+Unknown: a core node reported no acceptance, some of its events are lost, or its final reads do not name the newest
+commits that they include; the run ended before a core node had to have a proof; there were fewer forks than required.
 
-Unknown: a core node reported no acceptance, some of its events are lost, or its final reads do not name their heads;
-the run ended before a core node had to have a proof; there were fewer forks than required.  Complexity: O(1) an event,
-O(commits) a core node at the end.  Cannot see: forks that no node reports.
+Cannot see: forks that no node reports.
+
+For maintainers: Definition: docs/specification/byzantine.md, "Accepted commits are never retracted" and "What the
+checkers verify"; Haeberlen, Kouznetsov and Druschel, "PeerReview", SOSP 2007.  `evidence.signed` verifies proofs;
+`suspicions` and `vouching` find the two anomalies of these names.  Complexity: O(1) an event, O(commits) a core node at
+the end.
 """
 
 from __future__ import annotations

@@ -3,12 +3,13 @@
     `over-quota`   a correct node uses more of a resource than its limit
     `limit-moved`  the limit of a resource changed
 
-Definition: docs/specification/byzantine.md, "What the checkers verify".  The nodes name the resources and their limits
-in `resources` events.
-
 Unknown: a core node did not report, or not since the middle of the Byzantine faults; a node reported fewer resources
-than others; a used amount has no limit, or is not a number of at least 0.  Complexity: O(1) a name.  Cannot see: the
-use between two events, a resource that a node does not count, and a limit that is too high.
+than others; a used amount has no limit, or is not a number of at least 0.
+
+Cannot see: the use between two events, a resource that a node does not count, and a limit that is too high.
+
+For maintainers: docs/specification/byzantine.md has the definition, in "What the checkers verify".
+The nodes name the resources and their limits in `resources` events.  Complexity: O(1) a name.
 """
 
 from __future__ import annotations

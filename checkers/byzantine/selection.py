@@ -1,24 +1,30 @@
 """Selection: gossip rounds select different peers, evenly, and Byzantine nodes get no more than their share.
 
-In each gossip round, a node selects k peers, or all available ones if there are fewer.  The checker reads the
-`selected` events of the correct nodes.  Each event has the peers of some rounds.
+In each gossip round, a node selects k peers, or all available ones if there are fewer.
 
     `selected-twice`     a round selected a peer twice
     `too-few`            a round selected fewer than k peers, although more were available
     `selected-itself`    a round selected the node itself
     `selected-stranger`  a round selected an agent that is no member
     `not-uniform`        a node selects some peers more often than others, and chance explains this with a probability
-                         below 10^-6 (Pearson's chi-square, 1900). Only the strategy "random" is judged.
-    `byzantine-share`    Byzantine nodes have a greater share of a correct node's selections than the bound allows
+                         below 10^-6 (Pearson's chi-square, 1900).  Only the strategy "random" is judged, and only if
+                         each peer should have been selected at least EXPECTED_MIN times
+    `byzantine-share`    Byzantine nodes have a greater share of a correct node's selections than its strategy explains,
+                         by more than DEVIATIONS standard deviations
 
-**Available peers.** An event says how many peers were available in its last round.  An earlier round must select at
-least the correct peers that no fault separated from the node, and at least one if no fault was in force.  This is
-judged only if the network loses no frames, and if no machine starved in that time or shortly before.
+Unknown: a node reported too few rounds, another k than the plan's, or mostly fewer available peers than the history
+explains; most of its early rounds were too small, and lost frames or a busy machine may be the reason.
+
+Cannot see: selections that a node does not report; unevenness over time; evenness under strategies other than "random".
+
+For maintainers: **Available peers.** An event says how many peers were available in its last round.  An earlier round
+must select at least the correct peers that no fault separated from the node, and at least one if no fault was in force.
+This is judged only if the network loses no frames, and if no machine starved in that time or shortly before.
 
 **The bound** is that of the mesh's design, computed from the header.  Of k places among N peers, the strategy gives m
 to near peers.  These are m draws without replacement from s near peers.  With g Byzantine nodes among these s, and L in
-all, the expected number of selected Byzantine nodes is m g / s + (k - m) (L - m g / s) / (N - m).  It is greatest for
-g = min(L, s) and s = 2f + 1.  Under "region", s is the number of peers in the node's region.  N is the number of
+all, the expected number of selected Byzantine nodes is m g / s + (k - m) (L - m g / s) / (N - m).  It is greatest for g
+= min(L, s) and s = 2f + 1.  Under "region", s is the number of peers in the node's region.  N is the number of
 available peers, and missing peers count as correct near ones.  DEVIATIONS standard deviations are added for chance.
 The option `share_max` replaces the bound.  The attacks that it limits are from Basalt (arXiv 2102.04063).
 
@@ -26,10 +32,8 @@ The option `share_max` replaces the bound.  The attacks that it limits are from 
 EXPECTED_MIN expected selections.  The peers of one round are distinct, so the counts vary less than Pearson assumes, by
 (N - k) / (N - 1).  The statistic is divided by that.
 
-Unknown: a node reported too few rounds, another k than the plan's, or mostly fewer available peers than the history
-explains; most of its early rounds were too small, and lost frames or a starved machine may be the reason.  Complexity:
-O(1) for each selected peer.  Cannot see: selections that a node does not report; unevenness over time; evenness under
-strategies other than "random".
+The checker reads the `selected` events of the correct nodes.  Each event has the peers of some rounds.  Complexity:
+O(1) for each selected peer.
 """
 
 from __future__ import annotations

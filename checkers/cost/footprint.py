@@ -1,17 +1,19 @@
-"""Footprint: the nodes' traffic and memory stay within their budgets.  Both are measured from outside, in any mesh.
+"""Footprint: the nodes' traffic and memory stay within their budgets.  Both are measured from outside the nodes.
 
     `too-much-traffic`  the correct nodes together sent more than `traffic_a_commit` bytes for each commit
     `memory-grows`      the memory of a correct node grew by more than `memory_a_commit` bytes for each commit, during
                         the whole load.  In the simulator the budget is `heap_per_commit`
 
-A commit is a request with writes that may have been carried out.  For the growth, the load is cut into PARTS parts.
-The growth is PARTS times that of the part with the second smallest growth.  A module that is loaded once therefore does
-not count, and a leak does.
+A commit is a request with writes that may have been carried out.  The load is divided into PARTS parts, and memory must
+grow in all but one of them to count.  So a module that is loaded once does not count, and a leak does.
 
 Unknown: a budget is set, and there was no commit, or the traffic or memory of a correct node was not measured.  Real
-nodes are judged by their processes, simulated ones by their objects.  Complexity: O(1) an event.  Cannot see: a leak
-within the budget, or one that begins late.  A runtime that collects its garbage after the load looks like a leak, and
-needs a higher budget.
+nodes are judged by their processes, simulated ones by their objects.
+
+Cannot see: a leak within the budget, or one that begins late.  A runtime that collects its garbage after the load looks
+like a leak, and needs a higher budget.
+
+For maintainers: The growth is PARTS times that of the part with the second smallest growth.  Complexity: O(1) an event.
 """
 
 from __future__ import annotations

@@ -2,13 +2,17 @@
 
     `memory-leak`  a correct node still grew by more than `bytes_per_s` at the end of a long time without writes
 
-The checker takes each node's longest time without a write or a restart.  Its first half is left for catching up and for
-filling bounded buffers.  The second half is cut into four parts.  Memory leaks if every sample exceeds all samples two
-or more parts earlier, and the last part still grows.  A single step or a periodic clean-up does not look like that.
+Unknown: the run has no long time without writes, or it ran on real nodes.
 
-Unknown: a correct node has too few samples without a write between them, as on real nodes, which have none.
-Complexity: O(1) per event.  Cannot see: a leak per write, which `footprint` limits; memory that only a library or a
-`functools` cache holds.  A bounded buffer that is not full by the end looks like a leak, and needs a longer run.
+Cannot see: a leak per write, which `footprint` limits; memory that only a library or a `functools` cache holds.  A
+bounded buffer that is not full by the end looks like a leak, and needs a longer run.
+
+For maintainers: The checker takes each node's longest time without a write or a restart.  Its first half is left for
+catching up and for filling bounded buffers.  The second half is cut into four parts.  Memory leaks if every sample
+exceeds all samples two or more parts earlier, and the last part still grows.  A single step or a periodic clean-up does
+not look like that.
+
+Complexity: O(1) per event.
 """
 
 from __future__ import annotations
@@ -27,7 +31,7 @@ SAMPLES_MIN = 20
 
 
 class LeaksOptions(Options, frozen=True, kw_only=True):
-    """The growth that is allowed without writes."""
+    """`bytes_per_s` is the growth that is allowed without writes."""
 
     bytes_per_s: Budget = 2.0
 

@@ -2,14 +2,14 @@
 
     `too-slow`  a phase took longer than the chosen budget allows
 
-Definition: docs/specification 28 to 31.  The option `budget` chooses one of three budgets; the others are reported:
+The option `budget` chooses one of three budgets; the others are reported:
 
     specification  what the design allows for a message: select 1, push 2, pull 2, merge 3, validate 2, convergence 2
                    ticks
     floor          the median of each phase as a multiple of basic work: one libsodium verification, one hash, one
-                   dictionary update. This machine did the basic work throughout the same run, so a busy machine slows
+                   dictionary update.  The harness times this basic work during the same run, so a busy machine slows
                    both.
-    own            the campaign's budget, in ticks. It may have the phase "client", from the intended start of an
+    own            the campaign's budget, in ticks.  It may have the phase "client", from the intended start of an
                    operation to its answer.
 
 Times with and without faults are judged separately, over all correct nodes together.  If processes share cores, only
@@ -17,8 +17,11 @@ the median is judged, because high percentiles then measure the scheduler.  The 
 over the specification.  It also has the ticks that a node spends in the phase for each acknowledged write.
 
 Unknown: too few samples; no report for a phase with a budget, or from a core node; an unreadable histogram; no measured
-basic work.  Complexity: O(buckets) a histogram.  Cannot see: one slow node among many fast ones, and work outside the
-reported phases.
+basic work.
+
+Cannot see: one slow node among many fast ones, and work outside the reported phases.
+
+For maintainers: Definition: docs/specification 28 to 31.  Complexity: O(buckets) a histogram.
 """
 
 from __future__ import annotations

@@ -1,17 +1,18 @@
 """Traffic: the messages for each operation, and the latencies, are measured and have no budget.
 
-These are the figures by which Maelstrom's users compare their programs.  A backend counts the messages, and tells them
-in the event `message-counts`.  A history with that event gets this checker.
+These are the figures by which Maelstrom's users compare their programs.
 
 Messages between servers are those to peers, and those to and from services, whether they arrive or not.  They count
-from the start to the end of the run, so a program that gossips on a timer pays for the time after the heal, too.  The
-operations are those of the load, reads included, and so are the clients' messages.
+from the start to the end of the run, so they include gossip after the heal.  Operations, and the messages of clients,
+count only during the load.  Reads are operations, too.
 
-The *stable latency* of a set's element lasts from when it was first acknowledged or shown until the last read that
-lacked it began, on any node.  Only elements that all core nodes show in the end have one.
+The stable latency of a set's element lasts from when it was first acknowledged or shown until the last read that lacked
+it began, on any node.  Only elements that all core nodes show in the end have one.
 
-Complexity: O(1) an operation and each change of a node's set.  Cannot see: when an element arrived between two reads.
-So with few reads, the stable latency is too low.
+Cannot see: when an element arrived between two reads.  So with few reads, the stable latency is too low.
+
+For maintainers: A backend counts the messages, and tells them in the event `message-counts`.  A history with that event
+gets this checker.  Complexity: O(1) an operation and each change of a node's set.
 """
 
 from __future__ import annotations

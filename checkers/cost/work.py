@@ -2,14 +2,17 @@
 
     `too-much-work`  the correct nodes together did more than a budget allows
 
-`a_commit` divides the counts by the commits that may have been made, `a_message` by the frames that the nodes
-sent.  The nodes name their counts.  In the simulator equal plans give equal counts, so a budget holds on any machine.
-Counts without a budget are only reported.
+`a_commit` divides the counts by the commits that may have been made, `a_message` by the frames that the nodes sent.
+The nodes name their counts.  In the simulator equal plans give equal counts, so a budget holds on any machine.  Counts
+without a budget are only reported.
 
 Unknown: a budget is set, and a correct node did not report the count, or ended before its last report.  If the reported
 part already exceeds the budget, the result is invalid.  But it is unknown if the machine had no idle processor for at
-least half of the run: everything then takes longer, and the same writes need more rounds of gossip.  Complexity: O(1)
-an event.  Cannot see: work that a node does not count, and the cost of a single write.
+least half of the run: everything then takes longer, and the same writes need more rounds of gossip.
+
+Cannot see: work that a node does not count, and the cost of a single write.
+
+For maintainers: Complexity: O(1) an event.
 """
 
 from __future__ import annotations

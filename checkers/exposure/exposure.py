@@ -1,30 +1,35 @@
-"""Exposure: whether the run tested the mesh at all.
+"""Exposure: whether the run tested the subject at all.
 
 This checker is never invalid.  It is unknown if one of these is true:
 
-    - A required fault was not put in force, or was not lifted.
-    - A required fault had no effect on one of its nodes or links. Its evidence says that it affected `bit` of `of`
-      nodes or links. If the evidence only has a count of effects, one effect is enough.  The switch is a server's only
-      way out, so its fault also counts if all its links were `idle`.
-      A fault that the option `drawn` names may hit nothing, and with `services` so may each fault of links.
-    - A required fault of links had no effect, and each link has a node that sent no packet in the whole run.
-    - A required power loss hit only disks to which the subject never wrote after its set-up (`disk-unused`).
-      But if another node has written, a power loss, a failing or slow disk and damage to files may all hit idle disks
-      (`disk-idle`), and a fault may wait for a write to one.  That is only a note, and counts as no effect.
-    - A node ran without a fault that was in force, required or not. The evidence `fault_lost` says how.
-    - A Byzantine node could reach no correct node while its required fault lasted (`evidence.reach`).
-    - A hook with which the subject lets its nodes lie has failed, or peers do not accept what it signs (`lies`).
-    - A started node has other hooks than its adapter's source shows.
-    - Under required twins, an instance got no write.
-    - A value reached a node although faults blocked every way (`crossing`).
+    - A required fault did not start, or did not end.
+    - A required fault had no effect on one of its nodes or links, such as a partition that dropped no message.  Between
+      servers, a fault whose links were all idle still counts, unless each link has a node that sent no packet in the
+      whole run.
+    - A required power loss hit only disks to which the subject never wrote after its set-up.  If another node has
+      written to its disk, a fault that hits an idle disk is only a note.
+    - A node ran without a fault that should have been in force.
+    - A Byzantine node could reach no correct node while its required fault lasted.
+    - A function with which the subject lets a Byzantine node alter messages has failed, or peers do not accept what
+      that function signs.
+    - A started node has other optional methods than the source of its adapter shows.
+    - A node ran twice under a required fault `twins`, and one of the two instances got no write.
+    - A value reached a node although faults blocked every way to it.
     - A second run of a simulated program differed, so the simulator does not control all that the program does.
-    - Too few operations were answered under load.
+    - Too few operations were answered during the load.
 
-A busy machine can hide a fault's effect from the harness, or keep the nodes from meeting the fault.  So a proof that
-fails while no processor was idle names that load, and outside load allows another try.  No load explains a value that
-crossed, a link that the proof calls `unaffected`, or a subject that uses no disk or no network.
+A busy machine can hide the effect of a fault.  If no processor was idle, the verdict says so.  If other programs caused
+that, the run is tried again.
 
-Complexity: O(1) an event.  Cannot see: whether a fault hit something important.
+Cannot see: whether a fault hit something important.
+
+For maintainers: A fault's evidence says that it affected `bit` of `of` nodes or links; if it only counts effects, one
+effect is enough.  The switch is a server's only way out, so its fault also counts if all its links were `idle`.  Unused
+disks are `disk-unused` or `disk-idle`; a fault on idle disks counts as no effect.  `fault_lost` says how a node ran
+without its fault.  No load explains a value that crossed, a link that the proof calls `unaffected`, or a subject that
+uses no disk or no network.  See `evidence.reach`, `lies` and `crossing`.
+
+Complexity: O(1) an event.
 """
 
 from __future__ import annotations
@@ -69,11 +74,14 @@ LEAD_NS = 2_000_000_000
 
 
 class ExposureOptions(Options, frozen=True, kw_only=True):
-    """The least numbers of writes and reads that must be answered ok during the load.
+    """`writes_min` and `reads_min`: so many writes and reads must succeed during the load.
 
-    In a run without objects, the lists of members are the reads.  `clients_dial`: a node's client may dial other nodes.
-    `drawn` names required faults whose targets the seed decides, so that they may happen to hit nothing.
-    `services`: the nodes share stores that no fault cuts off.  So values cross a partition, and links may stay unused.
+    In a run without objects, a request for the list of members counts as a read.
+
+    With `clients_dial`, the client of a node may connect to other nodes, so a value can rightly cross a partition.
+    `drawn` names required faults that may have no effect, because the seed chooses their targets.
+    With `services`, the nodes share stores that no fault cuts off.  Values may then cross a partition, and links may
+    stay unused.
     """
 
     writes_min: Count = 1

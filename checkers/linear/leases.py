@@ -1,15 +1,19 @@
 """Leases: the writes of two holders of a lock do not mix, although a holder may lose its lock at any time.
 
-    `stale-holder`   a holder's write was accepted after that of a later holder
-    `stale-token`    an integer token is not greater than that of an earlier holder
+    `stale-holder`  a holder's write was accepted after that of a later holder
+    `stale-token`   an integer token is not greater than that of an earlier holder
 
-A hold lasts from a client's acquire until it tries to release.  One hold is later than another if its acquire began
-after the other's had ended, or if its first write began after the other's first had ended, or if its integer token is
-greater.  A late write that no other holder's write precedes is no anomaly: a store that only remembers the greatest
-token accepts it.
+A client holds the lock from its acquire until it tries to release.  Holder B is later than holder A if B's acquire
+began after A's had ended, if B's first write began after A's first write had ended, or if B's integer token is greater.
+A late write that no other holder's write precedes is no anomaly: a store that only remembers the greatest token accepts
+it.
 
-Unknown: fewer than two holders have written.  Complexity: O(n log n).  Cannot see: a write with an unknown outcome; a
-store that acknowledges a write and loses it; a lease that ends too early.
+Unknown: fewer than two holders have written.
+
+Cannot see: a write with an unknown outcome; a store that acknowledges a write and loses it; a lease that ends too
+early.
+
+For maintainers: Complexity: O(n log n).
 """
 
 from __future__ import annotations

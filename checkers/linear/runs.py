@@ -1,6 +1,13 @@
 """Linearizable: each register and each lock behaves like a single copy, in an order that agrees with real time.
 
-`checkers.linear.decide` defines the anomaly.  A lock that was acquired only once makes the result unknown.
+    `not-linearizable`  no order of the operations on one key obeys both the model and real time
+
+Unknown: no operation succeeded, a lock was acquired only once, or the search took more than `steps_max` steps for one
+key.
+
+Cannot see: an order between keys, and operations that failed.
+
+For maintainers: `checkers.linear.decide` does the check.
 """
 
 from __future__ import annotations

@@ -1,29 +1,32 @@
 """Partition: a node that is cut off from a quorum detects it in time, and recovers in time.
 
-A node reports its state: healthy, partitioned or recovering.  A quorum has `size` members (n - f), and the node is one
-of them.  The node is cut off while it surely reaches fewer members in total.  For each correct node, the checker
-compares the reported states with the nodes that it could reach (`evidence.reach`):
+A node reports its state: healthy, partitioned or recovering.  A quorum has n - f members, and the node is one of them.
+The node is cut off while it surely reaches fewer members in total.  For each correct node, the checker compares the
+reported states with the nodes that it could reach:
 
-    `undetected`      the node was cut off for longer than detection_ns, and was not partitioned after this time. Time
-                      in which it was dead or paused does not count.
-    `healthy-while-cut-off`   the node had detected that it was cut off, and called itself healthy before this ended
-    `not-recovered`   the node surely could reach a quorum for recovery_ns, and did not become healthy in this time
-    `false-alarm`     the node became partitioned, although it surely could reach a quorum during the whole detection_ns
-                      before
-    `bad-transition`  the node changed its state in a way that is not allowed (`states`)
-    `healthy-before-reconciled`   the node called itself healthy and lacked earlier stable writes (`rejoining`)
+    `undetected`                 the node was cut off for longer than the time allowed for detection, and was not
+                                 partitioned after this time.  Time in which it was dead or paused does not count.
+    `healthy-while-cut-off`      the node had detected that it was cut off, and called itself healthy before this ended
+    `not-recovered`              the node surely could reach a quorum for the whole time allowed for recovery, and did
+                                 not become healthy in this time
+    `false-alarm`                the node became partitioned, although it surely could reach a quorum during the whole
+                                 time allowed for detection
+    `bad-transition`             the node changed its state in a way that is not allowed
+    `healthy-before-reconciled`  the node called itself healthy and lacked earlier stable writes
 
-Byzantine members may or may not answer.  They count as reachable for the first two anomalies, and not for the next two.
-For `not-recovered`, only links without any fault count.  For `false-alarm`, only links count that lose nothing, have no
-limited rate and are fast enough (`reach.spare_ns`).  After a fault, peers count again when they have had time to
-reconnect and answer (reconnect_ns + exchange_ns).
+Unknown: the machine had no idle processor for at least half of the time in question; the run ended before a node had to
+be healthy; some events of a node are lost; the network is too slow or lossy even without faults.
 
-Definition: docs/specification 1, 3, 4, 7 and 10.  The header's `quorum` has `size` and the bounds.
+Cannot see: a state that a node never reports, and a partition by faults that only slow links down or lose frames.
 
-Unknown: the machine had no idle processor (`starved`) for at least half of the time in question; the run ended before a
-node had to be healthy; some events of a node are lost; the network is too slow or lossy even without faults.
-Complexity: O(1) an event, O(n^2) a fault.  Cannot see: a state that a node never reports, and a partition by faults
-that only slow links down or lose frames.
+For maintainers: Byzantine members may or may not answer.  They count as reachable for the first two anomalies, and not
+for the next two.  For `not-recovered`, only links without any fault count.  For `false-alarm`, only links count that
+lose nothing, have no limited rate and are fast enough (`reach.spare_ns`).  After a fault, peers count again when they
+have had time to reconnect and answer (reconnect_ns + exchange_ns).
+
+Definition: docs/specification 1, 3, 4, 7 and 10.  The header's `quorum` has `size` and the bounds.  The times are
+detection_ns and recovery_ns.  See `evidence.reach`, `states`, `rejoining` and `starved`.  Complexity: O(1) an event,
+O(n^2) a fault.
 """
 
 from __future__ import annotations

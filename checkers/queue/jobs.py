@@ -3,15 +3,19 @@
     `repeated-job`      a read lists more than one effect of a job
     `refused-job-done`  a job has an effect, although each of its submissions was refused
     `phantom-job`       a read lists an id that no client had submitted to this queue
-    `lost-job`          a final read lacks an accepted job.  `checkers.long_wait` may then call it `late` or `stuck`
-    `late`              such a job shows among the new jobs that follow the final reads
+    `lost-job`          a final read lacks an accepted job.  In the simulator, a longer wait may show that the job is
+                        only `late`, or that the system is `stuck`
+    `late`              a job that the final reads lacked took effect afterwards
     `blocked-id`        with `resends`: the outcome of a job was unknown, and its id is not accepted again by the
                         deadline, although a new id is
 
 A job of unknown outcome may have an effect or none.  A read before the final ones may be stale.
 
 Unknown: a final read is missing, no job was accepted, or jobs are missing on a machine that had no idle processor.
+
 Cannot see: an effect that comes after the last read; two effects that the subject lists as one.
+
+For maintainers: `checkers.long_wait` judges the longer wait.
 """
 
 from __future__ import annotations

@@ -1,9 +1,17 @@
-"""Queue: each acknowledged message comes out, and no other.  `checkers.queue.messages` defines the anomalies.
+"""Queue: each acknowledged message comes out, and no other.
 
-The drain is the final dequeues.  It has finished when each node that serves has found the queue empty, after the last
-message came out.  One empty node proves nothing, because a message may wait on another.
+    `lost`        more acknowledged messages never came out than the dequeues of unknown outcome can have taken
+    `unexpected`  a message came out that was not enqueued before, or whose enqueue failed
+    `duplicated`  a message came out more often than it was enqueued, and `repeats` is false
+
+After the heal, the harness drains the queue.  The drain has finished when each node that serves has found the queue
+empty, after the last message came out.  One empty node proves nothing, because a message may wait on another.
 
 Unknown: a drain did not finish, or no enqueue was acknowledged.
+
+Cannot see: the order of messages; as many losses as there are dequeues of unknown outcome.
+
+For maintainers: `checkers.queue.messages` counts the messages.
 """
 
 from __future__ import annotations

@@ -1,35 +1,40 @@
 """Quorum: a certified write is never replaced, and only nodes with a quorum acknowledge stable writes.
 
-A quorum has `size` members.  That is n - f: all nodes except the greatest number of Byzantine ones.  A certificate has
-the votes of a quorum for one commit.  Each stable write needs one.  A slot is a place in an author's chain of commits,
-and only one commit may have it.
+A quorum has n - f members: all nodes except the greatest number of Byzantine ones.  A certificate has the votes of a
+quorum for one commit.  Each stable write needs one.  A slot is a place in an author's chain of commits, and only one
+commit may have it.
 
-    `bad-certificate`           a correct node gave a client an invalid certificate, or stored one (`evidence.signed`
-                                has the reasons). Or a certificate names another slot than its commit.
-    `conflicting-certificates`  two commits of one slot have valid certificates. The message names the members that
-                                voted for both.
-    `double-vote-by-correct`    a correct member that kept its disk voted for two commits of one slot
-    `acknowledged-without-certificate`   a correct node acknowledged a stable write without a certificate
-    `acknowledged-in-minority`  a correct node acknowledged a stable write although it had been cut off for longer than
-                                detection_ns. With `gated`, this holds for any write.
-    `stable-write-lost`         a core node lacks a stable write at the end (`stable`)
-    `stale-quorum-read`         a quorum read does not include an earlier stable write (`stable`)
-    `certificate-of-another-write`   a stable write was acknowledged with a commit that does not contain it (`stable`)
-    `wiped-member-voted`        a member lost its disk, and with it its votes, and voted again (`abstention`)
-    `certificate-not-kept`      a core node no longer has a certificate that it gave (`keeping`)
+    `bad-certificate`                   a correct node gave a client an invalid certificate, or stored one.  Or a
+                                        certificate names another slot than its commit.
+    `conflicting-certificates`          two commits of one slot have valid certificates.  The message names the members
+                                        that voted for both.
+    `double-vote-by-correct`            a correct member that kept its disk voted for two commits of one slot
+    `acknowledged-without-certificate`  a correct node acknowledged a stable write without a certificate
+    `acknowledged-in-minority`          a correct node acknowledged a stable write although it had been cut off for
+                                        longer than the time allowed for detection.  With `gate_local_writes`, this
+                                        holds for any write.
+    `stable-write-lost`                 a core node lacks a stable write at the end
+    `stale-quorum-read`                 a quorum read does not include an earlier stable write
+    `certificate-of-another-write`      a stable write was acknowledged with a commit that does not contain it
+    `wiped-member-voted`                a member lost its disk, and with it its votes, and voted again
+    `certificate-not-kept`              a core node no longer has a certificate that it gave
 
-A node is cut off while it surely can reach fewer than `size` members, itself included.  It may still acknowledge writes
-for a short time.  The figure `minority_ack_window_ms` is the longest such time.  Core nodes are the correct nodes that
-must become equal after the heal.
+A node is cut off while it surely can reach fewer than n - f members, itself included.  It may still acknowledge writes
+for a short time.  The figure `minority_ack_window_ms` is the longest such time.
 
-Definition: docs/specification/byzantine.md, "Certificates"; docs/specification 2, 4, 5 and 8.  `stable-write-lost` and
-`stale-quorum-read` are only judged if at most f nodes are Byzantine or lost their disks.  Nodes with twins do not count
-here: a run with more than f of them is made to show that these promises break.
+`stable-write-lost` and `stale-quorum-read` are only judged if at most f nodes are Byzantine or lost their disks.  Nodes
+with twins do not count towards f here, so that a run with more than f of them can show how these guarantees break.
 
-Unknown: no roster; a `size` other than n - f; fewer acknowledged stable writes than `stable_min`, or answered quorum
-reads than `quorum_reads_min`; see also `stable` and `keeping`.  Complexity: O(1) a signature, O(chains) a commit and
-read.  Cannot see: a majority that loses frames without a cut; votes that are in no certificate and that no Byzantine
-node reports (`voted`).
+Unknown: no roster; a quorum size other than n - f; fewer acknowledged stable writes than `stable_min`, or answered
+quorum reads than `quorum_reads_min`; some other evidence that the verdict names.
+
+Cannot see: a majority that loses frames without a partition; votes that are in no certificate and that no Byzantine
+node reports.
+
+For maintainers: Definition: docs/specification/byzantine.md, "Certificates"; docs/specification 2, 4, 5 and 8.
+`evidence.signed` verifies certificates.  `stable`, `abstention` and `keeping` find further anomalies, and have further
+reasons for unknown.  Byzantine nodes report votes in the event `voted`.  Complexity: O(1) a signature, O(chains) a
+commit and read.
 """
 
 from __future__ import annotations

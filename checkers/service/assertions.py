@@ -3,12 +3,15 @@
     `assertion-failed`  the condition of an `always` was false, or an `unreachable` was reached
 
 The checker judges each run in which a node has asserted something.  The result is unknown if a part of a node's output
-was not read, or may have been overwritten.  A torn line is only a note, because a kill can leave one.
+was not read, or may have been overwritten.  A half-written line is only a note, because a kill can leave one.
 
-One run need not satisfy a `sometimes`, or reach a `reachable` or an `always`.  figures["sometimes"] says for each
-whether this run did, and sweeps and reports add that up.
+One run need not satisfy a `sometimes`, or reach a `reachable` or an `always`.  Sweeps and reports show which of them
+any run has satisfied.
 
-Complexity: O(1) an event.  Cannot see: an assertion that the SDK neither declares nor reaches, and Byzantine nodes.
+Cannot see: an assertion that the SDK neither declares nor reaches, and Byzantine nodes.
+
+For maintainers: figures["sometimes"] says for each assertion whether this run has satisfied it.  Complexity: O(1) an
+event.
 """
 
 from __future__ import annotations

@@ -1,20 +1,24 @@
 """Availability: each node answers, and the share of answered operations stays within its budget.
 
     `over-budget`    the share of ok outcomes is too small, or that of info (unknown) outcomes too great
-    `unserved-node`  a core node answered none of a level's operations, although nothing disturbed it (`unserved`)
+    `unserved-node`  a core node answered no operation, although no fault disturbed it.  Plain operations, stable writes
+                     and quorum reads are judged separately
 
-The figures have the latency of ok answers (`waits`), and the checker `latency` judges it.
+This checker reports the latency of the answers, but only the checker `latency` judges it.
 
-A planned operation that never began, because its client was still waiting, counts as unanswered.  Those that were due
-in the last time-out before the end of the load do not count, because they may have been waiting in a queue.
+A planned operation that never began, because its client was still waiting, counts as unanswered.  Such an operation
+does not count if it was due less than one time-out before the end of the load.
 
-Writes that a client sent in one request count as one operation, because the node answers them together.  Writes to
-a node with a twin do not count.  Refusals that `gate_local_writes` demands (`gate`) do not count in `ok_min`.
+Writes that a client sent in one request count as one operation, because the node answers them together.  Writes to a
+node with a twin do not count.  Refusals that `gate_local_writes` demands do not count in `ok_min`.
 
-Unknown: too few operations, or none for a budget; a budget was missed only through late operations (`lateness`), and
-the machine had no idle processor for at least half of the load.  Complexity: O(1) an event, O(n log n) at the end.
-Cannot see: operations that never began, if the header has no plan or they depend on an earlier read; operations without
-an answer when the history ends.
+Unknown: too few operations, or none for a budget; a budget was missed only through operations that were late, and the
+machine had no idle processor for at least half of the load.
+
+Cannot see: operations that never began, if the history was stored without its plan or they depend on an earlier read;
+operations without an answer when the history ends.
+
+For maintainers: See `unserved`, `waits`, `gate` and `lateness`.  Complexity: O(1) an event, O(n log n) at the end.
 """
 
 from __future__ import annotations
@@ -45,8 +49,9 @@ _NEVER = "never_begun"
 
 
 class AvailabilityOptions(Options, frozen=True, kw_only=True):
-    """The budgets, as shares of the clients' operations without digests.
+    """`ok_min` is the least share of operations that must succeed, and `info_max` the most with an unknown outcome.
 
+    `stable_ok_min` is for stable writes, and `quorum_ok_min` for quorum reads.
     `calm_ok_min` is for the operations that began while no fault was in force.  Operations that never began count in
     `ok_min`, `stable_ok_min` and `quorum_ok_min`.  With fewer than `operations_min` operations the result is unknown.
     """

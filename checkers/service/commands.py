@@ -2,13 +2,16 @@
 
     `command-failed`  a test command ended with another exit code
 
-An operation's action is the command's name.  Its result is None after exit code 0, and else {exit, output}.  A command
-that a fault or the time-out has ended has the outcome "info", and is no failure.
+A command that a fault or the time-out has ended has the outcome "info", and is no failure.
 
-An exit code alone proves no progress, because a driver must tolerate faults and so may exit with 0 after nothing but
-errors.  So the result is unknown unless a final command has passed after a driver, or a `sometimes` assertion was met.
+An exit code alone proves no progress, because a driver (a command that makes load) must tolerate faults and so may exit
+with 0 after nothing but errors.  So the result is unknown unless a final command has passed after a driver, or a
+`sometimes` assertion was met.
 
-Complexity: O(1) an operation.  Cannot see: a final command that passes although the drivers have achieved nothing.
+Cannot see: a final command that passes although the drivers have achieved nothing.
+
+For maintainers: An operation's action is the command's name.  Its result is None after exit code 0, and else {exit,
+output}.  Complexity: O(1) an operation.
 """
 
 from __future__ import annotations

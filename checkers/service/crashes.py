@@ -1,24 +1,29 @@
 """Crashes: no node ends by itself, no work grows without bound, and all nodes end without error after the run.
 
-    `node-crashed`  a node died, and no fault of the harness killed it. The backend reports it as the event "crashed",
-                    with the last output of the process.  A node may refuse a restart until the adapter's `recover`.
-                    A node may end while a fault excuses it (`checkers.evidence.excuses`).
-                    A stop under a skew is only a note, if the subject claims nothing about wrong clocks.
-                    A simulated node that ends or never becomes ready at its first start has crashed, too, if the
-                    nodes start with another seed (the event "start-failed").  No other checker judges such a run.
-                    If a restart has lost files of the node (the event "files-lost"), the message names them.
-                    An exit under a restart policy is only a note, unless no fault explains it (`restarts`).
+    `node-crashed`  a node ended, and no fault of the harness killed it.  The message has the last output of the
+                    process, and names files that a restart has lost.  A simulated node that ends or never becomes ready
+                    at its first start has crashed, too, if the nodes can start with another seed
     `bad-exit`      after the run, a node was asked to end, and did so with an error or too late
     `task-failed`   an exception ended a task of an asyncio program, and the program never awaited that task.  An
-                    expected exception is only a note, and so is one in a callback or a connection handler.
-                    An exception that ends a thread counts in the same way.
-    `deadlock`      threads of a simulated program wait for each other.  The backend finds this at a node's end.
+                    exception that ends a thread counts, too.  An expected exception, or an exception in a callback or a
+                    connection handler, is only a note
+    `deadlock`      threads of a simulated program wait for each other.  This is found when the node stops
     `storm`         messages, timers or tasks multiplied until a simulated run had spent its budget of work, and ended
 
-Only correct nodes are judged.  Each anomaly has data["cause"], which tells different crashes apart (`causes`).
+These exits are no crash:
 
-Complexity: O(1) an event.  Cannot see: a node that hangs (see `availability`), or one that a supervisor restarts before
-the backend looks.
+    - A Byzantine node ends.
+    - A node ends while it is no longer a member, or while a fault has damaged its files.
+    - A node refuses to restart until the harness has called the adapter's `recover`.
+    - A node ends while its clock is skewed, and the subject does not claim to tolerate wrong clocks.
+    - A service with a restart policy ends under faults.  It is a crash if a ready service ends before the first fault,
+      or still keeps ending after the heal.
+
+Cannot see: a node that hangs (see `availability`), or one that a supervisor restarts before the backend looks.
+
+For maintainers: Each anomaly has data["cause"], which tells different crashes apart (`causes`).  The backend reports
+the events "crashed", "start-failed" and "files-lost".  No other checker judges a run with "start-failed".
+`checkers.evidence.excuses` and `restarts` decide which exits are allowed.  Complexity: O(1) an event.
 """
 
 from __future__ import annotations

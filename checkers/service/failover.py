@@ -1,16 +1,19 @@
 """Failover: while any one node is away, the other nodes serve.
 
-    `no-failover`   under the fault `failover`, a read or a new write did not succeed on the other nodes, although all
-                    other faults were lifted, and a deadline had passed.  If nodes served side by side during the load
-                    (`evidence.serving`), each of them must serve again.  Otherwise one node is enough.
-                    Or no other node serves an action on one of the keys that the load has used (`repeated_load`).
+    `no-failover`  under the fault `failover`, a read or a new write did not succeed on the other nodes, although all
+                   other faults were lifted, and a deadline had passed.  If several nodes served during the load, and
+                   not only a leader, each of them must serve again.  Otherwise one node is enough.  It is also an
+                   anomaly if none of the other nodes serves a key that the load has used
 
-Without the option `claimed`, that is only a note.  It is also a note if the cluster later needed the adapter's
-`recover`, because earlier faults may then be why it did not serve.  The figure `served` says whether the others served.
+With `claimed = false`, the anomaly is only a note.  It is also a note if the cluster later needed the adapter's
+`recover`, because earlier faults may then be why it did not serve.
 
 Unknown: the machine had no idle processor for half of the time waited.
 
-Complexity: O(1) an operation.  Cannot see: the writes of a user's workload; a node that the load has never asked.
+Cannot see: the writes of a user's workload; a node that the load has never asked.
+
+For maintainers: The figure `served` says whether the others served.  See `evidence.serving` and `repeated_load`.
+Complexity: O(1) an operation.
 """
 
 from __future__ import annotations
@@ -35,7 +38,7 @@ CLAIM = "majority = true in the subject's file claims that the others serve whil
 
 
 class FailoverOptions(Options, frozen=True, kw_only=True):
-    """`claimed`: the subject must fail over.  `by_majority`: its file says so by `majority = true`."""
+    """With `claimed`, the subject must fail over.  `by_majority` says that `majority = true` has made that claim."""
 
     claimed: bool = True
     by_majority: bool = False

@@ -2,10 +2,12 @@
 
     `invariant-failed`  a function in `invariants` of the subject's file raised an AssertionError, which ended the run
 
-The simulator calls the functions, and records their first failure, or else the number of steps.  With neither event,
-the result is unknown.  data["cause"] tells the assertions apart.
+Unknown: the simulator did not call the invariants.
 
-Complexity: O(1).  Cannot see: a state inside one step, the objects of Byzantine nodes, and real nodes.
+Cannot see: a state inside one step, the objects of Byzantine nodes, and real nodes.
+
+For maintainers: The simulator records the first failure, or else the number of steps.  data["cause"] tells the
+assertions apart.  Complexity: O(1).
 """
 
 from __future__ import annotations

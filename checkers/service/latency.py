@@ -4,16 +4,18 @@
     `slow-recovery`  after a fault or a burst, latency stayed above its budget for longer than `recovers_within_s`, or
                      the rate of served requests did not return
 
-A request that was not served misses the budget, however quickly it ended.  A rightful refusal counts as an answer
-(`served`).  Only time that was surely the subject's can break a budget (`waits`).  The
-figures come from HDR histograms.  The decision counts the exact waits, because a bucket's edge could lie on the other
-side of a budget.
+A request that was not served misses the budget, however quickly it ended.  A refusal that is the right answer, such as
+that of a `cas` with an old value, counts as served.  Delays that the harness has caused do not count.
 
-Unknown: too few requests for the percentile; the result depends on refusals that may be rightful, on requests whose
-clients gave up within the budget, on the time in the clients' queues, or on times in which the harness stood still or
-the machine had no idle processor; the harness could not keep the rate; no fault was followed by enough load to show a
-recovery.  Complexity: O(n log n) for n requests.  Cannot see: whether the time was spent in the node or in its client
-library; in the simulator, the time of computing.
+Unknown: too few requests for the percentile; the result depends on refusals that may be right answers, on requests
+whose clients gave up within the budget, on the time in the clients' queues, or on times in which the harness stood
+still or the machine had no idle processor; the harness could not keep the rate; no fault was followed by enough load to
+show a recovery.
+
+Cannot see: whether the time was spent in the node or in its client library; in the simulator, the time of computing.
+
+For maintainers: See `served` and `waits`.  The figures come from HDR histograms.  The decision counts the exact waits,
+because a bucket's edge could lie on the other side of a budget.  Complexity: O(n log n) for n requests.
 """
 
 from __future__ import annotations
@@ -58,10 +60,11 @@ Finding = Anomaly | Doubt | str | None
 
 
 class LatencyOptions(Options, frozen=True, kw_only=True):
-    """`recovery_s` after each fault still count as faulted.
+    """Requests within `recovery_s` seconds after a fault still count as faulted.
 
     `claimed` says that the budgets are those of the subject's file.  A sweep tests these in many runs with faults, and
-    chance would soon let one of them miss a percentile.  So such a run must miss it clearly.
+    chance would soon let one of them miss a percentile.  So such a run is invalid only if chance cannot explain the
+    miss.
     """
 
     budgets: tuple[LatencyBudget, ...] = ()

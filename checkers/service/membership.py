@@ -5,12 +5,13 @@
     `resurrected-member`  a node dropped a member that had left for good, and listed the member again
     `lost-member`         a final view lacks a core node, more than `within_s` after the heal
 
-So final views agree, except about Byzantine nodes.  A fault on the listing node or on its links can delay the news of a
-death.  The time for `dead-member` therefore begins again when such a fault ends.  `resurrected-member` needs a listing
-node that was free of faults from `within_s` before the member left.
+A fault on a node or on its links can delay the news of a death.  The time for `dead-member` therefore begins again when
+such a fault ends.  `resurrected-member` is reported only for a node that had no fault since `within_s` before the
+member left.
 
-Complexity: O(nodes + faults) per view.  Cannot see: a change between two views, a live member that is missing only for
-a while, and addresses.
+Cannot see: a change between two views, a live member that is missing only for a while, and addresses.
+
+For maintainers: Complexity: O(nodes + faults) per view.
 """
 
 from __future__ import annotations

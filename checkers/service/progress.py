@@ -2,17 +2,19 @@
 
 This checker is never invalid, because a correct system may refuse under faults.  It is unknown if one of these is true:
 
-    - Nothing succeeded during or between the required faults.  A single fault may stop all service, if service is back
-      before the load ends.  So may faults that stop every node.
+    - Nothing succeeded during or between the required faults.  This does not apply to a single fault, or to faults that
+      stop every node, if the subject serves again before the load ends.
     - Nothing succeeded for half of the load, and half of the required faults began and ended in that time.
-    - An action never succeeded, and contention does not explain that: it kept raising an exception that no other
-      action raised, or it was tried ten times.  A `cas`, or an action of a user's workload, may be refused throughout
-      one run, but not throughout a sweep.
+    - An action never succeeded, and contention does not explain that: it kept raising an exception that no other action
+      raised, or it was tried ten times.  A `cas`, or an action of a user's workload, may be refused throughout one run,
+      but not throughout a sweep.
     - Before the first fault, a fifth of all requests, or of those with one action, ended in exceptions or time-outs.
-      They must be at least ten.  Errors of a node that is still starting do not count.
+      This needs at least ten such requests.  Errors of a node that is still starting do not count.
     - Most planned operations never began, because their clients were still waiting.
 
-Complexity: O(n log n) for n operations.  Cannot see: a stall of the writes while reads go on (see `availability`).
+Cannot see: a stall of the writes while reads go on (see `availability`).
+
+For maintainers: Complexity: O(n log n) for n operations.
 """
 
 from __future__ import annotations

@@ -1,29 +1,43 @@
 """Recovery: after the heal, the nodes take writes, answer reads, and show the new writes.
 
-    `not-recovered`   by the deadline, a core node that had acknowledged writes takes none, or one that had answered
-                      reads answers none.  If only the leader served (`evidence.serving`), one node is enough.
-                      Or a node never serves although others of its role do, or a follower does not come back from a
-                      restart, or has stopped answering (`absent_nodes`).
-                      Or no node answers a read, although writes were acknowledged, and no read failed before a fault.
-                      Or a core node that answers reads lacks a new write after a deadline (`new_writes`).
-                      Or no node serves an action on one of the keys that the load has used (`repeated_load`).
-    `stuck-worker`    a node of a role with `workers = true` does no new work when it is left alone (`workers`)
-    `late-worker`     it does so only after the deadline and the time for a takeover
+    `not-recovered`  a node does not serve by the deadline, as listed below
+    `stuck-worker`   a node of a role with `workers = true` does no new work when it is the only worker
+    `late-worker`    such a worker does new work only after the deadline and the time for a takeover
 
-The writes come after the final reads, because a new write could repair or hide what the faults have broken.  An
-adapter's `recover` starts the deadline again, and a note says that it was needed.  A node that crashed is left to
+`not-recovered` means one of these:
+
+    - A core node that had acknowledged writes takes none, or a core node that had answered reads answers none.  If only
+      the leader served during the load, one node is enough.
+    - A node never serves, although other nodes of its role do.
+    - A follower does not come back from a restart, or has stopped answering.
+    - No node answers a read, although writes were acknowledged, and no read failed before the first fault.
+    - A core node answers reads, but lacks a new write after a deadline.
+    - No node serves an action on one of the keys that the load has used.
+
+An adapter's `recover` starts the deadline again, and a note says that it was needed.  A node that crashed is left to
 `crashes`.
 
-Unknown: `recover` failed, or the machine had no idle processor for half of the time waited.  Load does not
-excuse nodes that are `evidence.stuck`.  If no node answers a final read, only outside load can excuse that.
-Also unknown: the requests only timed out, on a network that loses a tenth of its frames or more even after the heal.
-Also unknown: a fifth of the requests still ends in errors, a deadline after the nodes began to serve again.
-Or an action of a user's workload is only refused, and the workload neither calls it `refusable` nor has an example.
-Or a write has succeeded only in a last try, for which the harness waits half a deadline.
-Or errors have used up the spare writes of a user's workload before the deadline.
+The result is unknown if one of these is true:
 
-Complexity: O(1) an operation.  Cannot see: a node to which the load sent no such request; a single node that takes no
-writes of a workload without `example`; whether new writes spread, in a plan older than `recovery.reads_new_writes`.
+    - `recover` failed.
+    - The machine had no idle processor for half of the time waited.  Nodes that answer promptly and never change are
+      still invalid.
+    - The requests only timed out, on a network that loses a tenth of its frames or more even after the heal.
+    - A fifth of the requests still ends in errors, a deadline after the nodes began to serve again.
+    - A write succeeded only in a last try, for which the harness waits half a deadline.
+    - An action of your own workload is only refused, and the workload neither lists it in `refusable` nor has an
+      `example`.
+    - Errors have used up the writes that your own workload has planned for this check.
+
+Cannot see: a node to which the load sent no such request; a single node that takes no writes of a workload without
+`example`.
+
+For maintainers: The writes come after the final reads, because a new write could repair or hide what the faults have
+broken.  If no node answers a final read, only outside load makes that unknown.  A plan older than
+`recovery.reads_new_writes` does not show whether new writes spread.  See `evidence.serving`, `evidence.stuck`,
+`absent_nodes`, `new_writes`, `repeated_load` and `workers`.
+
+Complexity: O(1) an operation.
 """
 
 from __future__ import annotations

@@ -5,12 +5,15 @@
     `outside-schema`     a node exports a signal or an attribute that the schema does not have
     `wrong-count`        a counter disagrees with the node's own events, or with the time
 
-The header has the schema, in the format of OpenTelemetry Weaver.  The checker reads the `telemetry` events of the
-correct nodes.  An event within SLACK_NS before the export, or after it, may be counted or not.
+The schema has the format of OpenTelemetry Weaver.  A counter may or may not include an event that happened within
+SLACK_NS before the export.
 
-Unknown: a core node exported nothing, or too few spans to judge which are missing; the schema is missing.  Complexity:
-O(n) in the events, O(log n) a counter.  Cannot see: whether a gauge is right, and a counter without events in the
-history.
+Unknown: a core node exported nothing, or too few spans to judge which are missing; the schema is missing.
+
+Cannot see: whether a gauge is right, and a counter without events in the history.
+
+For maintainers: The header has the schema.  The checker reads the `telemetry` events of the correct nodes.  Complexity:
+O(n) in the events, O(log n) a counter.
 """
 
 from __future__ import annotations

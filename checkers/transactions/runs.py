@@ -1,13 +1,16 @@
 """Transactions: the reads and writes of a run obey the claimed consistency model.
 
-The value of an operation `txn` is its list of steps, and its result is that list with the reads filled in.  Each object
-is judged apart, with its own keys.  A write that a final read lacks is lost under every model.
+Each object is judged apart, with its own keys.  A write that a final read lacks is lost under every model.
 
-Registers that name this checker have plain reads and writes.  Each is a transaction of one step, whose key is the
-register.  These registers are judged together, because a chain of causes leads from one to another.
+On the registers of a causal store, each plain read or write is a transaction of one step, whose key is the register.
+These registers are judged together, because a chain of causes leads from one to another.
 
-A session is a process of the history.  It ends with an unknown outcome, and outlives a restart of its node.  Under a
-weak model, a node acknowledges writes that only its own disk has.  So after the loss of a disk, no anomaly counts.
+A session is a process of the history.  It ends with an unknown outcome, and outlives a restart of its node.  Under
+`causal` or `read-atomic`, a node acknowledges writes that only its own disk has.  So after the loss of a disk, no
+anomaly counts.
+
+For maintainers: The value of an operation `txn` is its list of steps, and its result is that list with the reads filled
+in.
 """
 
 from __future__ import annotations

@@ -1,6 +1,11 @@
 """Bank: each read has a total of 0, and the transfers explain the final balances.  All accounts begin at 0.
 
-Cannot see: a stale read, write skew, or lost transfers that those of unknown outcome could make up for.
+    `wrong-total`    the balances of a read do not add up to 0
+    `wrong-balance`  the transfers cannot explain a final balance
+    `nil-balance`    a balance is not an integer
+
+Cannot see: a stale read, write skew, or lost transfers whose amounts the transfers of unknown outcome could also
+explain.
 """
 
 from __future__ import annotations

@@ -1,23 +1,24 @@
 """Convergence: nodes with equal commits have equal values, and after the heal all nodes become equal in time.
 
-A digest is a node's answer with two hashes: the root, over the commits that it has accepted, and one over its values.
-Core nodes are the correct nodes that must become equal after the heal.  Without digests, their reads are compared.
+The checker compares the reads of the nodes.  A node that offers digests is asked for two hashes instead: its root, a
+hash of the commits that it has accepted, and a hash of its values.
 
-    `same-root-different-values`   two digests have one root and different values, at any time, on any nodes (strong
-                                   convergence; Shapiro et al., "Conflict-free replicated data types", SSS 2011)
-    `diverged`                     the final digests of the core nodes differ, or their final reads do
-    `late`                         the core nodes became equal later than the header's deadline
+    `same-root-different-values`  two digests have one root and different values, at any time, on any nodes (strong
+                                  convergence; Shapiro et al., "Conflict-free replicated data types", SSS 2011)
+    `diverged`                    the final digests of the core nodes differ, or their final reads do
+    `late`                        the core nodes became equal later than the deadline
 
-If the machine had no idle processor for at least half of the time since the heal, the last two are unknown.
-But outside load does not explain nodes that answer promptly and stay apart, unchanged, for STUCK_DEADLINES deadlines.
-For reads, `checkers.evidence.stuck` has that rule.
+If the machine had no idle processor for at least half of the time since the heal, the result is unknown in place of
+`diverged` or `late`.  It stays invalid if the nodes answer promptly and their different values do not change for
+STUCK_DEADLINES deadlines.
 
-The time of convergence is that of the first answer after which all core nodes always had one root.  The nodes became
-equal at most one poll earlier.  The specification's bound, log2 n + 3 rounds, is only reported.
+Cannot see: what happens between two digests, and a value that is wrong in the same way on every node.
+
+For maintainers: The time of convergence is that of the first answer after which all core nodes always had one root.
+The nodes became equal at most one poll earlier.  The specification's bound, log2 n + 3 rounds, is only reported.
 Objects are read in turn.  The time that a read waits for its turn does not make the nodes late.
 
-Complexity: O(1) a digest.  Cannot see: what happens between two digests, and a value that is wrong in the same way on
-every node.
+`checkers.evidence.stuck` tells stuck reads from late ones.  Complexity: O(1) a digest.
 """
 
 from __future__ import annotations

@@ -10,15 +10,16 @@ not begun.  So a read of node N, invoked at b and answered at e, is between
     lower = own increments  - every decrement  begun before e that has not failed
     upper = every increment begun before e that has not failed  - own decrements
 
-where *own* are those that N acknowledged before b.  They count from zero again after N's disk is wiped.  This is the
-interval of `jepsen.checker/counter`, extended to decrements and to eventually consistent counters.
+where the own operations are those that N acknowledged before b.  They count from zero again after N's disk is wiped.
 
-Core nodes are the correct nodes that must become equal after the heal.  Each must have a final read.  These must be
-equal, and within the acknowledged sum, plus or minus all operations with an unknown effect.  Those include operations
-that a node acknowledged before it lost its disk, and operations of nodes outside the core, which may stay cut off.
+Each core node must have a final read.  The final reads must be equal.  They may differ from the acknowledged sum only
+by operations with an unknown effect.  These include operations that a node acknowledged before it lost its disk, and
+operations of nodes outside the core, which may stay cut off.
 
-Complexity: O(1) an operation.  Cannot see: errors that cancel out within the range, and a wrong order of operations,
-which does not change a counter.
+Cannot see: errors that cancel out within the range, and a wrong order of operations, which does not change a counter.
+
+For maintainers: This is the interval of `jepsen.checker/counter`, extended to decrements and to eventually consistent
+counters.  Complexity: O(1) an operation.
 """
 
 from __future__ import annotations

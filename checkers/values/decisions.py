@@ -2,16 +2,18 @@
 
     `fork`  two correct nodes have decided different values at one height, or one node has changed its decision
 
-The harness asks the nodes now and then, and records what is new in each answer as the event "decided".  A node may
-lag, skip heights, or forget old ones.  A fork mostly goes on at the following heights, so each pair of nodes is
-reported once, at its lowest height.  data has `height`, and both `nodes` with their `decisions`.
+The harness asks the nodes for their decisions now and then.  A node may lag, skip heights, or forget old ones.  A fork
+mostly goes on at the following heights, so each pair of nodes is reported once, at its lowest height.
 
-Unknown: a node's answer was wrong, or its method raised an exception ("decisions-failed").  A node served clients after
-the heal, but never showed its decisions, or failed to at the end ("decisions-missing").  Writes were acknowledged, but
-no two nodes showed the same height.  Without such writes, or with a single node, a note says that nothing was tested.
+Unknown: a node's answer had the wrong form, or its method raised an exception.  A node served clients after the heal,
+but never showed its decisions, or failed to at the end.  Writes were acknowledged, but no two nodes showed the same
+height.  Without such writes, or with a single node, a note says that nothing was tested.
 
-Complexity: O(1) a decision.  Cannot see: a decision that a node has replaced or lost between two questions; a value
-that all nodes have decided and no client has asked for; the decisions of Byzantine nodes.
+Cannot see: a decision that a node has replaced or lost between two questions; a value that all nodes have decided and
+no client has asked for; the decisions of Byzantine nodes.
+
+For maintainers: data has `height`, and both `nodes` with their `decisions`.  The event "decided" has what is new in
+each answer; "decisions-failed" and "decisions-missing" make the result unknown.  Complexity: O(1) a decision.
 """
 
 from __future__ import annotations

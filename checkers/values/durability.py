@@ -1,29 +1,32 @@
 """Durability: no acknowledged write is lost, and no removed element comes back.
 
-    `lost-write`    a core node acknowledged an add, and the final read of a core node lacks the element. No remove can
-                    explain this, because every remove had ended before the add began (`Elements.protected`).
-    `resurrected`   a node acknowledged a remove, and a later read of this node shows the element again. No add can
-                    explain this, because this node had acknowledged every add before the remove began. If it is a core
-                    node, the final read of a core node that had dropped the element since counts, too.
-    `lost-remove`   after such a remove, the final read of another core node has the element, and no read shows that the
-                    remove ever arrived there.
+    `lost-write`   a core node acknowledged an add, and the final read of a core node lacks the element.  No remove can
+                   explain this, because every remove had ended before the add began.
+    `resurrected`  a node acknowledged a remove, and a later read of this node shows the element again.  No add can
+                   explain this, because this node had acknowledged every add before the remove began.  After a remove
+                   on a core node, it is also an anomaly if another core node drops the element and has it again in its
+                   final read.
+    `lost-remove`  after such a remove, the final read of another core node has the element, and no read shows that the
+                   remove ever arrived there.
 
-Core nodes are the correct nodes that must become equal after the heal.  In a batch, each operation counts as
-acknowledged before the next begins.  Wiped disks excuse a lost write if all this is true:
+In a batch, each operation counts as acknowledged before the next begins.  A write may be lost with a wiped disk if all
+this is true:
 
     - Each core node that acknowledged the add was wiped later, or restored from an earlier copy.
     - No core node shows the element at the end.
-    - No core node that kept its disk has ever shown it, or a client asked to remove it.
+    - Either no core node that kept its disk has ever shown the element, or a client asked to remove it.
 
-Excused writes are only counted.  With `wipe_excuses = false` none is excused.  The level of a write has no effect:
-`quorum` judges stable writes.  If a final read is missing, the result is never valid.  A node that was ever wiped is
-not judged for its removes.  On a machine without an idle processor, a write or a remove that only some core nodes lack
-may be late, and the result is unknown.
+Such a loss is only counted, unless `wipe_excuses` is false.  This holds for stable writes, too; the checker `quorum`
+demands more of them.  If a final read is missing, the result is never valid.  A node that was ever wiped is not judged
+for its removes.  On a machine without an idle processor, a write or a remove that only some core nodes lack may be
+late, and the result is unknown.
 
-Definition: docs/specification/byzantine.md, "What the checkers verify"; the rule for removes is that of the
-observed-remove set, Shapiro et al., INRIA RR-7506 (2011), specification 15.  Complexity: O(1) a change.  Cannot see:
-counters (see `counter`); a write that is lost and written again; a resurrection that an unseen add of another node
-could explain.
+Cannot see: counters (see `counter`); a write that is lost and written again; a resurrection that an unseen add of
+another node could explain.
+
+For maintainers: Definition: docs/specification/byzantine.md, "What the checkers verify"; the rule for removes is that
+of the observed-remove set, Shapiro et al., INRIA RR-7506 (2011), specification 15.  `Elements.protected` says which
+adds no remove can explain.  Complexity: O(1) a change.
 """
 
 from __future__ import annotations

@@ -1,8 +1,12 @@
 """Echo: each answer is the value that was sent.
 
-    `wrong-echo`   an echo succeeded, and returned another value
+    `wrong-echo`  an echo succeeded, and returned another value
 
-Unknown: no echo succeeded.  Complexity: O(1) an operation.  Cannot see: why an echo failed, or got no answer.
+Unknown: no echo succeeded.
+
+Cannot see: why an echo failed, or got no answer.
+
+For maintainers: Complexity: O(1) an operation.
 """
 
 from __future__ import annotations

@@ -3,18 +3,20 @@
     `unexplained-read`  a read shows something that no client had written, or that an acknowledged write had replaced;
                         or it lacks an acknowledged write that no other write can have replaced
 
-This checker needs only the clients' operations.  It judges the types that otherwise only `visibility` judges, so it
-finds lost writes in a mesh that does not offer visibility.
+This checker judges flags, maps, `mvregister`, `rwset` and `twopset` by the clients' operations alone.
 
-An object has parts: a flag or a register has one, a set has one for each element, and a map has one for each key and
-type.  A write replaces the writes to the same part that its node had acknowledged before.  A read includes the writes
-that its node had acknowledged.  A final read includes those of all core nodes.  A wiped node's writes may be missing.
+Unknown: a final read is missing, or no write was acknowledged.
+
+Cannot see: whether a later write of another node has seen an earlier one, and the values inside a map.
+
+For maintainers: An object has parts: a flag or a register has one, a set has one for each element, and a map has one
+for each key and type.  A write replaces the writes to the same part that its node had acknowledged before.  A read
+includes the writes that its node had acknowledged.  A final read includes those of all core nodes.  A wiped node's
+writes may be missing.
 
 Some writes give way only to a write that has seen them: each write of a register, the enable of a flag, the update of a
 map, and the remove of an `rwset`.  A write that had ended before such a one began has not seen it, on any node.
-
-Unknown: a final read is missing, or no write was acknowledged.  Complexity: O(parts x nodes x log n) a read.  Cannot
-see: whether a later write of another node has seen an earlier one, and the values inside a map.
+Complexity: O(parts x nodes x log n) a read.
 """
 
 from __future__ import annotations

@@ -1,14 +1,12 @@
 """Logs: each entry has one offset, and a poll delivers all entries from its cursor to the last one that it returns.
 
-`send` appends a unique value and `delete` appends None; both return the offset.  `poll` and `read` return
-[[offset, value], ...], or {"compacted": X, "entries": [...]} if the entries before offset X are gone.
-
-    `lost-entry`       an entry was acknowledged or delivered, and no final read has it or says that it is compacted
-    `offset-conflict`  an offset has two values
-    `repeated-entry`   a value has two offsets, or a poll returns an offset twice or one before its cursor
-    `skipped-entry`    a poll passes over an entry, and does not say that it is compacted
-    `reordered-entry`  the offsets of a poll go down, or a write has a lower offset than one that ended before it began
-    `phantom-entry`    a poll has an entry that no client had written, or that was refused
+    `lost-entry`          an entry was acknowledged or delivered, and no final read has it or says that it is compacted
+    `offset-conflict`     an offset has two values
+    `repeated-entry`      a value has two offsets, or a poll returns an offset twice or one before its cursor
+    `skipped-entry`       a poll passes over an entry, and does not say that it is compacted
+    `reordered-entry`     the offsets of a poll go down, or a write has a lower offset than one that ended before it
+                          began
+    `phantom-entry`       a poll has an entry that no client had written, or that was refused
     `uncommitted-offset`  `committed` returns an offset beyond an entry that no `commit` had covered
 
 Only a Maelstrom program gets `commit` and `committed`.  As in Maelstrom, its writes to different nodes need not get
@@ -16,8 +14,12 @@ their offsets in the order of time.
 
 Offsets may have gaps, so only an entry that some answer shows can be skipped.  A poll may be stale, and may end early.
 
-Complexity: O(n log n) for n delivered entries.  Cannot see: an entry that is lost and compacted before a poll passes
-its offset, a compaction that no client asked for, and a poll that stays behind while others go on.
+Cannot see: an entry that is lost and compacted before a poll passes its offset, a compaction that no client asked for,
+and a poll that stays behind while others go on.
+
+For maintainers: `send` appends a unique value and `delete` appends None; both return the offset.  `poll` and `read`
+return [[offset, value], ...], or {"compacted": X, "entries": [...]} if the entries before offset X are gone.
+Complexity: O(n log n) for n delivered entries.
 """
 
 from __future__ import annotations

@@ -8,10 +8,11 @@
 
 A write with an unknown outcome may take effect at any later time, or never.  An owner that stops may forget its keys,
 unless they are `durable` and its disk stays.  Any earlier value, or none, is then right until the next set.  Keys of a
-node outside the core, such as one that has left, are judged only for `phantom-value`.
+node that is Byzantine or has left are judged only for `phantom-value`.
 
-Complexity: O(n log n) for n operations.  Cannot see: stale reads before the final ones, a lost write that a later
-one replaces, and keys that no client knows.
+Cannot see: stale reads before the final ones, a lost write that a later one replaces, and keys that no client knows.
+
+For maintainers: Complexity: O(n log n) for n operations.
 """
 
 from __future__ import annotations

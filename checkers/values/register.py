@@ -5,14 +5,15 @@
     `unequal-registers`  the final reads of the core nodes differ
 
 A node has seen a value if it has shown it to a client or has acknowledged its write.  When the node then acknowledges a
-write that began later, it must not show the old value any more.  The definition is that of a register in which the last
-write wins, and in which a write comes after everything that its node has seen.  Core nodes are the correct nodes that
-must become equal after the heal.  A write in a batch has seen those before it.
+write that began later, it must not show the old value any more.  This is a last-writer-wins register.  A write in a
+batch has seen those before it.
 
 Not judged are a value that was written again in the meantime, and a node that lost its disk.  If one value was written
-several times, a node knows its own writes, but perhaps not all others.  Then only `unwritten` is judged.
+several times, only `unwritten` is judged.
 
-Complexity: O(log n) an operation.  Cannot see: which of two concurrent writes wins, as long as all nodes agree.
+Cannot see: which of two concurrent writes wins, as long as all nodes agree.
+
+For maintainers: Complexity: O(log n) an operation.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Sessions: a client that moves between nodes still sees what it has written and read.
 
-    `session-write-unseen`     a read does not include a write that its client had acknowledged before
-    `session-went-backwards`   a read does not include a commit that an earlier read of its client included
+    `session-write-unseen`    a read does not include a write that was acknowledged to its client before
+    `session-went-backwards`  a read does not include a commit that an earlier read of its client included
 
 These are "read your writes" and "monotonic reads" (Terry et al., "Session guarantees", PDIS 1994), for a client instead
 of a node.  `visibility` has them for a node.  A mesh with local reads cannot promise them to a client that moves.  So
@@ -10,8 +10,11 @@ they are anomalies only if the campaign claims them.  Otherwise the figures say 
 A session is a process of the history.  After an unknown outcome, a client begins a new one.  A claim also counts for
 writes that were lost with a disk.
 
-Unknown: a guarantee is claimed, and no read of a client that has moved names known commits.  Complexity: O(chains) an
-operation.  Cannot see: reads that do not name commits, and commits of Byzantine nodes.
+Unknown: a guarantee is claimed, and no client that has changed its node has a read that the checker can judge.
+
+Cannot see: reads that do not name commits, and commits of Byzantine nodes.
+
+For maintainers: Complexity: O(chains) an operation.
 """
 
 from __future__ import annotations

@@ -1,32 +1,36 @@
 """set_full: a set shows each added element once and keeps it, and shows no element that was not added.
 
-For each element that was added to a gset or an orset, the checker decides whether it is stable, lost or never read, and
-how long each node did not show it.  The idea and the words are those of `jepsen.checker/set-full`, with these changes:
-outcomes are per node (`by_node`), too; an element that no client added is a phantom; every duplicate counts; an element
-whose add failed must stay invisible; and staleness is measured in nanoseconds.
+This checker judges a `gset` or an `orset`, like Jepsen's `set-full`.  An element is known from the first
+acknowledgement of its add, or from the first read that shows it.  Elements that a client asked to remove are left out,
+because a node may rightly lack them.
 
-An element is *known* from the first acknowledgement of its add, or the first answer that shows it.  The *staleness* of
-a node is the time from then to the invocation of its last read that still lacked the element.  Elements that a client
-asked to remove are left out, because a node may rightly lack them.  Core nodes are the correct nodes that must become
-equal after the heal.
+    `lost`                an element is missing, and no remove can explain this.  Either it was known and a core node's
+                          final read lacks it, or a node showed it and a later read of that node lacks it.
+    `phantom`             an element was shown before a client had begun to add it
+    `duplicate`           a read has an element more than once
+    `failed-but-visible`  an element was shown, and every add of it that had begun by then failed
+    `stale-read`          with `fresh_reads`: a read lacks what any node had acknowledged or shown before it began
 
-    `lost`       an element is missing, and no remove can explain this. Either it was known and a core node's final read
-                 lacks it, or a node showed it and a later read of that node lacks it.
-    `phantom`    an element was shown before a client had begun to add it
-    `duplicate`  a read has an element more than once
-    `failed-but-visible`   an element was shown, and every add of it that had begun by then failed
-    `stale-read` with `fresh_reads`: a read lacks what any node had acknowledged or shown before it began
+An element may be lost if it was added through a node that then lost its disk, and no final read has it.
 
-If a node no longer shows an element after a kill, and the history does not say whether the disk was lost, the result is
-unknown.
+Unknown: a node no longer shows an element after a kill, and the history does not say whether its disk was lost.
+
+Cannot see: an element that a node loses and regains between two reads; which of two concurrent adds of one element a
+read shows.
+
+For maintainers: For each element that was added to a gset or an orset, the checker decides whether it is stable, lost
+or never read, and how long each node did not show it.  The idea and the words are those of `jepsen.checker/set-full`,
+with these changes: outcomes are per node (`by_node`), too; an element that no client added is a phantom; every
+duplicate counts; an element whose add failed must stay invisible; and staleness is measured in nanoseconds.
+
 Of two reads, the later is the one that was invoked after the other was answered.  Reads that overlap are not compared.
 A remove that began (ok or unknown) before a read was answered excuses a missing element.  An add must be in the final
 reads only if no remove can have come after it (`Elements.protected`), and if a core node acknowledged or showed it,
 because other nodes may stay cut off.  A node that lost its disk starts again.  If an element was added through such a
 node and is absent from *every* final read, it was lost with the disk, and counts as excused.
 
-Complexity: O(1) for each change of a node's set, so a read costs what it changed, not what it shows.  Cannot see: an
-element that a node loses and regains between two reads; which of two concurrent adds of one element a read shows.
+The staleness of a node is the time from when an element is known to the invocation of the node's last read that still
+lacked it.  Complexity: O(1) for each change of a node's set, so a read costs what it changed, not what it shows.
 """
 
 from __future__ import annotations

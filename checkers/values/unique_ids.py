@@ -1,12 +1,15 @@
 """Unique ids: no id is handed out twice.
 
-    `duplicate-id`   two operations `generate` succeeded with the same id, on any nodes and at any time
+    `duplicate-id`  two operations `generate` succeeded with the same id, on any nodes and at any time
 
-An id is any JSON value.  1, 1.0, true and "1" are four ids, and the order of an object's fields does not matter.  A
-restart excuses nothing, even if the subject is not durable: its clients still have their ids.
+An id is any JSON value. 1, 1.0, true and "1" are four ids, and the order of an object's fields does not matter.  An id
+must not be repeated after a restart either, even if the subject is not durable: its clients still have their ids.
 
-Unknown: fewer than two ids.  Complexity: O(1) an operation.  Cannot see: an id whose answer was lost, and random ids
-that are too short, unless two of them meet in the run.
+Unknown: fewer than two ids.
+
+Cannot see: an id whose answer was lost, and random ids that are too short, unless two of them meet in the run.
+
+For maintainers: Complexity: O(1) an operation.
 """
 
 from __future__ import annotations

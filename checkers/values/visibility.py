@@ -2,23 +2,26 @@
 
 Every read names its heads, the last commits that its value was computed from.  It includes these commits and all that
 they depend on.  The authors reported what is in their commits, so the checker can compute the value again.
-`checkers.types` defines the operations, and shares no code with the mesh.
 
-    `wrong-value`       a read does not show the value that the included commits give
-    `went-backwards`    a read does not include a commit that an earlier read of the node included
-    `own-write-unseen`  a node acknowledged a write, and a read of this node that began afterwards does not include it
-    `seen-and-left`     an operation does not name an earlier one that its node had seen and that it had to replace or
-                        remove.  An earlier one that another operation may have replaced first does not count
-    `batch-out-of-order`   the commit of a request with several operations has another effect than they have one after
-                        the other
+    `wrong-value`         a read does not show the value that the included commits give
+    `went-backwards`      a read does not include a commit that an earlier read of the node included
+    `own-write-unseen`    a node acknowledged a write, and a read of this node that began afterwards does not include it
+    `seen-and-left`       an operation does not name an earlier one that its node had seen and that it had to replace or
+                          remove.  An earlier one that another operation may have replaced first does not count
+    `batch-out-of-order`  the commit of a request with several operations has another effect than they have one after
+                          the other
 
 `went-backwards` and `own-write-unseen` break "monotonic reads" and "read your writes" (Terry et al., "Session
-guarantees", PDIS 1994).  A read that began before another read of its node was answered may be older.  A node that lost
-its disk starts again.
+guarantees", PDIS 1994).  A read that began before another read of its node was answered may be older.  After the loss
+of a disk, the node's earlier reads and writes no longer count.
 
-Unknown: no read names heads, or most reads name commits that no author reported.  Complexity: O(1) a commit and node,
-O(size) a read of a set.  Cannot see: a read that names too few heads and shows their value; an update inside a
-map that leaves one of an earlier commit.
+Unknown: no read names heads, or most reads name commits that no author reported.
+
+Cannot see: a read that names too few heads and shows their value; an update inside a map that fails to replace an
+update of an earlier commit.
+
+For maintainers: `checkers.types` defines the operations, and shares no code with the mesh.  Complexity: O(1) a commit
+and node, O(size) a read of a set.
 """
 
 from __future__ import annotations

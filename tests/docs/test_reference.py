@@ -1,5 +1,6 @@
 """The generated pages of the manual are fresh, and name every campaign, checker and option that the code has."""
 
+import inspect
 import re
 from pathlib import Path
 
@@ -7,7 +8,7 @@ import pytest
 
 from checkers.checker import Checker, Options, Share
 from checkers.compose import CHECKERS
-from docs.generate import fill, pages
+from docs.generate import PART, fill, pages
 from harness.cli.parser import build_parser
 
 ROOT = Path(__file__).parents[2]
@@ -70,6 +71,54 @@ def test_a_new_option_needs_no_edit_of_a_page(monkeypatch):
     described = sections(fill(committed("reference/checkers.md")))["new"]
     assert "| `late_max` | number from 0 up to 1 | `0.25` |" in described
     assert r"`late_max` is for answers that take &lt;1 s \* n." in described
+
+
+def test_a_checker_is_described_with_the_values_of_its_constants_and_without_its_inside(monkeypatch):
+    module = inspect.getmodule(CHECKERS["echo"].check)
+    for name, value in {"TRIES": 10_000, "SLACK_NS": 1_500_000_000, "WAIT_S_MAX": 2.0}.items():
+        monkeypatch.setattr(module, name, value, raising=False)
+    docstring = "Echo: TRIES times over TCP, within `SLACK_NS` or WAIT_S_MAX.\n\nFor maintainers: a heap.\n\nA tree."
+    monkeypatch.setattr(module, "__doc__", docstring)
+    described = sections(fill(committed("reference/checkers.md")))["echo"]
+    assert "10,000 times over TCP, within 1.5 s or 2 s." in described
+    assert "heap" not in described and "tree" not in described
+
+
+@pytest.fixture(scope="module")
+def constants() -> set[str]:
+    """The names of the product's constants that are numbers, or that have several words."""
+    names = set()
+    for package in ("checkers", "faults", "harness", "knhk_mesh"):
+        for path in (ROOT / package).rglob("*.py"):
+            source = path.read_text(encoding="utf-8")
+            for targets, value in re.findall(r"^([A-Z][A-Z0-9_, ]*)(?::[^=\n]*)? = (.*)", source, re.M):
+                is_number = re.match(r"-?\d", value)
+                names |= {name for name in targets.split(", ") if is_number or "_" in name}
+    return names - {"TCP", "UDP", "ICMP", "DNS", "HTTP", "QUIC"}  # also the names of protocols
+
+
+def constants_in(text: str, constants: set[str]) -> set[str]:
+    """The constants that a text names.  A placeholder in a table of arguments, as in `--jobs JOBS`, is not one."""
+    usages = re.findall(r"^\| (`(?:-|\[?[A-Z]).*?) \|", text, re.M)
+    placeholders = set(re.findall(r"\w+", " ".join(usages)))
+    return set(re.findall(r"\b[A-Z][A-Z0-9_]{2,}\b", text)) & constants - placeholders
+
+
+def test_the_name_of_a_constant_is_found(constants):
+    text = "It was tried TRIES times over TCP, within `SLACK_NS`.\n| `--parts PARTS` | so many PARTS |"
+    assert constants_in(text, constants) == {"TRIES", "SLACK_NS"}
+
+
+@pytest.mark.parametrize("page", [str(page.relative_to(DOCS)) for page in pages()])
+def test_no_generated_part_names_a_constant_in_place_of_its_value(page, constants):
+    for part in PART.finditer(committed(page)):
+        assert constants_in(part[0], constants) == set(), f"write the number in the source of {part['name']}"
+
+
+def test_no_checker_is_described_by_names_of_the_code():
+    definitions = PART.search(committed("reference/checkers.md"))[0]
+    names = re.findall(r"`(?:checkers|evidence)\.[\w.]+`|\b\w+_ns\b|Complexity:", definitions)
+    assert names == [], 'move these to the part of the docstring that begins with "For maintainers:"'
 
 
 def test_each_option_of_each_command_has_a_row_with_a_meaning():
