@@ -37,7 +37,7 @@ def judges(
 ) -> Callable[[_Function], _Function]:
     """Decorate a checker with what it judges: "safety", "liveness" or "performance".  Raises ValueError.
 
-    docs/guides/extending.md explains the other arguments.
+    docs/reference/extensions.md explains the other arguments.
     """
     if property not in list(Property):
         raise ValueError(f'judges: the property is one of {", ".join(Property)}, as in @knhk.judges("safety")')

@@ -1,4 +1,4 @@
-"""`Mesh`: one node inside the caller's program.  docs/guides/mesh-library.md is its manual.
+"""`Mesh`: one node inside the caller's program.  docs/reference/mesh-api.md is its manual.
 
 Every node with sockets starts here, also that of `python -m knhk_mesh run`.  This module owns the node's life, and
 turns its results into values and exceptions.  It leaves signals and the configuration of logging to the program.

@@ -15,7 +15,7 @@ from harness.plan.compiler import compile_campaign
 MANUAL = (Path(__file__).parents[2] / "docs" / "reference/campaigns.md").read_text()
 GUIDE = (Path(__file__).parents[2] / "docs" / "guides/campaigns.md").read_text()
 TRANSACTIONS = (Path(__file__).parents[2] / "docs" / "guides/transactions.md").read_text()
-MESH = (Path(__file__).parents[2] / "docs" / "guides/reference-mesh.md").read_text()
+MESH = (Path(__file__).parents[2] / "docs" / "reference/mesh-campaigns.md").read_text()
 FIELDS = [
     page.partition(heading)[2].split("```toml\n")[1].split("```")[0]
     for page, heading in [

@@ -194,7 +194,7 @@ def test_a_campaign_that_asks_for_certificates_or_quorum_reads_says_how_many_mus
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_every_strategy_is_described(strategy):
-    assert f"`{strategy}`" in (ROOT / "docs" / "guides/reference-mesh.md").read_text()
+    assert f"`{strategy}`" in (ROOT / "docs" / "reference/mesh-campaigns.md").read_text()
 
 
 def test_code_refers_to_decisions_and_documents_that_exist():

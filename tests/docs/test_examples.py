@@ -84,7 +84,7 @@ CAMPAIGN_PARTS = [
     *blocks("reference/checkers.md", "toml"),
     *blocks("reference/campaigns.md", "toml"),
     *blocks("reference/sweeps.md", "toml")[:-1],  # the last has options of a subject
-    *blocks("guides/reference-mesh.md", "toml"),
+    *blocks("reference/mesh-campaigns.md", "toml"),
     *(sample for sample in blocks("guides/byzantine.md", "toml") if sample.startswith("faults")),
 ]
 

@@ -13,6 +13,7 @@ from tests.node_process import ROOT
 from tests.waiting import PATIENCE_S
 
 PAGE = (ROOT / "docs/guides/mesh-library.md").read_text()
+REFERENCE = (ROOT / "docs/reference/mesh-api.md").read_text()
 FILES = dict(re.findall(r"```(?:python|toml)\n# ([\w.]+)\n(.*?)```", PAGE, re.S))
 CAMPAIGN = """
 name = "short"
@@ -60,10 +61,10 @@ def test_the_adapter_passes_a_campaign_in_the_simulator(tmp_path):
 def test_the_page_names_all_that_is_public():
     methods = [name for name in vars(knhk_mesh.Mesh) if not name.startswith("_")]
     names = [*knhk_mesh.__all__, *methods, *knhk_mesh.Peer.__struct_fields__]
-    assert [name for name in names if not re.search(rf"[`.]{name}[`(]", PAGE)] == []
+    assert [name for name in names if not re.search(rf"[`.]{name}[`(]", PAGE + REFERENCE)] == []
 
 
 def test_the_page_has_each_type_with_its_actions():
-    rows = re.findall(r"^\| `(\w+)` \| (`.*?`) \|(?:.*?\|){3}$", PAGE, re.M)
+    rows = re.findall(r"^\| `(\w+)` \| (`.*?`) \|(?:.*?\|){3}$", REFERENCE, re.M)
     listed = {name: set(re.findall(r"\w+", actions)) for name, actions in rows}
     assert listed == {name: set(kind.ACTIONS) for name, kind in TYPES.items()}

@@ -69,7 +69,7 @@ class Read(msgspec.Struct, frozen=True):
 
 
 class Workload(msgspec.Struct, frozen=True, kw_only=True):
-    """The operations on one type of object, and how they are judged.  docs/guides/extending.md explains each field."""
+    """The operations on one type of object, and how they are judged.  docs/reference/extensions.md has each field."""
 
     type: str = ""
     operations: Callable[[Shares, Random, Iterator[Element]], Iterable[Draft | tuple[str, Any]]] = lambda *_: ()

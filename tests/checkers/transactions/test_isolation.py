@@ -224,7 +224,8 @@ def test_the_manual_shows_what_the_command_prints(tmp_path, capsys):
     page = (ROOT / "docs/guides/transactions.md").read_text()
     printed = capsys.readouterr().out
     assert all(line in printed for line in re.search(r"```text\n(.*?)```", page, re.S)[1].splitlines())
-    assert all(f"`{name}`" in page for name in MODELS if not name.startswith("strong"))
+    models = (ROOT / "docs/reference/consistency-models.md").read_text()
+    assert all(f"`{name}`" in models for name in MODELS if not name.startswith("strong"))
 
 
 @pytest.mark.parametrize(

@@ -57,7 +57,7 @@ def test_an_inferred_edge_tells_its_reason():
         "(line 3 wrote 1 to key 'x', and line 6 read that)"
     )
     assert anomaly.data["cycle"]["edges"][0] == {"kind": "ww", "key": "y", "sentence": sentence}
-    manual = (ROOT / "docs/guides/transactions.md").read_text()
+    manual = (ROOT / "docs/reference/consistency-models.md").read_text()
     assert all(edge["sentence"] in manual for edge in anomaly.data["cycle"]["edges"])
 
 

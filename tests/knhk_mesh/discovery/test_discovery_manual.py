@@ -1,4 +1,4 @@
-"""The commands of "Nodes as processes" in docs/guides/mesh-library.md, with real processes."""
+"""The commands of "Nodes as processes" in docs/reference/mesh-api.md, with real processes."""
 
 import json
 import os
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.real_nodes
 
 def test_three_terminals_then_a_move_without_the_seed_then_a_leave(tmp_path):
     ports = dict(zip(["7010", "7011", "7020", "7021", "7030", "7031", "moved"], map(str, free_ports(7)), strict=True))
-    section = (ROOT / "docs/guides/mesh-library.md").read_text().partition("## Nodes as processes")[2]
+    section = (ROOT / "docs/reference/mesh-api.md").read_text().partition("## Nodes as processes")[2]
     manual = re.sub(r"\b70[123][01]\b", lambda port: ports[port[0]], section)
     setup, runs, calls = re.findall(r"```sh\n(.*?)```", manual, re.S)
     members, write, read = calls.replace("\\\n", "").splitlines()
