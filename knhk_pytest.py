@@ -98,7 +98,7 @@ def pytest_configure(config: pytest.Config) -> None:
         with our_names():
             from harness.api.pytest_runner import OneTest
 
-            config.pluginmanager.register(OneTest(config))
+            config.pluginmanager.register(OneTest(config, os.environ.pop(ONLY_TEST)))
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:
@@ -134,7 +134,7 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
     with our_names():
         from harness.api.pytest_runner import run_if_needed
 
-        return run_if_needed(item, nextitem) or None
+        return run_if_needed(item, nextitem, variable=ONLY_TEST) or None
 
 
 @pytest.fixture

@@ -21,15 +21,17 @@ from harness.backends.containers.runner.need import needs_runner
 from harness.fit.fit import Where
 from harness.support.errors import BadInput, HostError
 from harness.support.output import plain_lines
-from knhk_pytest import ONLY_TEST
 
 REPORTS = 3
 """The descriptor to which the pytest inside writes."""
 OUTPUT_LINES_TOLD = 20
 
 
-def run_if_needed(item: pytest.Item, next_item: pytest.Item | None) -> bool:
-    """Run the test in the runner and report it.  Return False if this process must run it."""
+def run_if_needed(item: pytest.Item, next_item: pytest.Item | None, *, variable: str) -> bool:
+    """Run the test in the runner and report it.  Return False if this process must run it.
+
+    The environment variable `variable` names the test to the pytest inside, which gives its value to `OneTest`.
+    """
     try:
         where = item.where() if isinstance(item, CorpusItem) else where_of_options(item.config)
     except BadInput:  # the test says it
@@ -38,7 +40,7 @@ def run_if_needed(item: pytest.Item, next_item: pytest.Item | None) -> bool:
         return False
     item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
     try:
-        reports = _run_inside(item, where)
+        reports = _run_inside(item, where, variable)
     except (BadInput, HostError) as error:
         failure = plain_lines(str(error).splitlines())
         reports = [pytest.TestReport(item.nodeid, item.location, {}, "failed", failure, "setup")]
@@ -52,7 +54,7 @@ def run_if_needed(item: pytest.Item, next_item: pytest.Item | None) -> bool:
     return True
 
 
-def _run_inside(item: pytest.Item, where: Where) -> list[pytest.TestReport]:
+def _run_inside(item: pytest.Item, where: Where, variable: str) -> list[pytest.TestReport]:
     """Raises HostError if the test has not come to its end."""
     from harness.backends.containers.runner.files import files_of
     from harness.backends.containers.runner.launch import run_in_runner
@@ -68,7 +70,7 @@ def _run_inside(item: pytest.Item, where: Where) -> list[pytest.TestReport]:
             readable=readable,
             writable=[store_of(config)],
             descriptors=(0, output.fileno(), output.fileno(), reports.fileno()),
-            environment={ONLY_TEST: only},
+            environment={variable: only},
         )
         if ended.interrupted:
             raise KeyboardInterrupt
@@ -107,9 +109,9 @@ def _arguments(config: pytest.Config) -> list[str]:
 class OneTest:
     """The plugin of the pytest inside."""
 
-    def __init__(self, config: pytest.Config) -> None:
+    def __init__(self, config: pytest.Config, only: str) -> None:
         self._config = config
-        self._nodeid, argument = json.loads(os.environ.pop(ONLY_TEST))
+        self._nodeid, argument = json.loads(only)
         config.args = [argument]
         os.set_inheritable(REPORTS, False)
 

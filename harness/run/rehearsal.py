@@ -9,14 +9,16 @@ accept the others.  That holds for each protocol, and also for signatures that d
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 import msgspec
 from msgspec.structs import replace
 
 from checkers.compose import traits_of
+from checkers.evidence.evidence import Evidence
 from checkers.exposure.lies import hook_errors
 from checkers.traits import Property
+from checkers.verdict import Verdict
 from checkers.words import clip
 from faults.kinds.liar import WAYS, Liar
 from faults.lies.rehearsal import Findings
@@ -25,9 +27,6 @@ from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 
-if TYPE_CHECKING:
-    from harness.run.execution import Result
-
 OPERATIONS_MAX = 40
 NOT_SHOWN = "no peer was seen to accept a message that sign has signed, because the subject fails even without faults"
 
@@ -35,12 +34,22 @@ _problems: dict[Subject, str | None] = {}
 """The result of each subject's rehearsal.  A process needs only one."""
 
 
+class JudgedRun(Protocol):
+    """What a rehearsal reads from the result of `harness.run.execution`."""
+
+    @property
+    def evidence(self) -> Evidence: ...
+
+    @property
+    def verdict(self) -> Verdict: ...
+
+
 def with_rehearsal(plan: Plan) -> Plan:
     liar = Liar(nodes=tuple(range(plan.cluster.nodes)), seed=0, round_ns=1, rate=0, ways=WAYS, rehearsal=True)
     return replace(plan, faults=(PlannedFault(id="hooks", fault=liar, start=At(0), what=liar.describe("")),))
 
 
-def why_lies_do_not_count(plan: Plan, subject: Subject, run: Callable[[Plan], Result]) -> str | None:
+def why_lies_do_not_count(plan: Plan, subject: Subject, run: Callable[[Plan], JudgedRun]) -> str | None:
     """Rehearse with the beginning of the plan's load.  Return None if peers accept what the hooks sign."""
     if subject not in _problems:
         calm = _calm_beginning(plan)
@@ -60,7 +69,7 @@ def _calm_beginning(plan: Plan) -> Plan:
     return replace(plan, operations=operations, load_ns=load_ns, faults=(), checks=checks, quiet=None)
 
 
-def problem_of(rehearsal: Result, harm: str = "") -> str | None:
+def problem_of(rehearsal: JudgedRun, harm: str = "") -> str | None:
     """Return one line that names the wrong hook.  `harm` is what the caller has seen go wrong."""
     if errors := hook_errors(rehearsal.evidence):
         return errors[0]
@@ -75,13 +84,13 @@ def problem_of(rehearsal: Result, harm: str = "") -> str | None:
     return None
 
 
-def findings_of(rehearsal: Result) -> Findings:
+def findings_of(rehearsal: JudgedRun) -> Findings:
     proofs = (event.evidence for _, event in rehearsal.evidence.faults)
     encoded = next((proof["findings"] for proof in proofs if "findings" in proof), "{}")
     return msgspec.json.decode(str(encoded), type=Findings)
 
 
-def _harm_in(run: Result) -> str:
+def _harm_in(run: JudgedRun) -> str:
     anomalies = [f"{found.checker}/{anomaly.name}" for found in run.verdict.results for anomaly in found.anomalies]
     if anomalies:
         return ", ".join(dict.fromkeys(anomalies))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
@@ -56,7 +56,8 @@ from harness.subjects.kinds import (
     SubjectKind,
 )
 from harness.subjects.latency import LatencyClaim
-from harness.subjects.maelstrom.file import as_program
+from harness.subjects.maelstrom import file as maelstrom_file
+from harness.subjects.maelstrom.workloads import NAMES as MAELSTROM_WORKLOADS
 from harness.subjects.maelstrom.workloads import stand_ins as maelstrom_stand_ins
 from harness.subjects.option_choices import Choices, read_choices
 from harness.subjects.roles import ONLY_ROLE, RoleTable, check_roles, numbered
@@ -328,7 +329,7 @@ def read_subject(path: Path | None) -> Subject:
     options, choices = read_choices(subject.options, path.name)
     subject = msgspec.structs.replace(subject, options=options, option_choices=choices)
     if "maelstrom" in written:
-        subject = as_program(subject, written, path.name)
+        subject = _as_maelstrom_program(subject, written, path.name)
     if subject.compose:
         subject = _with_services(subject, path.name)
     require(bool(subject.compose) or not subject.jobs, path.name, "jobs", "is for compose, and there is none")
@@ -442,6 +443,23 @@ def _has_start(subject: Subject, adapter: str, source: str, place: str) -> bool:
         require_filled_in(file)
         return False
     return starts_a_program(file)
+
+
+def _as_maelstrom_program(subject: Subject, written: Collection[str], source: str) -> Subject:
+    """Return the subject with our name for its workload.  `written` has the keys in its file.  Raises BadInput."""
+    maelstrom_file.check_keys(written, tolerates=subject.tolerates, offers=subject.offers, source=source)
+    workload = maelstrom_file.workload_in(subject.types if "types" in written else (), source)
+    return msgspec.structs.replace(
+        subject,
+        maelstrom=maelstrom_file.command_of(subject.maelstrom_command, subject.directory, source),
+        maelstrom_workload=workload,
+        types=(MAELSTROM_WORKLOADS[workload].type,),
+        takes=MAELSTROM_WORKLOADS[workload].takes,
+        route=subject.route or "stay",  # as Maelstrom's clients do
+        timeout_s=subject.timeout_s or maelstrom_file.timeout_s_of(workload),
+        deadline_s=subject.deadline_s or maelstrom_file.DEADLINE_S,
+        durable=subject.durable and "durable" in written,  # it has no disk, but may keep its data in the services
+    )
 
 
 def _as_server(subject: Subject) -> Subject:

@@ -9,48 +9,55 @@ from __future__ import annotations
 
 import asyncio
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Coroutine
+from dataclasses import dataclass
 
+from knhk_mesh.node import Node
 from knhk_mesh.process.partition_log import LOGGER, node_name
-from knhk_mesh.requests import HandOver
-
-if TYPE_CHECKING:
-    from knhk_mesh.process.server import NodeServer
+from knhk_mesh.requests import Command, HandOver, Result
+from knhk_mesh.transport import LinkReport
 
 CONNECT_S = 1.5
 """The time that a node without a connection waits for one.  It dials each peer twice a second."""
 STEP_S = 0.01
 
 
-def has_writes_to_hand_over(server: NodeServer) -> bool:
-    """Whether a connected peer lacks writes of this node, or all peers do."""
-    node = server.node
-    if server.finished.done() or (node.discovery is not None and node.discovery.left):
-        return False
-    return node.convergence.has_only_copy or bool(node.convergence.lacking(_connected(server)))
+@dataclass(frozen=True, kw_only=True)
+class LastWrites:
+    """The writes of `node` that its peers may lack.  The fields are those of the node's server."""
 
+    node: Node
+    finished: asyncio.Future[None]
+    links: Callable[[], list[LinkReport]]
+    submit: Callable[[Command], Coroutine[None, None, Result]]
 
-async def hand_over(server: NodeServer, *, within_s: float) -> None:
-    """Wait until `has_writes_to_hand_over` is false, at most `within_s`.  Logs a warning if no peer has the writes."""
-    if not has_writes_to_hand_over(server):
-        return
-    connected_at = time.monotonic()
-    give_up = connected_at + within_s
-    asking = asyncio.create_task(server.submit(HandOver()))  # makes the node ask its peers in each round
-    try:
-        while has_writes_to_hand_over(server) and time.monotonic() < min(give_up, connected_at + CONNECT_S):
-            await asyncio.sleep(STEP_S)
-            if _connected(server):
-                connected_at = time.monotonic()
-    finally:
-        asking.cancel()
-        await asyncio.wait([asking])
-    if server.node.convergence.has_only_copy and not server.finished.done():
-        message = "%s: no peer has confirmed its last writes; they are on its disk, and spread after its next start"
-        LOGGER.warning(message, node_name(server.node.agent_id))
+    def are_pending(self) -> bool:
+        """Whether a connected peer lacks writes of this node, or all peers do."""
+        node = self.node
+        if self.finished.done() or (node.discovery is not None and node.discovery.left):
+            return False
+        return node.convergence.has_only_copy or bool(node.convergence.lacking(self._connected()))
 
+    async def hand_over(self, *, within_s: float) -> None:
+        """Wait until no write is pending, at most `within_s`.  Logs a warning if no peer has the writes."""
+        if not self.are_pending():
+            return
+        connected_at = time.monotonic()
+        give_up = connected_at + within_s
+        asking = asyncio.create_task(self.submit(HandOver()))  # makes the node ask its peers in each round
+        try:
+            while self.are_pending() and time.monotonic() < min(give_up, connected_at + CONNECT_S):
+                await asyncio.sleep(STEP_S)
+                if self._connected():
+                    connected_at = time.monotonic()
+        finally:
+            asking.cancel()
+            await asyncio.wait([asking])
+        if self.node.convergence.has_only_copy and not self.finished.done():
+            message = "%s: no peer has confirmed its last writes; they are on its disk, and spread after its next start"
+            LOGGER.warning(message, node_name(self.node.agent_id))
 
-def _connected(server: NodeServer) -> list[bytes]:
-    """The peers that this node listens to and has a connection to."""
-    admits = server.node.registry.admits
-    return [link.agent for link in server.links() if link.connected and admits(link.agent)]
+    def _connected(self) -> list[bytes]:
+        """The peers that this node listens to and has a connection to."""
+        admits = self.node.registry.admits
+        return [link.agent for link in self.links() if link.connected and admits(link.agent)]

@@ -22,7 +22,7 @@ from knhk_mesh.node import HAS_LEFT, Node
 from knhk_mesh.process.admission_log import AdmissionLog
 from knhk_mesh.process.clock import Clock
 from knhk_mesh.process.events import EventLog
-from knhk_mesh.process.hand_over import hand_over, has_writes_to_hand_over
+from knhk_mesh.process.hand_over import LastWrites
 from knhk_mesh.process.journal import JournalWriter
 from knhk_mesh.process.loading import Loaded, load_node
 from knhk_mesh.process.partition_log import LOGGER, PartitionLog, node_name
@@ -101,6 +101,7 @@ class NodeServer:
         self._requests: dict[int, asyncio.Future[Result | None]] = {}  # None: the node ended without an answer
         self._waits: set[int] = set()  # the requests without a time limit, for which a stop does not wait
         self._leaving: asyncio.Task[None] | None = None
+        self._last_writes = LastWrites(node=self.node, finished=self.finished, links=self.links, submit=self.submit)
         self._is_started = False
         self._next_request = 0
         self._routes_revision = 0
@@ -201,13 +202,13 @@ class NodeServer:
         """
         if self._leaving is not None:
             return
-        if has_writes_to_hand_over(self):
+        if self._last_writes.are_pending():
             self._leaving = asyncio.create_task(self._hand_over_and_leave())
         else:
             self.leave()
 
     async def _hand_over_and_leave(self) -> None:
-        await hand_over(self, within_s=DRAIN_S)
+        await self._last_writes.hand_over(within_s=DRAIN_S)
         self.leave()
 
     def links(self) -> list[LinkReport]:
@@ -250,7 +251,7 @@ class NodeServer:
         if self._leaving is not None:
             await self._leaving
         elif self._is_started:
-            await hand_over(self, within_s=give_up - self._loop.time())
+            await self._last_writes.hand_over(within_s=give_up - self._loop.time())
 
     def _cancel_timers(self) -> None:
         for timer in self._timers.values():

@@ -1,23 +1,17 @@
-"""Reads the keys of a subject's file that has `maelstrom`, and gives them the defaults for such a program."""
+"""Checks the keys of a subject's file that has `maelstrom`, and has the defaults for such a program."""
 
 from __future__ import annotations
 
 import os
 import re
 import shutil
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from itertools import takewhile
 from pathlib import Path
-from typing import TYPE_CHECKING
-
-from msgspec.structs import replace
 
 from harness.subjects.kinds import MAELSTROM
 from harness.subjects.maelstrom.workloads import NAMES
 from harness.support.errors import BadInput, require
-
-if TYPE_CHECKING:
-    from harness.subjects.subject import Subject
 
 KEY = "maelstrom"
 KEYS = (
@@ -36,35 +30,23 @@ ENV = "env"
 _SETTING = re.compile(r"\w+=.*", re.DOTALL)
 
 
-def as_program(subject: Subject, written: Collection[str], source: str) -> Subject:
-    """Return the subject with our name for its workload.  `written` has the keys in its file.  Raises BadInput."""
+def check_keys(written: Collection[str], *, tolerates: Sequence[str], offers: Sequence[str], source: str) -> None:
+    """Raise BadInput for what such a program cannot have.  `written` has the keys in its file."""
     for key in written:
         require(key in KEYS, source, key, f"does not belong beside {KEY}, which takes {', '.join(KEYS[2:])}")
-    for index, word in enumerate(subject.tolerates):
+    for index, word in enumerate(tolerates):
         problem = f'"{word}" is no fault that a Maelstrom program can get; one of {", ".join(MAELSTROM.on_request)}'
         require(word in MAELSTROM.on_request, source, f"tolerates[{index}]", problem)
-    for index, offer in enumerate(subject.offers):
+    for index, offer in enumerate(offers):
         problem = f'a Maelstrom program cannot offer "{offer}", but only {", ".join(MAELSTROM.offers)}'
         require(offer in MAELSTROM.offers, source, f"offers[{index}]", problem)
-    workload = _workload(subject.types if "types" in written else (), source)
-    return replace(
-        subject,
-        maelstrom=_command(subject, source),
-        maelstrom_workload=workload,
-        types=(NAMES[workload].type,),
-        takes=NAMES[workload].takes,
-        route=subject.route or "stay",  # as Maelstrom's clients do
-        timeout_s=subject.timeout_s or timeout_s_of(workload),
-        deadline_s=subject.deadline_s or DEADLINE_S,
-        durable=subject.durable and "durable" in written,  # it has no disk, but may keep its data in the services
-    )
 
 
 def timeout_s_of(workload: str) -> float:
     return LIN_KV_TIMEOUT_S if workload == "lin-kv" else TIMEOUT_S
 
 
-def _workload(types: tuple[str, ...], source: str) -> str:
+def workload_in(types: tuple[str, ...], source: str) -> str:
     """Return Maelstrom's name of the one workload."""
     choices = ", ".join(NAMES)
     require(len(types) == 1, source, "types", f'must name one workload, such as ["broadcast"]; one of {choices}')
@@ -72,18 +54,17 @@ def _workload(types: tuple[str, ...], source: str) -> str:
     return types[0]
 
 
-def _command(subject: Subject, source: str) -> tuple[str, ...]:
+def command_of(words: Sequence[str], directory: Path, source: str) -> tuple[str, ...]:
     """Return the words that start the program from any directory."""
-    words = (subject.maelstrom,) if isinstance(subject.maelstrom, str) else subject.maelstrom
     require(bool(words and words[0]), source, KEY, 'names no program; write "./node", or ["python3", "node.py"]')
     require(not any("\0" in word for word in words), source, KEY, "has a null character")
     settings = list(takewhile(_SETTING.fullmatch, words[1:-1])) if words[0] == ENV else []
     launcher = []
     if settings and not words[len(settings) + 1].startswith("-"):  # the program after them must exist, too
-        launcher = [_program(ENV, subject.directory, source), *settings]
+        launcher = [_program(ENV, directory, source), *settings]
     program, *arguments = map(os.path.expanduser, words[len(launcher) :])
-    found = _program(program, subject.directory, source)
-    return *launcher, found, *(_argument(argument, subject.directory, source) for argument in arguments)
+    found = _program(program, directory, source)
+    return *launcher, found, *(_argument(argument, directory, source) for argument in arguments)
 
 
 def _program(word: str, directory: Path, source: str) -> str:
