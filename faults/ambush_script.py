@@ -19,13 +19,13 @@ Rounds = Annotated[float, Meta(ge=0, le=100)]
 Fall = Literal["at-once", "at-message", "at-answer", "later"]
 Then = Literal["without-it", "with-it", "rivals"]
 Role = Literal["old-leader", "new-leader", "voter"]
-Blow = Literal["restart", "restart-unheard", "isolate", "cut-link", "pause"]
+TrapFault = Literal["restart", "restart-unheard", "isolate", "cut-link", "pause"]
 MESSAGES_MAX = 12
 RETRIES = 18
 
 
-class Reign(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
-    """One leader from its rise to its fall, and the time until the next one rises."""
+class LeaderTerm(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
+    """One leader's term, from its election until the ambush makes it fall, and the time until the next election."""
 
     seed: int
     """Draws the nodes and the old messages."""
@@ -59,8 +59,8 @@ class Reign(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     """That news arrives twice."""
 
 
-class Coup(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
-    """One forced change of the leader, in which the Byzantine nodes lie at one step."""
+class ViewChange(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
+    """One forced view change: the leader is replaced, and the Byzantine nodes lie at one step of that."""
 
     seed: int
     """Draws the nodes and the lies."""
@@ -79,14 +79,14 @@ class Coup(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
 
 
 class Trap(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
-    """One blow against a node that has just sent or received something new."""
+    """One fault against a node that has just sent or received something new."""
 
     seed: int
     """Draws the kind of message."""
     wait: Rounds = 0.0
     """The calm time before the trap is set."""
     action: Literal["send", "receive"] = "send"
-    blow: Blow = "restart"
+    fault: TrapFault = msgspec.field(default="restart", name="blow")  # its key in stored plans
     length: Rounds = 0.0
 
 
@@ -105,7 +105,7 @@ class _Style(NamedTuple):
     hasty: bool = False
 
 
-def _short_reigns(random: Random) -> _Style:
+def _short_terms(random: Random) -> _Style:
     """Only partitions.  Each leader leaves writes that few nodes have, so the logs differ."""
     falls = (random.choice((1, 2)), random.choice((0, 1)), 2, 0.3)
     thens = (3, random.choice((0, 0, 1)), 0)
@@ -155,21 +155,21 @@ def _forgetful_witnesses(random: Random) -> _Style:
     return _Style(random.choice((1, 3)), (0, 0.3, 2, 0), (1, 1, 0), narrow=1.0, restarts=0.6)
 
 
-_STYLES = {_short_reigns: 3, _sleeping_leaders: 1, _rivals: 3, _changing_followers: 2, _forgetful_witnesses: 1}
+_STYLES = {_short_terms: 3, _sleeping_leaders: 1, _rivals: 3, _changing_followers: 2, _forgetful_witnesses: 1}
 
 
-def draw_reigns(random: Random, count: int) -> tuple[Reign, ...]:
+def draw_terms(random: Random, count: int) -> tuple[LeaderTerm, ...]:
     (draw_style,) = random.choices(list(_STYLES), list(_STYLES.values()))
     style = draw_style(random)
-    return tuple(_draw_reign(style, random) for _ in range(count))
+    return tuple(_draw_term(style, random) for _ in range(count))
 
 
-def _draw_reign(style: _Style, random: Random) -> Reign:
+def _draw_term(style: _Style, random: Random) -> LeaderTerm:
     (fall,) = random.choices(get_args(Fall), style.falls)
     (then,) = random.choices(get_args(Then), style.thens)
     paused = then == "without-it" and random.random() < style.paused
     gets_late_writes = then == "without-it" and not paused and random.random() < 0.5
-    return Reign(
+    return LeaderTerm(
         seed=random.getrandbits(32),
         writes=0 if fall == "at-once" else random.choice((1, random.randint(1, style.burst))),
         fall=fall,
@@ -188,9 +188,9 @@ def _draw_reign(style: _Style, random: Random) -> Reign:
     )
 
 
-def draw_coups(random: Random, count: int) -> tuple[Coup, ...]:
-    coups = tuple(
-        Coup(
+def draw_view_changes(random: Random, count: int) -> tuple[ViewChange, ...]:
+    view_changes = tuple(
+        ViewChange(
             seed=random.getrandbits(32),
             role=random.choice(("old-leader", "new-leader", "new-leader", "voter")),
             witnesses=random.choice((0, 1, 1, 1, 2)),
@@ -200,25 +200,25 @@ def draw_coups(random: Random, count: int) -> tuple[Coup, ...]:
         )
         for _ in range(count)
     )
-    return tuple(_with_further_breaks(coup, random) for coup in coups)
+    return tuple(_with_further_breaks(view_change, random) for view_change in view_changes)
 
 
-def _with_further_breaks(coup: Coup, random: Random) -> Coup:
+def _with_further_breaks(view_change: ViewChange, random: Random) -> ViewChange:
     """Rival locks need a witness that has heard votes, and that the next leader does not hear."""
-    if coup.witnesses != 1 or coup.keeps_witness or coup.step == 0:
-        return coup
-    return msgspec.structs.replace(coup, further_breaks=random.choice((0, 0, 2, 3)))
+    if view_change.witnesses != 1 or view_change.keeps_witness or view_change.step == 0:
+        return view_change
+    return msgspec.structs.replace(view_change, further_breaks=random.choice((0, 0, 2, 3)))
 
 
 def draw_traps(random: Random, count: int) -> tuple[Trap, ...]:
-    blows = random.sample(get_args(Blow), random.randint(2, 4))
+    faults = random.sample(get_args(TrapFault), random.randint(2, 4))
     longest = random.choice((0.2, 1.0, 3.0))
     return tuple(
         Trap(
             seed=random.getrandbits(32),
             wait=round(random.uniform(0.1, 1.0), 3),
             action=random.choice(("send", "receive")),
-            blow=random.choice(blows),
+            fault=random.choice(faults),
             length=round(random.uniform(0, longest), 3),
         )
         for _ in range(count)

@@ -13,9 +13,9 @@ from math import ceil
 from random import Random
 from typing import Annotated, ClassVar
 
-from msgspec import Meta
+from msgspec import Meta, field
 
-from faults.ambush_script import Coup, Reign, Trap, draw_coups, draw_reigns, draw_traps
+from faults.ambush_script import LeaderTerm, Trap, ViewChange, draw_terms, draw_traps, draw_view_changes
 from faults.capability import Capability, Need
 from faults.kinds.kind import FaultError, require
 from faults.kinds.reactive import Action, ReactiveFault, ReactiveSpec
@@ -31,19 +31,21 @@ AMBUSH = Capability("ambush", shown="ambush", role_word="ambush", needs=(Need.PE
 
 
 class Ambush(ReactiveFault, frozen=True, tag="ambush"):
-    """The ambush plays its `reigns` one after the other.  If it has none, it plays its `traps`.
+    """The ambush plays its leaders' `terms` one after the other.  If it has none, it plays its `traps`.
 
-    With `liars`, it plays its `coups` instead, and these nodes are Byzantine.
+    With `liars`, it forces its `view_changes` instead, and these nodes are Byzantine.
 
     `means` has those of MEANS that it may use.  It leaves out the parts of its script that need others.
+
+    Two fields have other keys in JSON, because stored plans have these keys.
     """
 
     round_ns: int
-    reigns: tuple[Reign, ...] = ()
+    terms: tuple[LeaderTerm, ...] = field(default=(), name="reigns")
     traps: tuple[Trap, ...] = ()
     means: tuple[str, ...] = ()
     liars: tuple[int, ...] = ()
-    coups: tuple[Coup, ...] = ()
+    view_changes: tuple[ViewChange, ...] = field(default=(), name="coups")
 
     listens_to: ClassVar[tuple[Action, ...]] = ("send", "receive")
 
@@ -77,9 +79,9 @@ class AmbushSpec(ReactiveSpec, frozen=True, kw_only=True, tag="ambush"):
             if self.liars > (len(regions) - 1) // 3:
                 raise FaultError("liars", f"{self.liars} need at least {3 * self.liars + 1} nodes")
             liars = tuple(sorted(random.sample(range(len(regions)), self.liars)))
-            coups = draw_coups(random, ceil(scenes / SCENES_A_ROUND))
-            ambush = Ambush(round_ns=int(self.round_s * 1e9), liars=liars, coups=coups)
+            view_changes = draw_view_changes(random, ceil(scenes / SCENES_A_ROUND))
+            ambush = Ambush(round_ns=int(self.round_s * 1e9), liars=liars, view_changes=view_changes)
             return ambush, f"an ambush that forces changes of the leader, with lies of {nodes_words(liars)}"
-        reigns = () if random.random() < WITHOUT_LEADER else draw_reigns(random, scenes)
-        ambush = Ambush(round_ns=int(self.round_s * 1e9), reigns=reigns, traps=draw_traps(random, scenes))
+        terms = () if random.random() < WITHOUT_LEADER else draw_terms(random, scenes)
+        ambush = Ambush(round_ns=int(self.round_s * 1e9), terms=terms, traps=draw_traps(random, scenes))
         return ambush, "an ambush, whose faults follow the messages"

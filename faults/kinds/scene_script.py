@@ -32,7 +32,7 @@ Event = Literal["read", "write", "action-begins", "action-ends", "restart", "hea
 Awaited = Literal["message", "file", "sync", "news"]
 """A node sends a message, makes a call on a file, begins a sync, or receives a kind of message for the first time."""
 Victim = Literal["node", "leader", "another", "others", "all"]
-Harm = Literal[
+FaultKind = Literal[
     "pause", "thread", "kill", "power-loss", "restart", "partition", "reset", "lost-reply", "skew", "operator",
 ]  # fmt: skip
 End = Literal["at-once", "inward-first", "outward-first", "any-order"]
@@ -49,9 +49,9 @@ _WEIGHTS = {
     SKEW_OFFSET: 0.5,
     OPERATOR: 0.5,
 }
-ROW_OF = {cast(Harm, row.drawn_as): row for row in _WEIGHTS}
+ROW_OF = {cast(FaultKind, row.drawn_as): row for row in _WEIGHTS}
 """The capability that each fault needs."""
-CAUSED_BY: dict[Event, Harm] = {
+CAUSED_BY: dict[Event, FaultKind] = {
     "action-begins": "operator",
     "action-ends": "operator",
     "restart": "kill",
@@ -65,7 +65,7 @@ HOLD = "latency"
 CRASH_POINTS = "crash-points"
 """The capability with which a scene can wait for a call on a file."""
 
-HARMS = {harm: _WEIGHTS[row] for harm, row in ROW_OF.items()}
+FAULT_KINDS = {kind: _WEIGHTS[row] for kind, row in ROW_OF.items()}
 EVENTS: dict[Event, float] = {"read": 2, "write": 2, "action-begins": 1, "action-ends": 2, "restart": 1, "heal": 1}
 VICTIMS: dict[Victim, float] = {"node": 3, "leader": 3, "another": 1, "others": 1, "all": 1}
 ENDS: dict[End, float] = {"at-once": 4, "inward-first": 2, "outward-first": 1, "any-order": 1}
@@ -73,7 +73,7 @@ ENDS: dict[End, float] = {"at-once": 4, "inward-first": 2, "outward-first": 1, "
 
 MOMENT, MESSAGE, REQUEST, ELECTIONS = 0.00001, 0.001, 0.1, 3.0
 """In rounds: some microseconds, about the way of one message, about a slow request, and several elections."""
-HARMS_KEPT = 0.7
+FAULT_KINDS_KEPT = 0.7
 """A run leaves out each other fault.  So a few faults come many times in a row, and some runs lose no node's memory."""
 LOADED_RUNS = 1 / 3
 """The other runs have almost no load, and so play more scenes in the same processor time."""
@@ -114,7 +114,7 @@ class Scene(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_
 
     # The fault
     victim: Victim
-    fault: Harm
+    fault: FaultKind
     fault_action: str = ""
     length: Rounds
     writes_meanwhile: bool = False
@@ -130,8 +130,8 @@ class Scene(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_
     restarts_again: bool = False
 
     def needs(self) -> set[str]:
-        harms = (self.fault, self.absence or None, CAUSED_BY.get(self.event))
-        needed = {ROW_OF[harm].name for harm in harms if harm is not None}
+        kinds = (self.fault, self.absence or None, CAUSED_BY.get(self.event))
+        needed = {ROW_OF[kind].name for kind in kinds if kind is not None}
         if self.holds or self.end != "at-once":
             needed.add(HOLD)
         if self.awaited in ("file", "sync"):
@@ -150,23 +150,23 @@ class Means(NamedTuple):
     actions: tuple[str, ...] = ()
     deletes: bool = False
 
-    def allow(self, harm: Harm) -> bool:
-        return ROW_OF[harm].name in self.capabilities
+    def allow(self, kind: FaultKind) -> bool:
+        return ROW_OF[kind].name in self.capabilities
 
 
 def draw_scenes(random: Random, count: int, means: Means) -> tuple[Scene, ...]:
     """Return no scenes if `means` allow no fault."""
-    possible = {harm: weight for harm, weight in HARMS.items() if means.allow(harm)}
+    possible = {kind: weight for kind, weight in FAULT_KINDS.items() if means.allow(kind)}
     if not possible:
         return ()
-    harms = {harm: weight for harm, weight in possible.items() if random.random() < HARMS_KEPT} or possible
+    kinds = {kind: weight for kind, weight in possible.items() if random.random() < FAULT_KINDS_KEPT} or possible
     rate = log_uniform(random, RATE_MIN, RATE_MAX) if random.random() < LOADED_RUNS else 0.0
-    return tuple(_draw_scene(random, means, harms, rate) for _ in range(count))
+    return tuple(_draw_scene(random, means, kinds, rate) for _ in range(count))
 
 
-def _draw_scene(random: Random, means: Means, harms: Mapping[Harm, float], rate: float) -> Scene:
+def _draw_scene(random: Random, means: Means, kinds: Mapping[FaultKind, float], rate: float) -> Scene:
     event = _weighted(random, _possible_events(means))
-    harm = _weighted(random, harms)
+    kind = _weighted(random, kinds)
     absence = _draw_absence(random, means, event)
     node_is_away = bool(absence) or event in RETURNS
     has_burst = random.random() < (0.4 if node_is_away else 0.1)
@@ -189,8 +189,8 @@ def _draw_scene(random: Random, means: Means, harms: Mapping[Harm, float], rate:
         steps=int(log_uniform(random, 1, STEPS_MAX)) if waits_for_steps else 0,
         awaited="file" if waits_for_file else "message",
         victim=_weighted(random, VICTIMS),
-        fault=harm,
-        fault_action=random.choice(means.actions) if harm == "operator" else "",
+        fault=kind,
+        fault_action=random.choice(means.actions) if kind == "operator" else "",
         length=_draw_length(random, long=0.4),
         writes_meanwhile=random.random() < 0.7,
         end=end,
@@ -211,7 +211,7 @@ def draw_catch_ups(random: Random, count: int, means: Means) -> tuple[Scene, ...
 
 
 def _draw_catch_up(random: Random, means: Means, steps: int, *, at_sync: bool) -> Scene:
-    crash: Harm = "power-loss" if means.allow("power-loss") else "kill"
+    crash: FaultKind = "power-loss" if means.allow("power-loss") else "kill"
     is_far_behind = random.random() < (0.25 if at_sync else 0.8)
     return Scene(
         seed=random.getrandbits(32),
@@ -230,7 +230,7 @@ def _draw_catch_up(random: Random, means: Means, steps: int, *, at_sync: bool) -
 
 
 def _possible_events(means: Means) -> dict[Event, float]:
-    impossible = [event for event, harm in CAUSED_BY.items() if not means.allow(harm)]
+    impossible = [event for event, kind in CAUSED_BY.items() if not means.allow(kind)]
     return {event: weight for event, weight in EVENTS.items() if event not in impossible}
 
 

@@ -30,10 +30,10 @@ def with_fitted_ambush(plan: Plan, subject: Subject, can_do: Callable[[str], boo
             if ambush.liars:  # it needs only partitions
                 faults.append(planned)
                 continue
-            if has_leader and ambush.reigns:
+            if has_leader and ambush.terms:
                 ambush, sends_requests = replace(ambush, traps=()), True
             else:
-                ambush = replace(ambush, reigns=())
+                ambush = replace(ambush, terms=())
             planned = replace(planned, fault=replace(ambush, means=means))
         faults.append(planned)
     plan = replace(plan, faults=tuple(faults))

@@ -71,7 +71,7 @@ MESH_SWARM_SHARE = 0.45
 """For the simulated reference mesh, until each other campaign has had a run.  Each was written for a promise of it."""
 BYZANTINE_SHARE = 0.65
 """Of the swarms' time, for a subject that tolerates Byzantine nodes."""
-LIAR_WEIGHT, COUPS_WEIGHT = 4.0, 2.0
+LIAR_WEIGHT, VIEW_CHANGES_WEIGHT = 4.0, 2.0
 """Twins can do only some of what a liar can."""
 AMBUSH_WEIGHT = 3.5
 """Its bugs need hundreds of leaders.  A subject in Python has a hundred each second, but a server only a few."""
@@ -302,7 +302,7 @@ def _weight(progress: CampaignProgress) -> float:
         return NARROW_WEIGHT
     specs = {type(spec) for spec in campaign.faults}
     if any(map(_draws_lies, campaign.faults)):
-        return LIAR_WEIGHT if LiarSpec in specs else COUPS_WEIGHT
+        return LIAR_WEIGHT if LiarSpec in specs else VIEW_CHANGES_WEIGHT
     if kind.budgets and not specs.isdisjoint((ScenesSpec, TwinsSpec)):  # neither has stable writes
         return NARROW_WEIGHT
     if ScenesSpec in specs:

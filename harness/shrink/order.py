@@ -112,7 +112,7 @@ def _of_fault(fault: BaseFault) -> int:
 
 def _script(fault: BaseFault) -> tuple[Struct, ...]:
     if isinstance(fault, Ambush):
-        return (*fault.reigns, *fault.traps, *fault.coups)
+        return (*fault.terms, *fault.traps, *fault.view_changes)
     return fault.script if isinstance(fault, Scenes) else ()
 
 

@@ -13,13 +13,13 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from faults.ambush_script import Coup, Reign, Trap
+from faults.ambush_script import LeaderTerm, Trap, ViewChange
 from faults.kinds.ambush import Ambush
 from faults.planned import At, PlannedFault
 from harness.plan.plan import Plan
 from harness.shrink.passes import Best, Pass, each, fewer, shortest_beginning
 
-Scene = Reign | Trap | Coup
+Scene = LeaderTerm | Trap | ViewChange
 LENGTHS = (1, 2, 3, 4, 5, 6, 8)
 """Of the scripts that are cut from the end."""
 TRIES_MAX = 12
@@ -38,7 +38,7 @@ PLAIN: tuple[dict[str, Any], ...] = (
     {"reads": False},
     {"paused": False, "scattered": False},
 )
-"""The values with which a reign does less."""
+"""The values with which a leader's term does less."""
 
 
 def has_ambush(plan: Plan) -> bool:
@@ -50,11 +50,11 @@ def with_smaller_ambush(best: Best, *, needs_wait: bool) -> Pass:
     if not needs_wait:
         yield [_without_comparing(best())]
     yield from shortest_beginning(best, _scenes, _with_scenes)
-    if _ambush(best()).reigns:
+    if _ambush(best()).terms:
         yield from _plainer(best, one_by_one=False)
         yield from _only_last_scenes(best)
     yield from fewer(best, _scenes, _with_scenes)
-    if _ambush(best()).reigns:
+    if _ambush(best()).terms:
         yield from _plainer(best, one_by_one=False)
         yield from _only_last_scenes(best)
         yield from _plainer(best, one_by_one=True)
@@ -100,15 +100,15 @@ def _begins_before(planned: PlannedFault, load_ns: int) -> bool:
 
 
 def _plainer(best: Best, *, one_by_one: bool) -> Pass:
-    """Let all reigns do less at once, or one after the other."""
+    """Let all terms do less at once, or one after the other."""
     places = range(len(_scenes(best())))
     groups: list[Collection[int]] = [[place] for place in places] if one_by_one else [places]
     return each(best, [partial(_with_fields, chosen, fields) for chosen in groups for fields in PLAIN])
 
 
 def _with_fields(chosen: Collection[int], fields: dict[str, Any], plan: Plan) -> Plan:
-    reigns = enumerate(_ambush(plan).reigns)
-    return _with_scenes(plan, [replace(reign, **fields) if place in chosen else reign for place, reign in reigns])
+    terms = enumerate(_ambush(plan).terms)
+    return _with_scenes(plan, [replace(term, **fields) if place in chosen else term for place, term in terms])
 
 
 def _ambush(plan: Plan) -> Ambush:
@@ -117,13 +117,13 @@ def _ambush(plan: Plan) -> Ambush:
 
 def _scenes(plan: Plan) -> Sequence[Scene]:
     ambush = _ambush(plan)
-    return ambush.coups or ambush.reigns or ambush.traps
+    return ambush.view_changes or ambush.terms or ambush.traps
 
 
 def _with_scenes(plan: Plan, scenes: Sequence[Scene]) -> Plan:
-    reigns = tuple(scene for scene in scenes if isinstance(scene, Reign))
+    terms = tuple(scene for scene in scenes if isinstance(scene, LeaderTerm))
     traps = tuple(scene for scene in scenes if isinstance(scene, Trap))
-    coups = tuple(scene for scene in scenes if isinstance(scene, Coup))
-    ambush = replace(_ambush(plan), reigns=reigns, traps=traps, coups=coups)
+    view_changes = tuple(scene for scene in scenes if isinstance(scene, ViewChange))
+    ambush = replace(_ambush(plan), terms=terms, traps=traps, view_changes=view_changes)
     faults = (replace(one, fault=ambush) if isinstance(one.fault, Ambush) else one for one in plan.faults)
     return replace(plan, faults=tuple(faults))

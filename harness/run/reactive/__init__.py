@@ -16,11 +16,11 @@ from faults.kinds.scenes import Scenes
 from harness.run.reactive.actor import Actor, ReactiveNemesis, RunParts
 from harness.run.reactive.ambush import Ambusher
 from harness.run.reactive.crash_points.crasher import Crasher
-from harness.run.reactive.scenes import Director
+from harness.run.reactive.scenes import SceneRunner
 
 ACTORS: dict[type[ReactiveFault], Callable[[Any, ReactiveNemesis, RunParts], Actor]] = {
     Ambush: Ambusher,
     CrashPoints: Crasher,
-    Scenes: Director,
+    Scenes: SceneRunner,
 }
 """For each kind of fault, what makes its actor from the fault, its nemesis, and the parts of the run."""

@@ -4,7 +4,7 @@ import tomllib
 
 from msgspec.structs import replace
 
-from faults.ambush_script import Reign
+from faults.ambush_script import LeaderTerm
 from harness.fit.fit import Where, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
@@ -36,10 +36,10 @@ def ambush_plan(subject, seed, campaign="swarm-ambush", backend="sim"):
 
 
 def scripted(subject, scenes, count):
-    """Yield `count` short plans for three nodes.  `scenes` has the fields of each reign."""
+    """Yield `count` short plans for three nodes.  `scenes` has the fields of each leader's term."""
     plans = (ambush_plan(subject, seed) for seed in range(10 * count))
-    suitable = (plan for plan in plans if plan.cluster.nodes == 3 and plan.faults[0].fault.reigns)
+    suitable = (plan for plan in plans if plan.cluster.nodes == 3 and plan.faults[0].fault.terms)
     for _, plan in zip(range(count), suitable, strict=False):
-        reigns = tuple(Reign(seed=100 * plan.seed + place, **fields) for place, fields in enumerate(scenes))
-        ambush = replace(plan.faults[0], fault=replace(plan.faults[0].fault, reigns=reigns), duration_ns=None)
+        terms = tuple(LeaderTerm(seed=100 * plan.seed + place, **fields) for place, fields in enumerate(scenes))
+        ambush = replace(plan.faults[0], fault=replace(plan.faults[0].fault, terms=terms), duration_ns=None)
         yield replace(plan, faults=(ambush,), load_ns=(2 + len(scenes)) * SECOND)

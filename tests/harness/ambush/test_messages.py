@@ -85,4 +85,4 @@ def test_real_nodes_get_no_ambush(tmp_path):
 
 def test_a_subject_without_a_majority_gets_only_traps(tmp_path):
     plans = [ambush_plan(replace(raft(tmp_path), majority=False), seed) for seed in range(5)]
-    assert all(plan.faults[0].fault.traps and not plan.faults[0].fault.reigns for plan in plans)
+    assert all(plan.faults[0].fault.traps and not plan.faults[0].fault.terms for plan in plans)

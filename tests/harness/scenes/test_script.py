@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from faults.kinds import kind_of
-from faults.kinds.scene_script import ROW_OF, End, Event, Harm, Means, Victim, draw_scenes
+from faults.kinds.scene_script import ROW_OF, End, Event, FaultKind, Means, Victim, draw_scenes
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import plan_obstacles
 from harness.fit.scenes import USED
@@ -39,7 +39,7 @@ def server(directory, keys=""):
 def test_each_event_meets_each_victim_and_each_fault_each_end():
     scenes = scenes_of(ALL, runs=80)
     assert len({(scene.event, scene.victim) for scene in scenes}) == len(get_args(Event)) * len(get_args(Victim))
-    assert len({(scene.fault, scene.end) for scene in scenes}) == len(get_args(Harm)) * len(get_args(End))
+    assert len({(scene.fault, scene.end) for scene in scenes}) == len(get_args(FaultKind)) * len(get_args(End))
 
 
 def test_delays_and_lengths_reach_from_microseconds_to_several_elections():

@@ -7,7 +7,7 @@ from random import Random
 from typing import NamedTuple
 
 from harness.backends.steps import Step
-from harness.run.reactive.ambush.stage import Stage
+from harness.run.reactive.ambush.fault_clock import FaultClock
 
 ROUNDS_MAX = 10
 """No message arrives later than so many rounds after it was sent."""
@@ -23,8 +23,8 @@ class _Filed(NamedTuple):
 
 
 class Archive:
-    def __init__(self, stage: Stage) -> None:
-        self._stage = stage
+    def __init__(self, clock: FaultClock) -> None:
+        self._clock = clock
         self._partition = 0
         self._by_target: dict[int, deque[_Filed]] = {}
 
@@ -33,11 +33,11 @@ class Archive:
 
     def file(self, message: Step) -> None:
         if not message.is_stream:  # the program would never see the copy
-            self._sent_to(message.peer).append(_Filed(message, self._stage.now(), self._partition))
+            self._sent_to(message.peer).append(_Filed(message, self._clock.now(), self._partition))
 
     def _sent_to(self, node: int) -> deque[_Filed]:
         filed = self._by_target.setdefault(node, deque())
-        oldest_ns = self._stage.now() - ROUNDS_MAX * self._stage.round_ns
+        oldest_ns = self._clock.now() - ROUNDS_MAX * self._clock.round_ns
         while filed and filed[0].at_ns < oldest_ns:
             filed.popleft()
         return filed

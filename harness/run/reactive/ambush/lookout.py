@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 
 from harness.backends.simulator.message_kinds import is_named
 from harness.backends.steps import Step
-from harness.run.reactive.ambush.stage import Stage
+from harness.run.reactive.ambush.fault_clock import FaultClock
 
 MESSAGES_TO_RISE = 2
 """A single message of a leader's size may be chance."""
@@ -47,16 +47,16 @@ class Lookout:
 
     def __init__(
         self,
-        stage: Stage,
+        clock: FaultClock,
         *,
         on_news: Callable[[Step], None],
         on_call: Callable[[int], None],
         on_rise: Callable[[int], None],
     ) -> None:
-        self._stage, self._on_news, self._on_call, self._on_rise = stage, on_news, on_call, on_rise
-        self._half_round_ns = stage.round_ns // 2
-        self._at_once_ns = AT_ONCE * stage.round_ns
-        self._nodes = [_Node() for _ in range(stage.plan.electable)]
+        self._clock, self._on_news, self._on_call, self._on_rise = clock, on_news, on_call, on_rise
+        self._half_round_ns = clock.round_ns // 2
+        self._at_once_ns = AT_ONCE * clock.round_ns
+        self._nodes = [_Node() for _ in range(clock.plan.electable)]
         self._carried_at: dict[tuple[int, int, str], int] = {}
         self._traffic: Counter[tuple[int, int, str]] = Counter()
         self._leaders_kinds: set[str] = set()
@@ -83,11 +83,11 @@ class Lookout:
         self._leaders_kinds = its_kinds - others_kinds
         self._goes_by_sizes = not any(map(is_named, self._leaders_kinds))
         self._has_learned = True
-        self._nodes[leader].as_leader, self._nodes[leader].led_at = MESSAGES_TO_RISE, self._stage.now()
+        self._nodes[leader].as_leader, self._nodes[leader].led_at = MESSAGES_TO_RISE, self._clock.now()
         return leader
 
     def seems_to_lead(self, node: int) -> bool:
-        return self._stage.now() - self._nodes[node].led_at <= self._half_round_ns
+        return self._clock.now() - self._nodes[node].led_at <= self._half_round_ns
 
     def last_burst(self, node: int) -> Collection[Step]:
         return self._nodes[node].burst.values()
@@ -96,11 +96,11 @@ class Lookout:
         return self._nodes[node].call
 
     def see(self, message: Step) -> None:
-        now, link = self._stage.now(), (message.node, message.peer, message.what)
+        now, link = self._clock.now(), (message.node, message.peer, message.what)
         is_news = now - self._carried_at.get(link, NEVER) > self._half_round_ns
         self._carried_at[link] = now
         self._traffic[link] += 1
-        arrives = (message.node, message.peer) not in self._stage.cut
+        arrives = (message.node, message.peer) not in self._clock.cut
         if arrives:
             self._nodes[message.peer].has_heard = True
         node = self._nodes[message.node]
@@ -117,7 +117,7 @@ class Lookout:
             self._on_news(message)
 
     def _broadcasts(self, number: int) -> None:
-        node, now = self._nodes[number], self._stage.now()
+        node, now = self._nodes[number], self._clock.now()
         if now - node.broadcast_at > self._half_round_ns:
             node.call = node.burst.values()  # a view, which also gets the rest of the burst
             self._on_call(number)
@@ -128,6 +128,6 @@ class Lookout:
     def _sends_as_leader(self, number: int, messages: int) -> None:
         node = self._nodes[number]
         before = node.as_leader if self.seems_to_lead(number) else 0
-        node.as_leader, node.led_at = before + messages, self._stage.now()
+        node.as_leader, node.led_at = before + messages, self._clock.now()
         if before < MESSAGES_TO_RISE <= node.as_leader:
             self._on_rise(number)

@@ -17,7 +17,7 @@ from checkers.history import Complete, ObjectEntry
 from harness.plan.custom import workload_of
 from harness.plan.plan import PlannedOperation
 from harness.plan.writable import writable
-from harness.run.reactive.ambush.stage import Stage
+from harness.run.reactive.ambush.fault_clock import FaultClock
 from harness.run.reactive.real_load import EARLY_MAX, RealLoad
 from harness.run.tasks import Future, spawn
 
@@ -44,13 +44,13 @@ class _Watched(NamedTuple):
 class Requests:
     """`on_answer` gets the node and the write of each answer, and whether it is ok.  A planned request has None."""
 
-    def __init__(self, stage: Stage, on_answer: Callable[[int, Write | None, bool], None]) -> None:
+    def __init__(self, clock: FaultClock, on_answer: Callable[[int, Write | None, bool], None]) -> None:
         self.last_acknowledged: Write | None = None
         self._watched: dict[str, _Watched] = {}  # by the object's name, the oldest first
-        self._stage, self._on_answer = stage, on_answer
-        self._objects = writable(stage.plan)
+        self._clock, self._on_answer = clock, on_answer
+        self._objects = writable(clock.plan)
         self._filler = self._objects.pop() if len(self._objects) > READS_MAX else None
-        self._load = RealLoad(stage.plan, stage.clients, first_value=FIRST_VALUE)
+        self._load = RealLoad(clock.plan, clock.clients, first_value=FIRST_VALUE)
 
     @property
     def can_write(self) -> bool:
@@ -114,17 +114,17 @@ class Requests:
         return bool(reads) and (await self._send(node, write.object, *reads[0])).outcome == "ok"
 
     def _soon(self, request: Callable[..., Coroutine[Any, Any, object]], *arguments: Any) -> None:
-        self._stage.soon(lambda: spawn(request(*arguments)))
+        self._clock.soon(lambda: spawn(request(*arguments)))
 
     def _send(self, node: int, entry: ObjectEntry, action: str, value: Any) -> Future[Complete]:
         """Each client stays on one node, because some workloads demand that."""
-        clients, takers = self._stage.clients, self._stage.plan.takers
+        clients, takers = self._clock.clients, self._clock.plan.takers
         if node not in takers:
             node = takers[node % len(takers)]
         names = (f"{CLIENT}-n{node}-{number}" for number in count())
         name = next(name for name in names if not clients.named(name).busy)
         client = clients.named(name)
         answered = client.answered = Future[Complete]()
-        at_ns = self._stage.now()
+        at_ns = self._clock.now()
         client.offer([PlannedOperation(clients.number(), at_ns, name, node, entry.name, entry.type, action, value)])
         return answered

@@ -19,7 +19,7 @@ from typing import NamedTuple
 from faults.lies.trees import kind_of
 from harness.backends.simulator import json_frames
 from harness.backends.steps import Step
-from harness.run.reactive.ambush.stage import Stage
+from harness.run.reactive.ambush.fault_clock import FaultClock
 
 AT_ONCE_ROUNDS = 0.002
 """A node's messages within this time count as one broadcast."""
@@ -37,11 +37,11 @@ class Sent(NamedTuple):
 
 
 class Rounds:
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, clock: FaultClock) -> None:
         self.is_calm = True
         self.leader: int | None = None
         self.successors: dict[int, int] = {}
-        self._stage = stage
+        self._clock = clock
         self._messages: Counter[str] = Counter()  # by kind, as the next three
         self._bytes: Counter[str] = Counter()
         self._after_proposals: Counter[str] = Counter()
@@ -57,12 +57,12 @@ class Rounds:
 
     def _proposal_kind(self) -> str:
         """A kind that is much rarer than the votes belongs to a change of the leader, or to a repair."""
-        least = max(self._messages.values(), default=0) / (3 * self._stage.plan.electable)
+        least = max(self._messages.values(), default=0) / (3 * self._clock.plan.electable)
         usual = sorted(kind for kind in self._broadcast_kinds if self._messages[kind] >= least)
         return max(usual, key=lambda kind: self._bytes[kind] / self._messages[kind], default="")
 
     def see(self, message: Step) -> Sent:
-        sent = Sent(message.node, message.peer, _kind(message.payload) or message.what, self._stage.now())
+        sent = Sent(message.node, message.peer, _kind(message.payload) or message.what, self._clock.now())
         is_broadcast = self._continues_broadcast(sent)
         self._last[sent.node] = sent
         if self.is_calm:
@@ -73,7 +73,7 @@ class Rounds:
         if is_broadcast and sent.kind == self._proposal_kind():
             self._see_proposal(sent)
             return sent._replace(is_proposal=True)
-        is_soon = sent.at_ns - self._proposed_at <= STEPS_ROUNDS * self._stage.round_ns
+        is_soon = sent.at_ns - self._proposed_at <= STEPS_ROUNDS * self._clock.round_ns
         if self.is_calm and is_soon and sent.kind not in self._since_proposal:
             self._since_proposal.add(sent.kind)
             self._after_proposals[sent.kind] += 1
@@ -83,10 +83,10 @@ class Rounds:
         last = self._last.get(sent.node)
         if last is None or last.kind != sent.kind or last.peer == sent.peer:
             return False
-        return sent.at_ns - last.at_ns <= AT_ONCE_ROUNDS * self._stage.round_ns
+        return sent.at_ns - last.at_ns <= AT_ONCE_ROUNDS * self._clock.round_ns
 
     def _see_proposal(self, sent: Sent) -> None:
-        is_at_once = sent.at_ns - self._proposed_at <= AT_ONCE_ROUNDS * self._stage.round_ns
+        is_at_once = sent.at_ns - self._proposed_at <= AT_ONCE_ROUNDS * self._clock.round_ns
         if is_at_once and self.leader == sent.node:  # the same broadcast, to a further peer
             return
         if self.is_calm:

@@ -12,35 +12,35 @@ from random import Random
 
 from faults.ambush_script import Trap
 from harness.backends.steps import Step
-from harness.run.reactive.ambush.stage import Stage, links_between
+from harness.run.reactive.ambush.fault_clock import FaultClock, links_between
 
 PATIENCE_ROUNDS = 1.0
 ANY_KIND = ""
 
 
-class Traps:
-    def __init__(self, script: Sequence[Trap], stage: Stage) -> None:
+class TrapRunner:
+    def __init__(self, script: Sequence[Trap], clock: FaultClock) -> None:
         self.played = 0
-        self._script, self._stage = script, stage
-        self._nodes = range(stage.plan.cluster.nodes)
+        self._script, self._clock = script, clock
+        self._nodes = range(clock.plan.cluster.nodes)
         self._last: dict[tuple[str, int, int, str], bytes] = {}
         self._kinds: set[str] = set()
         self._trap: Trap | None = None  # while one is set
         self._awaited = ANY_KIND
 
     def begin(self) -> None:
-        self._stage.listen(["send", "receive"], self._on_message)
+        self._clock.listen(["send", "receive"], self._on_message)
         self._prepare(0)
 
     def _prepare(self, busy_rounds: float) -> None:
         if self.played < len(self._script):
             trap = self._script[self.played]
-            self._stage.later(busy_rounds + trap.wait, self._set, trap)
+            self._clock.later(busy_rounds + trap.wait, self._set, trap)
 
     def _set(self, trap: Trap) -> None:
         self._trap = trap
         self._awaited = Random(trap.seed).choice(sorted(self._kinds) or [ANY_KIND])
-        self._stage.later(PATIENCE_ROUNDS, self._lose_patience, self.played)
+        self._clock.later(PATIENCE_ROUNDS, self._lose_patience, self.played)
 
     def _lose_patience(self, played: int) -> None:
         if played == self.played:
@@ -61,14 +61,14 @@ class Traps:
             self._prepare(trap.length)
 
     def _strike(self, trap: Trap, message: Step) -> bool:
-        """A blow that the node need not tolerate becomes a partition.  Return False if that is ruled out, too."""
-        stage, node = self._stage, message.node
+        """A fault that the node need not tolerate becomes a partition.  Return False if that is ruled out, too."""
+        clock, node = self._clock, message.node
         peers = [peer for peer in self._nodes if peer != node]
-        if trap.blow == "restart-unheard" and stage.may_restart(node):
-            stage.cut_for(0, [(node, peer) for peer in peers], in_flight=True)
-        if trap.blow in ("restart", "restart-unheard") and stage.restart(node, after_rounds=trap.length):
+        if trap.fault == "restart-unheard" and clock.may_restart(node):
+            clock.cut_for(0, [(node, peer) for peer in peers], in_flight=True)
+        if trap.fault in ("restart", "restart-unheard") and clock.restart(node, after_rounds=trap.length):
             return True
-        if trap.blow == "pause" and stage.pause_for(trap.length, node):
+        if trap.fault == "pause" and clock.pause_for(trap.length, node):
             return True
-        links = links_between([[node], [message.peer] if trap.blow == "cut-link" else peers])
-        return stage.cut_for(trap.length, links, in_flight=Random(trap.seed).random() < 0.5)
+        links = links_between([[node], [message.peer] if trap.fault == "cut-link" else peers])
+        return clock.cut_for(trap.length, links, in_flight=Random(trap.seed).random() < 0.5)

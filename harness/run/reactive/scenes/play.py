@@ -12,10 +12,10 @@ from faults.words import node_words
 from harness.backends.steps import Step
 from harness.run.reactive.actor import SCENE, Strike
 from harness.run.reactive.real_load import EARLY_MAX
-from harness.run.reactive.scenes import harms
-from harness.run.reactive.scenes.cast import Cast
+from harness.run.reactive.scenes import scene_faults
+from harness.run.reactive.scenes.fault_clock import FaultClock
 from harness.run.reactive.scenes.requests import PATIENCE, Requests
-from harness.run.reactive.scenes.stage import Stage
+from harness.run.reactive.scenes.targets import TargetPicker
 from harness.run.tasks import spawn
 
 STEPS_PATIENCE, STEPS_PATIENCE_AFTER_RETURN = 0.25, 1.0
@@ -36,8 +36,8 @@ END_WORDS: dict[End, str] = {
 
 
 class Play:
-    def __init__(self, scene: Scene, number: int, stage: Stage, cast: Cast, requests: Requests) -> None:
-        self._scene, self._number, self._stage, self._cast, self._requests = scene, number, stage, cast, requests
+    def __init__(self, scene: Scene, number: int, clock: FaultClock, targets: TargetPicker, requests: Requests) -> None:
+        self._scene, self._number, self._clock, self._targets, self._requests = scene, number, clock, targets, requests
         self._random = Random(scene.seed)
         self._away: dict[int, list[Strike]] = {}
         self._dead: set[int] = set()
@@ -49,11 +49,11 @@ class Play:
         if scene.rate:
             spawn(self._send_load())
         returning = await self._bring_about_state()
-        leader = self._cast.leader(dead=self._dead)
+        leader = self._targets.leader(dead=self._dead)
         node = await self._cause_event(leader, returning)
-        victims = self._cast.victims(scene.victim, self._may_be_hit(), node=node, leader=leader, random=self._random)
+        victims = self._targets.victims(scene.victim, self._may_be_hit(), node=node, leader=leader, random=self._random)
         step = await self._delay(victims)
-        in_force = await self._harm(victims, step)
+        in_force = await self._start_fault(victims, step)
         self._requests.turn_to_next_object()
         await self._last(victims)
         without_helper = await self._cut_off_helper(victims) if scene.helper_goes else []
@@ -64,13 +64,13 @@ class Play:
 
     async def _bring_about_state(self) -> int | None:
         """Return the node that is away for the event "restart" or "heal"."""
-        scene, leader = self._scene, self._cast.leader()
+        scene, leader = self._scene, self._targets.leader()
         returning = None
         if scene.event in RETURNS:
             returning = await self._take_away(scene.node, "kill" if scene.event == "restart" else "partition", leader)
         if scene.absence:
             await self._take_away(scene.absent, scene.absence, leader)
-        await self._stage.wait(scene.wait)
+        await self._clock.wait(scene.wait)
         for _ in range(min(scene.writes, EARLY_MAX)):
             await self._requests.send_early(leader)
         if (scene.writes or scene.deletes) and await self._finds_writer():
@@ -78,33 +78,33 @@ class Play:
                 self._requests.turn_to_next_object()
             await self._send_burst()
             if scene.deletes:
-                await self._stage.within(PATIENCE, self._requests.delete(self._requests.writer, self._random))
+                await self._clock.within(PATIENCE, self._requests.delete(self._requests.writer, self._random))
                 self._story.append("a delete")
         return returning
 
     async def _take_away(self, place: int, how: str, leader: int) -> int | None:
-        node = self._cast.at(place, [node for node in self._stage.exposed(how) if node not in self._away], leader)
+        node = self._targets.at(place, [node for node in self._clock.exposed(how) if node not in self._away], leader)
         if node is None:
             return None
         if how == "kill":
             self._dead.add(node)
-            fault = harms.on_nodes("kill", [node], round_ns=self._stage.round_ns, random=self._random)
+            fault = scene_faults.on_nodes("kill", [node], round_ns=self._clock.round_ns, random=self._random)
         else:
-            fault = harms.cut(self._links_of([node], "partition"), holds=self._scene.holds)
-        self._away[node] = [await self._stage.strike(*fault)]
+            fault = scene_faults.cut(self._links_of([node], "partition"), holds=self._scene.holds)
+        self._away[node] = [await self._clock.strike(*fault)]
         self._story.append(f"node {node} is {'down' if how == 'kill' else 'cut off'}")
         return node
 
     async def _finds_writer(self) -> bool:
         """The absent node may have been the leader, so the others get the time for an election."""
-        stage, requests = self._stage, self._requests
+        clock, requests = self._clock, self._requests
         if not requests.objects:
             return False
-        until = stage.now() + stage.ns(ELECTIONS)
+        until = clock.now() + clock.ns(ELECTIONS)
         while self._away and not await requests.write_on_any(self._takers_beside([])):
-            if stage.now() >= until:
+            if clock.now() >= until:
                 return False
-            await stage.wait(PATIENCE)
+            await clock.wait(PATIENCE)
         return True
 
     async def _send_burst(self) -> None:
@@ -112,7 +112,7 @@ class Play:
         requests, acknowledged = self._requests, 0
         for sent in range(0, self._scene.writes, BURST_AT_ONCE):
             count = min(BURST_AT_ONCE, self._scene.writes - sent)
-            writes = [self._stage.within(1, requests.write(requests.writer)) for _ in range(count)]
+            writes = [self._clock.within(1, requests.write(requests.writer)) for _ in range(count)]
             succeeded = sum([bool(await write) for write in writes])
             if not succeeded:
                 break
@@ -122,12 +122,12 @@ class Play:
 
     async def _send_load(self) -> None:
         """Half of the requests go to the last writer, because only a leader may serve."""
-        stage, requests, random = self._stage, self._requests, Random(self._scene.seed + 1)
+        clock, requests, random = self._clock, self._requests, Random(self._scene.seed + 1)
         while True:
-            await stage.wait(random.expovariate(self._scene.rate))
+            await clock.wait(random.expovariate(self._scene.rate))
             if self._is_ending:
                 return
-            node = random.choice((requests.writer, random.choice(stage.plan.takers)))
+            node = random.choice((requests.writer, random.choice(clock.plan.takers)))
             draw = random.random()
             if draw < LOAD_READS:
                 spawn(requests.read(node))
@@ -140,17 +140,17 @@ class Play:
 
     async def _cause_event(self, leader: int, returning: int | None) -> int:
         """Return the event's node."""
-        scene, stage = self._scene, self._stage
+        scene, clock = self._scene, self._clock
         if returning is not None:
             if scene.leader_goes:
-                await self._take_away(0, "partition", self._cast.leader(dead=self._away))
-            await stage.lift(self._away.pop(returning))
+                await self._take_away(0, "partition", self._targets.leader(dead=self._away))
+            await clock.lift(self._away.pop(returning))
             self._dead.discard(returning)
             self._story.append(f"node {returning} {'starts again' if scene.event == 'restart' else 'is back'}")
             return returning
         is_action = scene.event.startswith("action")
-        among = self._operated() if is_action else [node for node in stage.plan.takers if node not in self._dead]
-        node = self._cast.at(scene.node, among, leader)
+        among = self._operated() if is_action else [node for node in clock.plan.takers if node not in self._dead]
+        node = self._targets.at(scene.node, among, leader)
         if node is None:
             return leader
         if is_action:
@@ -169,39 +169,39 @@ class Play:
 
     def _operated(self) -> list[int]:
         """An operator acts only on the nodes of the first role."""
-        alive = (node for node in self._stage.exposed("operator") if node not in self._dead)
-        return [node for node in alive if node < self._stage.plan.electable]
+        alive = (node for node in self._clock.exposed("operator") if node not in self._dead)
+        return [node for node in alive if node < self._clock.plan.electable]
 
     async def _act(self, action: str, node: int) -> Strike:
         operator = Operator(nodes=(node,), action=action)
-        return await self._stage.strike(operator, operator.describe(node_words([node])), duration_ns=1)
+        return await self._clock.strike(operator, operator.describe(node_words([node])), duration_ns=1)
 
     async def _delay(self, victims: list[int]) -> Step | None:
         """Return inside a step, if the scene awaits one and it has come."""
-        scene, stage = self._scene, self._stage
-        begun, step = stage.now(), None
+        scene, clock = self._scene, self._clock
+        begun, step = clock.now(), None
         if scene.steps:
             patience = STEPS_PATIENCE_AFTER_RETURN if scene.event in RETURNS else STEPS_PATIENCE
             if scene.leader_goes:
                 patience += ELECTIONS
-            step = await stage.steps_of(victims, scene.awaited, scene.steps, rounds=patience)
+            step = await clock.steps_of(victims, scene.awaited, scene.steps, rounds=patience)
         else:
-            await stage.wait(scene.delay)
-        self._story.append(f"a delay of {duration((stage.now() - begun) / 1e9)}")
+            await clock.wait(scene.delay)
+        self._story.append(f"a delay of {duration((clock.now() - begun) / 1e9)}")
         return step
 
     # The fault
 
     def _may_be_hit(self) -> list[int]:
-        harm = self._scene.fault
-        if harm == "operator":
+        kind = self._scene.fault
+        if kind == "operator":
             return self._operated()
-        exposed = self._stage.exposed("pause" if harm == "thread" else harm)
+        exposed = self._clock.exposed("pause" if kind == "thread" else kind)
         return [node for node in exposed if node not in self._dead]
 
-    async def _harm(self, victims: list[int], step: Step | None) -> list[list[Strike]]:
+    async def _start_fault(self, victims: list[int], step: Step | None) -> list[list[Strike]]:
         """Put the fault in force.  Return what must end, in the steps in which it ends."""
-        scene, stage, random = self._scene, self._stage, self._random
+        scene, clock, random = self._scene, self._clock, self._random
         in_force = []
         if victims and scene.fault != "partition":
             in_force.append(await self._strike(victims, step))
@@ -209,24 +209,24 @@ class Play:
             links = self._links_of(victims, "partition")
             holds = scene.fault != "partition" or scene.holds
             if scene.fault == "partition" and random.random() < ONE_WAY:
-                links = harms.in_one_direction(links, victims, random)
-            for portion in harms.in_order_of_return(links, victims, scene.end, random):
-                in_force.append([await stage.strike(*harms.cut(portion, holds=holds))])
+                links = scene_faults.in_one_direction(links, victims, random)
+            for portion in scene_faults.in_order_of_return(links, victims, scene.end, random):
+                in_force.append([await clock.strike(*scene_faults.cut(portion, holds=holds))])
         self._tell_story(victims)
         return in_force
 
     async def _strike(self, victims: list[int], step: Step | None) -> list[Strike]:
-        scene, stage = self._scene, self._stage
+        scene, clock = self._scene, self._clock
         if scene.fault == "operator":
             return [await self._act(scene.fault_action, node) for node in victims]
         if scene.fault == "reset":
-            return [await stage.strike(*harms.reset(self._links_of(victims, "reset"), self._random))]
-        fault, what = harms.on_nodes(scene.fault, victims, round_ns=stage.round_ns, random=self._random)
+            return [await clock.strike(*scene_faults.reset(self._links_of(victims, "reset"), self._random))]
+        fault, what = scene_faults.on_nodes(scene.fault, victims, round_ns=clock.round_ns, random=self._random)
         # A moment after a call on a file, the program has made its next calls, too.  So a crash comes inside the call.
         inside = step if scene.awaited in ("file", "sync") and scene.fault in ("kill", "power-loss") else None
         if inside is not None:
             what = f"{what} {moment_of(inside.trigger(), victims)}"
-        strike = await stage.strike(fault, what, inside=inside)
+        strike = await clock.strike(fault, what, inside=inside)
         await strike.started  # SIGTERM takes its time
         return [strike]
 
@@ -234,7 +234,7 @@ class Play:
         scene = self._scene
         if victims:
             fault = scene.fault_action or ROW_OF[scene.fault].shown
-            length = duration(self._stage.ns(scene.length) / 1e9)
+            length = duration(self._clock.ns(scene.length) / 1e9)
             self._story.append(f"{fault} on {node_words(victims)} for {length}")
         if victims and scene.end != "at-once":
             self._story.append(f"the links return one by one, {END_WORDS[scene.end]}")
@@ -242,35 +242,35 @@ class Play:
             self._story.append("then the busiest other node is cut off")
         if scene.restarts_again:
             self._story.append("at last a restart")
-        self._stage.note(f"scene {self._number + 1}: {'; '.join(self._story)}", {SCENE: self._number})
+        self._clock.note(f"scene {self._number + 1}: {'; '.join(self._story)}", {SCENE: self._number})
 
-    def _links_of(self, nodes: list[int], word: str) -> list[harms.Edge]:
-        return harms.links_of(nodes, self._cast.nodes, self._stage.exposed(word))
+    def _links_of(self, nodes: list[int], word: str) -> list[scene_faults.Edge]:
+        return scene_faults.links_of(nodes, self._targets.nodes, self._clock.exposed(word))
 
     def _takers_beside(self, victims: list[int]) -> list[int]:
-        return [node for node in self._stage.plan.takers if node not in victims and node not in self._away]
+        return [node for node in self._clock.plan.takers if node not in victims and node not in self._away]
 
     # The length and the end
 
     async def _last(self, victims: list[int]) -> None:
         """The write comes late, when the others may have a new leader.  The victims cannot know of it."""
         length = self._scene.length
-        await self._stage.wait(max(0.0, length - WRITE_AHEAD))
+        await self._clock.wait(max(0.0, length - WRITE_AHEAD))
         if self._scene.writes_meanwhile:
             spawn(self._write_beside(victims))
-        await self._stage.wait(max(0.0, min(length, WRITE_AHEAD) - REQUEST_AHEAD))
+        await self._clock.wait(max(0.0, min(length, WRITE_AHEAD) - REQUEST_AHEAD))
         self._let_request_wait(victims, may_write=self._scene.writes_meanwhile)
-        await self._stage.wait(min(length, REQUEST_AHEAD))
+        await self._clock.wait(min(length, REQUEST_AHEAD))
 
     async def _write_beside(self, victims: list[int]) -> None:
         nodes = sorted(self._takers_beside(victims), key=lambda node: node != self._requests.writer)
         for node in nodes:
             await self._requests.send_early(node)
-            if self._is_ending or await self._stage.within(WRITE_AHEAD / 2, self._requests.write(node)):
+            if self._is_ending or await self._clock.within(WRITE_AHEAD / 2, self._requests.write(node)):
                 return
 
     def _let_request_wait(self, victims: list[int], *, may_write: bool) -> None:
-        takers = [node for node in victims if node in self._stage.plan.takers]
+        takers = [node for node in victims if node in self._clock.plan.takers]
         if takers:
             node = self._random.choice(takers)
             spawn(self._requests.send_early(node))
@@ -284,31 +284,32 @@ class Play:
             if place > 0:
                 idle = [node for node in victims if not self._requests.waiting_at(node)]
                 self._let_request_wait(idle, may_write=False)
-                await self._stage.wait(self._scene.gap)
-            await self._stage.lift(strikes)
+                await self._clock.wait(self._scene.gap)
+            await self._clock.lift(strikes)
         for strikes in self._away.values():
-            await self._stage.lift(strikes)
+            await self._clock.lift(strikes)
 
     # What follows the end
 
     async def _cut_off_helper(self, victims: list[int]) -> list[Strike]:
-        helper = self._cast.leader(dead=[*victims, *self._away])
+        helper = self._targets.leader(dead=[*victims, *self._away])
         links = self._links_of([helper], "partition")
-        return [await self._stage.strike(*harms.cut(links, holds=False))] if links else []
+        return [await self._clock.strike(*scene_faults.cut(links, holds=False))] if links else []
 
     async def _aftermath(self, victims: list[int], without_helper: list[Strike]) -> None:
-        stage = self._stage
+        clock = self._clock
         if not without_helper and not self._scene.restarts_again:
             return
-        until = stage.now() + stage.ns(ELECTIONS)
-        while stage.now() < until and not await self._is_read_by(victims):
-            await stage.wait(PATIENCE)
-        await stage.lift(without_helper)
-        mortal = [node for node in victims if node in stage.exposed("kill")]
+        until = clock.now() + clock.ns(ELECTIONS)
+        while clock.now() < until and not await self._is_read_by(victims):
+            await clock.wait(PATIENCE)
+        await clock.lift(without_helper)
+        mortal = [node for node in victims if node in clock.exposed("kill")]
         if mortal and self._scene.restarts_again:
-            kill = await stage.strike(*harms.on_nodes("kill", mortal, round_ns=stage.round_ns, random=self._random))
-            await stage.lift([kill])
+            fault, what = scene_faults.on_nodes("kill", mortal, round_ns=clock.round_ns, random=self._random)
+            kill = await clock.strike(fault, what)
+            await clock.lift([kill])
 
     async def _is_read_by(self, victims: list[int]) -> bool:
-        takers = [node for node in victims if node in self._stage.plan.takers]
-        return bool(takers and await self._stage.within(PATIENCE, self._requests.read(takers[0])))
+        takers = [node for node in victims if node in self._clock.plan.takers]
+        return bool(takers and await self._clock.within(PATIENCE, self._requests.read(takers[0])))

@@ -18,7 +18,7 @@ from harness.plan.plan import PlannedOperation
 from harness.plan.workloads.workload import Draft, Shares
 from harness.plan.writable import usable_at_any_time
 from harness.run.reactive.real_load import RealLoad
-from harness.run.reactive.scenes.stage import Stage
+from harness.run.reactive.scenes.fault_clock import FaultClock
 from harness.run.tasks import Future
 from harness.subjects.adapter import SPARE
 
@@ -38,13 +38,13 @@ PATIENCE = 0.3
 class Requests:
     """`unread` has the writes since the last check, by object.  `writer` is the last node that has taken one."""
 
-    def __init__(self, stage: Stage) -> None:
-        self.objects = usable_at_any_time(stage.plan)
+    def __init__(self, clock: FaultClock) -> None:
+        self.objects = usable_at_any_time(clock.plan)
         self.unread: dict[ObjectEntry, list[tuple[str, Any]]] = {}
-        self.writer = stage.plan.takers[0]
-        self._stage = stage
+        self.writer = clock.plan.takers[0]
+        self._clock = clock
         self._turn = 0
-        self._load = RealLoad(stage.plan, stage.run.clients, first_value=FIRST_VALUE)
+        self._load = RealLoad(clock.plan, clock.run.clients, first_value=FIRST_VALUE)
         self._last_writes: list[tuple[str, Any]] = []
         self._last_object = self.objects[0] if self.objects else None
         self._drawn_reads: dict[str, Iterator[Draft]] = {}
@@ -53,13 +53,13 @@ class Requests:
         self._turn += 1
 
     def waiting_at(self, node: int) -> int:
-        return sum(self._stage.run.clients.is_busy(name) for name in _clients_of(node))
+        return sum(self._clock.run.clients.is_busy(name) for name in _clients_of(node))
 
     async def send_early(self, node: int) -> bool:
         """Return whether the node has got a request of the planned load.  Do not wait for its answer."""
         if not self._load.can_send_early:
             return False
-        await self._stage.moment()
+        await self._clock.moment()
         return self._load.send_early(node) is not None
 
     async def write(self, node: int, *, must_be_possible: bool = True) -> bool:
@@ -79,7 +79,7 @@ class Requests:
     async def write_on_any(self, nodes: Iterable[int]) -> bool:
         """Try each node once, the last writer first."""
         for node in sorted(nodes, key=lambda node: node != self.writer):
-            if await self._stage.within(PATIENCE, self.write(node)):
+            if await self._clock.within(PATIENCE, self.write(node)):
                 return True
         return False
 
@@ -113,7 +113,7 @@ class Requests:
         if not workload.linearizable:
             return [(op.action, op.value, None) for op in entry.finals if op.reads]
         if entry.name not in self._drawn_reads:
-            drafts = self._drafts(entry, Shares(reads=1), Random(self._stage.plan.seed))
+            drafts = self._drafts(entry, Shares(reads=1), Random(self._clock.plan.seed))
             self._drawn_reads[entry.name] = (draft for draft in drafts if draft[0] == workload.reads[0])
         return [next(self._drawn_reads[entry.name])]
 
@@ -127,14 +127,14 @@ class Requests:
 
     async def _send(self, node: int, entry: ObjectEntry, draft: Draft) -> Complete | None:
         """Return None if nothing was sent.  Each client stays on its node, because some workloads demand that."""
-        await self._stage.moment()
-        clients = self._stage.run.clients
+        await self._clock.moment()
+        clients = self._clock.run.clients
         name = next((name for name in _clients_of(node) if not clients.is_busy(name)), None)
         if name is None:
             return None
         client = clients.named(name)
         answered = client.answered = Future[Complete]()
-        operation = PlannedOperation(clients.number(), self._stage.now(), name, node, entry.name, entry.type, *draft)
+        operation = PlannedOperation(clients.number(), self._clock.now(), name, node, entry.name, entry.type, *draft)
         client.offer([operation])
         return await answered if client.busy else None  # a client sends no remove before it has read an element
 

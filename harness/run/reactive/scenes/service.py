@@ -14,8 +14,8 @@ from checkers.history import Complete, Invoke, ObjectEntry
 from harness.plan.bounds import deadline_on
 from harness.plan.custom import workload_of
 from harness.run.awaited import lacks_writes
+from harness.run.reactive.scenes.fault_clock import FaultClock
 from harness.run.reactive.scenes.requests import Requests
-from harness.run.reactive.scenes.stage import Stage
 from harness.run.tasks import spawn
 
 PAUSE_MIN, PAUSE_MAX = 0.05, 1.0
@@ -25,15 +25,15 @@ READ_PATIENCE = 1.5
 
 
 class Service:
-    def __init__(self, stage: Stage, requests: Requests) -> None:
-        self._stage, self._requests = stage, requests
-        self._deadline_ns = deadline_on(stage.plan, stage.run.backend.allowance).total_ns
-        self._history = stage.run.recorder.history
+    def __init__(self, clock: FaultClock, requests: Requests) -> None:
+        self._clock, self._requests = clock, requests
+        self._deadline_ns = deadline_on(clock.plan, clock.run.backend.allowance).total_ns
+        self._history = clock.run.recorder.history
         self._each_node_serves = False
 
     async def get_to_know(self) -> None:
         """Before any fault, find out whether all nodes serve, or only a leader.  The checkers learn it here, too."""
-        requests, plan = self._requests, self._stage.plan
+        requests, plan = self._requests, self._clock.plan
         if not requests.objects or not await self.takes_a_write():
             return
         entry, writes = next(iter(requests.unread.items()))
@@ -44,7 +44,7 @@ class Service:
 
     async def takes_a_write(self) -> bool:
         requests = self._requests
-        return not requests.objects or await self._until(lambda: requests.write_on_any(self._stage.plan.takers))
+        return not requests.objects or await self._until(lambda: requests.write_on_any(self._clock.plan.takers))
 
     async def read_each_node(self) -> str:
         """Return why no further scene may follow, or ""."""
@@ -64,8 +64,8 @@ class Service:
 
         async def is_well() -> bool:
             nonlocal problem, first_event
-            apart = self._stage.apart()
-            core = [node for node in self._stage.plan.core if node not in apart]
+            apart = self._clock.apart()
+            core = [node for node in self._clock.plan.core if node not in apart]
             if not states:
                 first_event = len(self._history.events)
             states.update(await self._read([node for node in core if node not in states], entry, writes))
@@ -85,8 +85,8 @@ class Service:
         self, nodes: Sequence[int], entry: ObjectEntry, writes: list[tuple[str, Any]]
     ) -> dict[int, Hashable]:
         """Read these nodes at once.  Return the state of each node that has answered."""
-        stage, requests = self._stage, self._requests
-        reads = {node: stage.within(READ_PATIENCE, spawn(requests.state_of(node, entry, writes))) for node in nodes}
+        clock, requests = self._clock, self._requests
+        reads = {node: clock.within(READ_PATIENCE, spawn(requests.state_of(node, entry, writes))) for node in nodes}
         states = {node: await state for node, state in reads.items()}
         return {node: state for node, state in states.items() if state is not None}
 
@@ -94,7 +94,7 @@ class Service:
         """Wait until an operation of the plan has begun and succeeded."""
         events, first_event = self._history.events, len(self._history.events)
 
-        for node in self._stage.plan.takers:
+        for node in self._clock.plan.takers:
             await self._requests.send_early(node)
 
         async def has_succeeded() -> bool:
@@ -106,11 +106,11 @@ class Service:
 
     async def _until(self, attempt: Callable[[], Awaitable[bool]]) -> bool:
         """Repeat the attempt until it succeeds.  Return False if the deadline passes first."""
-        stage = self._stage
-        deadline, pause = stage.now() + self._deadline_ns, PAUSE_MIN
+        clock = self._clock
+        deadline, pause = clock.now() + self._deadline_ns, PAUSE_MIN
         while not await attempt():
-            if stage.now() >= deadline:
+            if clock.now() >= deadline:
                 return False
-            await stage.wait(pause)
+            await clock.wait(pause)
             pause = min(2 * pause, PAUSE_MAX)
         return True

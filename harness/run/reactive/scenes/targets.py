@@ -10,18 +10,18 @@ from collections.abc import Collection, Sequence
 from random import Random
 
 from faults.kinds.scene_script import Victim
-from harness.run.reactive.scenes.stage import Stage
+from harness.run.reactive.scenes.fault_clock import FaultClock
 
 
-class Cast:
-    def __init__(self, stage: Stage) -> None:
-        self._stage = stage
-        self.nodes = range(stage.plan.cluster.nodes)
+class TargetPicker:
+    def __init__(self, clock: FaultClock) -> None:
+        self._clock = clock
+        self.nodes = range(clock.plan.cluster.nodes)
 
     def leader(self, *, dead: Collection[int] = ()) -> int:
-        electable = range(self._stage.plan.electable)
+        electable = range(self._clock.plan.electable)
         alive = [node for node in electable if node not in dead] or electable
-        return max(alive, key=self._stage.senders.count)
+        return max(alive, key=self._clock.senders.count)
 
     def at(self, place: int, among: Sequence[int], leader: int) -> int | None:
         """Return the node at a place, counted from the leader.  None if there is nobody to choose from."""

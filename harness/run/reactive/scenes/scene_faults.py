@@ -14,7 +14,7 @@ from faults.kinds.lost_reply import LostReply
 from faults.kinds.pause import Pause
 from faults.kinds.reset import EVERY, MOMENTS, Reset
 from faults.kinds.restart import Restart
-from faults.kinds.scene_script import End, Harm, log_uniform
+from faults.kinds.scene_script import End, FaultKind, log_uniform
 from faults.kinds.skew import Skew
 from faults.words import node_words
 
@@ -27,22 +27,22 @@ PORTIONS_MAX = 8
 """In a large cluster, the links of each direction return in so many portions."""
 
 
-def on_nodes(harm: Harm, victims: Sequence[int], *, round_ns: int, random: Random) -> Described:
+def on_nodes(kind: FaultKind, victims: Sequence[int], *, round_ns: int, random: Random) -> Described:
     nodes = tuple(victims)
     fault: NodesFault
-    if harm == "pause":
+    if kind == "pause":
         fault = Pause(nodes=nodes)
-    elif harm == "thread":
+    elif kind == "thread":
         fault = Pause(nodes=nodes, one_thread=int(log_uniform(random, 1, READINGS_MAX)))
-    elif harm == "restart":
+    elif kind == "restart":
         fault = Restart(nodes=nodes)
-    elif harm == "lost-reply":
+    elif kind == "lost-reply":
         fault = LostReply(nodes=nodes)
-    elif harm == "skew":
+    elif kind == "skew":
         offset_ms = log_uniform(random, 0.5, SKEW_ROUNDS_MAX) * round_ns / 1e6
         fault = Skew(nodes=nodes, offset_ms=random.choice((-1, 1)) * max(1, round(offset_ms)))
     else:
-        fault = Kill(nodes=nodes, disk="lose-unsynced" if harm == "power-loss" else "keep")
+        fault = Kill(nodes=nodes, disk="lose-unsynced" if kind == "power-loss" else "keep")
     return fault, fault.describe(node_words(nodes))
 
 

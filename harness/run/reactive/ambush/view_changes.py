@@ -1,4 +1,4 @@
-"""Forces changes of the leader, and lets the Byzantine nodes lie in each.  A `Coup` has what a scene draws.
+"""Forces view changes, and lets the Byzantine nodes lie in each.  A `ViewChange` has what a scene draws.
 
 calm      All links are open.  The scene writes until a suitable leader proposes.
 break     A drawn step of that leader's round reaches only the witnesses.  They may lock or decide, alone.
@@ -13,12 +13,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from random import Random
 
-from faults.ambush_script import Coup
+from faults.ambush_script import ViewChange
 from faults.kinds.liar import Liar, draw_ways
 from harness.backends.steps import Step
+from harness.run.reactive.ambush.fault_clock import FaultClock, Link, links_between
 from harness.run.reactive.ambush.requests import Requests
 from harness.run.reactive.ambush.rounds import Rounds, Sent
-from harness.run.reactive.ambush.stage import Link, Stage, links_between
 from harness.run.tasks import Future, spawn
 
 CALM_ROUNDS = 0.3
@@ -31,65 +31,65 @@ LEADERS_SKIPPED_MAX = 2
 VOLLEY = 8
 
 
-class Coups:
-    def __init__(self, script: Sequence[Coup], liars: tuple[int, ...], stage: Stage) -> None:
+class ViewChangeRunner:
+    def __init__(self, script: Sequence[ViewChange], liars: tuple[int, ...], clock: FaultClock) -> None:
         self.played = 0
-        self._script, self._liars, self._stage = script, liars, stage
-        self._nodes = range(stage.plan.electable)
+        self._script, self._liars, self._clock = script, liars, clock
+        self._nodes = range(clock.plan.electable)
         self._correct = [node for node in self._nodes if node not in liars]
-        self._requests = Requests(stage, lambda *_: None)
-        self._rounds = Rounds(stage)
+        self._requests = Requests(clock, lambda *_: None)
+        self._rounds = Rounds(clock)
         self._watcher: Callable[[Sent], None] | None = None
 
     def begin(self) -> None:
-        self._stage.listen(["send"], self._on_message)
+        self._clock.listen(["send"], self._on_message)
         spawn(self._play())
 
     async def _play(self) -> None:
         await self._write_until(lambda: len(self._rounds.successors) == len(self._nodes), Random(0))
-        for coup in self._script:
+        for view_change in self._script:
             await self._sleep(CALM_ROUNDS)
             self.played += 1
-            await self._scene(coup, Random(coup.seed))
+            await self._scene(view_change, Random(view_change.seed))
 
-    async def _scene(self, coup: Coup, random: Random) -> None:
-        stage = self._stage
+    async def _scene(self, view_change: ViewChange, random: Random) -> None:
+        clock = self._clock
         ways = draw_ways(random)
         liar = Liar(
             nodes=self._liars,
-            seed=coup.seed,
-            round_ns=stage.round_ns,
+            seed=view_change.seed,
+            round_ns=clock.round_ns,
             rate=1,
             ways=ways,
             volley=VOLLEY,
             only_volleys=True,
         )
-        is_old_leader = coup.role == "old-leader"
-        lies = stage.let_lie(liar) if is_old_leader else []
-        await self._write_until(lambda: self._suits(coup), random)
+        is_old_leader = view_change.role == "old-leader"
+        lies = clock.let_lie(liar) if is_old_leader else []
+        await self._write_until(lambda: self._suits(view_change), random)
 
         self._rounds.is_calm = False
         old_leader = self._rounds.leader
-        witnesses = random.sample(self._correct, min(coup.witnesses, len(self._correct)))
-        await self._break_off(coup.step, witnesses)
-        for _ in range(coup.further_breaks):
-            witnesses = await self._break_next_round(coup.step, witnesses[: len(self._liars)], random)
+        witnesses = random.sample(self._correct, min(view_change.witnesses, len(self._correct)))
+        await self._break_off(view_change.step, witnesses)
+        for _ in range(view_change.further_breaks):
+            witnesses = await self._break_next_round(view_change.step, witnesses[: len(self._liars)], random)
 
         if not witnesses and old_leader is not None and old_leader in self._correct:
             witnesses = [old_leader]  # it would only send its proposal again
-        away = [] if coup.keeps_witness else witnesses[: len(self._liars)]
+        away = [] if view_change.keeps_witness else witnesses[: len(self._liars)]
         present = [node for node in self._nodes if node not in away]
         writer = random.choice([node for node in self._correct if node in present])
-        stage.repartition(links_between([away, present]))
+        clock.repartition(links_between([away, present]))
         self._requests.write(writer, 1)
         if not is_old_leader:
-            lies = stage.let_lie(liar)
-        await self._change(coup, away, present)
+            lies = clock.let_lie(liar)
+        await self._change(view_change, away, present)
         self._requests.read_watched(writer)
         await self._sleep(AFTERMATH_ROUNDS)
-        stage.lift(lies)
-        stage.repartition(())
-        self._rounds.is_calm = coup.learns_after
+        clock.lift(lies)
+        clock.repartition(())
+        self._rounds.is_calm = view_change.learns_after
 
     async def _write_until(self, is_suitable: Callable[[], bool], random: Random) -> None:
         """Return at the proposal of a suitable leader, or at last at that of any."""
@@ -107,7 +107,7 @@ class Coups:
         """
         present = [node for node in self._nodes if node not in away]
         partition = links_between([away, present])
-        self._stage.repartition(partition)
+        self._clock.repartition(partition)
         correct = [node for node in self._correct if node in present] or present
         self._requests.write(random.choice(correct), 1)
         leader = await self._proposal(lambda node: node in present, CHANGE_ROUNDS)
@@ -126,7 +126,7 @@ class Coups:
             links = {(node, peer) for peer in self._nodes if peer != node and peer not in witnesses}
             if not links <= cut:
                 cut.update(links)
-                self._stage.soon(self._stage.repartition, set(cut))
+                self._clock.soon(self._clock.repartition, set(cut))
 
         def watch(message: Sent) -> None:
             if message.kind in kinds:
@@ -138,29 +138,30 @@ class Coups:
         await self._sleep(BREAK_ROUNDS)
         self._watcher = None
 
-    async def _change(self, coup: Coup, away: list[int], present: list[int]) -> None:
+    async def _change(self, view_change: ViewChange, away: list[int], present: list[int]) -> None:
         partition = links_between([away, present])
         for skipped in range(LEADERS_SKIPPED_MAX + 1):
             leader = await self._proposal(lambda node: node in present, CHANGE_ROUNDS)
-            if leader is None or leader in self._liars or coup.role != "new-leader" or skipped == LEADERS_SKIPPED_MAX:
+            waits_for_liar = view_change.role == "new-leader" and skipped < LEADERS_SKIPPED_MAX
+            if leader is None or leader in self._liars or not waits_for_liar:
                 return
-            self._stage.repartition([*partition, *((leader, peer) for peer in present if peer != leader)])
+            self._clock.repartition([*partition, *((leader, peer) for peer in present if peer != leader)])
             await self._sleep(BREAK_ROUNDS)
-            self._stage.repartition(partition)
+            self._clock.repartition(partition)
 
-    def _suits(self, coup: Coup) -> bool:
+    def _suits(self, view_change: ViewChange) -> bool:
         """A leader that stays can only be replaced, so each scene takes it."""
         leader = self._rounds.leader
         if leader is None or len(self._rounds.successors) < len(self._nodes) - 1:
             return True
-        if coup.role == "old-leader":
+        if view_change.role == "old-leader":
             return leader in self._liars
         is_next = self._rounds.successors.get(leader) in self._liars
-        return is_next if coup.role == "new-leader" else not is_next and leader not in self._liars
+        return is_next if view_change.role == "new-leader" else not is_next and leader not in self._liars
 
     def _sleep(self, rounds: float) -> Future[None]:
         over: Future[None] = Future()
-        self._stage.later(rounds, over.set)
+        self._clock.later(rounds, over.set)
         return over
 
     def _proposal(self, is_awaited: Callable[[int], bool], rounds: float) -> Future[int | None]:
@@ -170,10 +171,10 @@ class Coups:
         def watch(message: Sent) -> None:
             if message.is_proposal and is_awaited(message.node):
                 self._watcher = None
-                self._stage.soon(leader.set, message.node)  # by then, the node has sent all that it sends at once
+                self._clock.soon(leader.set, message.node)  # by then, the node has sent all that it sends at once
 
         self._watcher = watch
-        self._stage.later(rounds, leader.set)
+        self._clock.later(rounds, leader.set)
         return leader
 
     def _on_message(self, message: Step) -> None:

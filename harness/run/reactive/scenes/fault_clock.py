@@ -36,7 +36,7 @@ class _Wait(NamedTuple):
     step: Future[Step]
 
 
-class Stage:
+class FaultClock:
     """`senders` has the sender of each of the latest messages."""
 
     def __init__(self, scenes: Scenes, nemesis: ReactiveNemesis, run: RunParts) -> None:

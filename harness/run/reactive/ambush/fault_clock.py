@@ -1,4 +1,4 @@
-"""Puts the faults of an ambush in force.  It leaves out those that the subject or a role need not tolerate."""
+"""Times the faults of an ambush, and starts them.  It leaves out those that the subject or a role need not tolerate."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def links_between(groups: Sequence[Sequence[int]]) -> list[Link]:
     return [(source, target) for one, other in permutations(groups, 2) for source in one for target in other]
 
 
-class Stage:
+class FaultClock:
     """`cut` has the links of the present partition, and `paused` the node that is paused with it."""
 
     def __init__(self, ambush: Ambush, nemesis: ReactiveNemesis, run: RunParts) -> None:
