@@ -1,8 +1,27 @@
-"""The harness runs a campaign and decides whether the mesh kept its promises.
+"""The harness runs a campaign on a subject, and decides whether the subject kept its promises.
 
     Campaign (TOML) -- compile(seed) --> Plan -- run(backend) --> History -- check --> Verdict
 
-The modules `compiler`, `runner` and `checkers.compose` do these three steps.  Start reading at `plan/campaign.py`.
+`plan/compiler.py`, `run/runner.py` and `checkers/compose.py` do these three steps.  ARCHITECTURE.md shows the layers of
+the folders, and the way of one run.  These parts lie beside the folders of code:
+
+    project.py   the settings of a user's project
+    node.py      what the author of a Python class without I/O sees
+    moved.py     the import paths of earlier releases
+    campaigns/   the bundled campaigns
+    corpus/      the bugs that the reference mesh once had, as regression tests
+
+An import does not always give the file of that name.  These are all the import hooks:
+
+    knhk_moved.py        serves the import paths of earlier releases.  It works at any place in `sys.meta_path`,
+                         because pytest puts its own finder first
+    knhk_hidden.py       lets a user's `harness`, `faults` or `checkers` live beside ours.  If the subject has such a
+                         module, it also replaces `__import__`
+    __main__.py          takes our packages from beside the command, so that a checkout works after it has moved
+    dev/fork_server.py   refuses the mesh in the process from which each planted bug is forked, because a bug must be
+                         planted before that import
+    backends/simulator/aio/modules.py        gives each start of a node a new copy of an asyncio program's modules
+    backends/simulator/aio/after_import.py   patches a library as soon as a simulated program imports it
 """
 
 from contextlib import suppress

@@ -4,7 +4,19 @@ A program embeds a node with `Mesh`; docs/guides/mesh-library.md explains it.
 The names in `__all__` are the public API.
 
 The core does no I/O: time, random source and ticks are arguments, and a node returns its actions as effects.  Start
-reading it at `node`.
+reading it at `node`.  process/ and transport/ are the shell around the core.  `Mesh` is in process/mesh.py, and a
+node's own process and its HTTP API use it too.  config.py has the limits and intervals.
+
+A write reaches another node in these steps:
+
+1. `Node.submit` (node.py) takes the request, and the object's type turns it into an operation.
+2. `Replica.write` (ledger/replica.py) signs a commit with the hashes of all that this node has accepted.
+3. output_commit.py holds back all that depends on the commit, until the journal is on disk.
+4. gossip/coordinator.py sends the root, a hash over all commits, to a few peers.  A peer with another root answers with
+   its branch heads, and ledger/reconcile.py finds the commits that it lacks.
+5. On the peer, security/validator.py checks the frame, and `Replica.merge` each commit.  The roots are now equal.
+
+A stable write also needs votes (quorum/ballots.py).  convergence.py lets a program wait for steps 4 and 5.
 """
 
 from contextlib import suppress

@@ -1,6 +1,6 @@
 """A Jepsen-style test harness: run a system under faults, and judge its history.
 
-docs/reference/api.md is the reference.
+docs/reference/api.md is the reference.  This package only re-exports.  It lies in api/, because ./knhk is a script.
 
 Each name is imported when it is first used, because every process of a node may import this package.
 """

@@ -1,1 +1,1 @@
-"""Checks that the run tested the mesh at all: the faults had an effect, and the cuts held."""
+"""Checks that the run tested the subject at all: the faults had an effect, and the cuts held."""

@@ -3,6 +3,16 @@
 A new kind needs its module, with a row for each capability (`faults.capability`), and its line in KINDS.  A backend
 has the kind as soon as its table has a handler for it: `harness/backends/simulator/faults.py`,
 `harness/backends/real/handlers.py`, and for unmodified servers `harness/backends/namespaces/handlers.py`.
+
+kind.py has the base classes, and lost_reply.py is a short example.  `make reference` asks each backend for its
+capabilities, and writes the tables of the manual (docs/fault_tables.py).
+
+Two kinds may surprise:
+
+- A `burst` is a fault, but its requests are operations of the plan.  So pages and the shrinker treat it as any fault,
+  while clients and checkers treat it as any load.
+- A scene of `twins` (twin_scenes.py) has a start and no length, so deleting one scene moves no other.  The history
+  marks the links of this fault as `intermittent`, so that no checker takes them for surely cut or surely open.
 """
 
 from __future__ import annotations

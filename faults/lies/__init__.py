@@ -25,5 +25,8 @@ which field names an author.  A wrong guess makes a lie easy to refuse, and neve
     words.py     says what a lie has told
     trees.py     paths in a message
 
+A lie names changes, and not bytes.  If the shrinker deletes an operation, each later hash changes, and the lie must
+still fit.  A liar draws its lies while it runs, and `harness.shrink.frozen` turns them into steps of the plan.
+
 Nothing here does I/O.  `harness.backends.simulator.liars` joins it to the nodes.
 """

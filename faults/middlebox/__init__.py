@@ -8,4 +8,7 @@ exactly what each end has received.  What it forges reaches an end at once, and 
     protocols.py     notes cheaply, in each run, who uses HTTP, TLS or HTTP/2
     http_errors.py   the policy of `http-error`.  http_calls.py parses, http_choice.py chooses the calls, and
                      http_responses.py writes the errors
+
+An HTTP error ends its connection.  So the box forges only a few segments, and need not renumber all later ones as a
+proxy would.
 """

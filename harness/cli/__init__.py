@@ -1,1 +1,6 @@
-"""The command line.  `parser` reads the options, and the modules `*commands` do the work."""
+"""The command line.  `parser` reads the options, and the modules `*commands` do the work.
+
+one_run.py         what `run` and `replay` share
+in_runner.py       repeats a command in a container, if it needs root and the user has only the Docker engine
+init_workflow.py   fills in `harness/templates/nightly.yml` for `init`
+"""

@@ -1,1 +1,4 @@
-"""How each family of subjects is observed.  `harness.plan.observation` has the interface and the registry."""
+"""How the harness sees that nodes have converged: by digests in mesh/, or by ordinary reads in plain.py.
+
+`harness.plan.observation` has the interface and the registry.
+"""

@@ -1,4 +1,6 @@
 """The report: static pages about the runs of a store, which open from disk without a network.
 
 `stored` reads runs, `overview` compares them, `run_page` and `index_page` show them, and `write` writes all files.
+
+promises.py has the figures for the claims of a nightly run, from what `harness.run.measured` has stored.
 """

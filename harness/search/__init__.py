@@ -19,4 +19,14 @@ failure red until it is repaired:
     stored_failures  the open failures of a store
     known_failures   what a search does before its new seeds, with `repeat_corpus` and `repeat_stored`
     accepted         whether a failed run shows only accepted bugs
+
+A failed run is compared with the accepted bugs in its worker, before any loop sees it.  So each command that searches
+gets the same answer, and no comparison is left over when the time ends.
+
+Large clusters, long runs and runs under pressure each have their own campaign, and `costly_turns` gives it a share of
+the time.  They cannot be a share of another campaign's seeds: a sweep divides its time among campaigns, and it knows
+the cost of a seed only after the run.
+
+Real clusters may share a machine.  `harness.workers.room` measures whether one more fits, and `neighbours` says which
+verdicts need another try alone.  `coverage` counts what was tested, and `ending` has the last lines of a sweep.
 """

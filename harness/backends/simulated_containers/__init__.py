@@ -14,4 +14,11 @@ definition.py   what a service and its image say about the command, the user and
 files.py        the mounts of a container.  mounts.py reads them from a service
 warm_start.py   the cache with the files of an earlier start.  first_start.py makes them, and kept_files.py packs them
 of_adapter.py   an adapter's server in its `image`
+
+A container has no mount namespace and no user namespace of its own.  Its programs use `chroot`, so the supervisor can
+open each of their files.  Users are pretended even if the harness runs as root, because a run must be the same for each
+user.  See `simulator/lockstep/kernel/container.py`.
+
+The simulator makes the files of a warm start from a fixed seed.  So the cache only saves time, and one flag of the plan
+says how a run starts.  `harness.fit.images` sets that flag.
 """

@@ -1,6 +1,20 @@
-"""The deterministic simulator.  It runs the mesh's own code in virtual time, on simulated links and disks.
+"""The deterministic simulator.  It runs a subject's own code in virtual time, on simulated links and disks.
 
-`loop` has the clock, `network` the links, `disk` the disks, `host` a machine with one node, and `backend` the whole.
-`look` shows the nodes' files and threads at one moment, as a `view`.
 Equal plans give equal histories and equal trace hashes, in any process.
+
+    backend.py         the whole: loop.py has the clock, network.py the links, disk.py the disks, and host.py a machine
+    faults.py          the handler of each kind of fault
+    liars.py           gives the frames of Byzantine nodes to `faults.lies`.  voices.py calls each kind of host's hooks
+    twins.py           runs a second instance of a node
+    storm.py           limits the work of a run
+    look.py            reads the nodes' files and threads at one moment, for `replay --at`.  It changes nothing
+    listing_order.py   the order in which a simulated machine lists a directory
+
+    reference_mesh.py, python_mesh.py   run the reference mesh, and a user's class without I/O
+    aio/                                runs unmodified asyncio programs
+    lockstep/                           runs unmodified programs in any language
+    forked/, tcpip/, undo_logs/         the process of a run, the network and the disks, for both of these
+
+If a Byzantine node causes endless work, or its class loops for ever, only that node ends (byzantine_storms.py).
+Otherwise a Byzantine node could end a run before the correct nodes are judged.
 """

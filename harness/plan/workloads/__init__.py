@@ -1,6 +1,9 @@
 """The types of objects that a campaign can put under load, by name.  Each type has one module here.
 
 `knhk_mesh.crdt` implements the types, and `checkers.types` defines what their operations mean.
+
+Other code reads only the fields of `Workload` in workload.py, so our workloads use nothing that a user's cannot.
+weak.py has the workloads that replace others if a subject claims only weak consistency.
 """
 
 from __future__ import annotations

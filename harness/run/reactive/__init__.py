@@ -2,6 +2,14 @@
 
 An actor calls `listen` and `strike` of its `ReactiveNemesis`, and draws only from the plan.  So its run replays.
 `harness.shrink.frozen` turns what it did into ordinary steps of a plan, which shrink as any others.
+
+    ambush/         faults that follow the nodes' messages, such as a partition at a new leader's first answer
+    crash_points/   crashes in the middle of a node's work on files
+    scenes/         short faults, each soon after an event such as a write or a restart
+    real_load.py    the requests that an ambush and scenes send
+
+An ambush and scenes have a script in the plan.  The shrinker shortens that script before it turns the run into fixed
+steps.  A part of a script waits for its leader, while a fixed time would miss an election that has moved.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """A user's adapter for an unmodified server: its form, and the process that runs its clients.
 
-See docs/guides/servers.md.
+adapter.py     what an adapter is given, and how it is called.  docs/guides/servers.md is the user's guide
+outline.py     what its source shows without an import
+clients.py     runs its clients for one node.  stopwatch.py measures their calls
+addresses.py   pins an address that the adapter passes on, in a run that changes addresses
 """
 
 UNWATCHED = "--unwatched"

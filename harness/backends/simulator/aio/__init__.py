@@ -16,6 +16,20 @@ Within a run, read from the top down:
 
 A killed node is neither continued nor freed, so no `finally` runs.  Its memory goes with the run's process.
 
+The runner moves to that process, unless a script or a user's fault drives the run (`harness.run.forked`).  A node calls
+its host directly there, which is faster than to return effects as a class without I/O does.
+
+An older plan runs without the patches that were added later.  To replace a native call shifts the places where threads
+are preempted, so the plan would not replay.
+
+Native code passes the patches:
+
+    native.py              denies it network sockets, by an empty network namespace.  Where the process cannot have
+                           one, a small seccomp filter does that.  This is not the filter of `..lockstep`
+    disk/native_files.py   says which files it writes, and what a power loss therefore spares
+
+macos.py has the calls that differ on macOS.
+
 `Any` mostly stands for a value of the program, such as an argument of a patched function, for an optional library, or
 for an object of the standard library whose private attributes we use.
 """

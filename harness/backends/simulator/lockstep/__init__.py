@@ -24,8 +24,12 @@ Where each source of chance goes:
     Randomness   `getrandom`, /dev/urandom, AT_RANDOM and Go's cycle counter come from the seed.  Addresses are fixed.
     The machine  Processors, processor time and memory are constants, or follow from the count of held calls.
 
-A program sees one processor, so its runtime sleeps where it would otherwise spin.  A plan may still give Go
-several by GOMAXPROCS, so that other goroutines run while one stalls.  Its threads take turns as all others do.
+A program sees one processor, so its runtime sleeps where it would otherwise spin for a thread that we hold.  Only Go
+gets four by GOMAXPROCS, in runs with stalls at the clock or a pause of one thread, so that other goroutines run
+meanwhile.  Its threads take turns as all others do, and `kernel/go_code.py` keeps its sweeper from spinning.
+
+Some calls are held only to hide the real kernel.  Such a call does not end its thread's turn, so stored schedules keep
+their order when we hold a further one.  If a program does not repeat, its verdict still stands, because it really ran.
 
 Computing takes no virtual time, with two exceptions that keep the clock going: a reading of the clock takes a
 microsecond, and a program must rest after many held calls in a row.  A thread that makes no held call at all would keep
@@ -33,6 +37,7 @@ its turn for ever.  So would one that blocks in a call that we do not hold.  A w
 `kernel/spins/` can prove that the thread only waits in a loop.  That thread then gets a held call from us.
 
 `kernel/` is the only code that knows system calls, and `kernel.program.Program` is its entrance.
+`remote.py` makes one run, in its own process.
 `maelstrom/` and `servers/` join such programs to the simulator's hosts, and `network.py` to a machine's TCP and UDP.
 docs/reference/virtual-time.md says what stays hidden and what is refused.
 """

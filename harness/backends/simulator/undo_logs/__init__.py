@@ -8,4 +8,7 @@ copies.py         copies a directory as it is, and as a power loss would leave i
 
 The disks of asyncio programs (`..aio.disk`) and of servers (`..lockstep.servers.disk`) both keep these logs.  Each disk
 notices the changes in its own way, and decides what a sync saves.
+
+The pages of a failed sync leave the cache only if the program goes on.  So runs find both a program that ignores the
+error, and a program that trusts the cache after its restart.
 """

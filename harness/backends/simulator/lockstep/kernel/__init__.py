@@ -4,7 +4,8 @@
     tree.py        its processes: lets one thread go, and notices its next call, a fork, an exec or an end
     scheduler.py   its time, and which threads are ready or wait
     decisions/     which calls and flags are held, pass, are absent or are refused
-    calls/         what each held call does
+    filter.py      the seccomp filter that holds them
+    calls/         what each held call does.  machine/ has the sockets and files of a server
     account.py     what its threads wait for, and which calls it has made
     waits.py       on what they wait, and until when.  stacks.py adds their stacks, by dumps.py and stack_texts.py
     watchdog.py    ends a thread that makes no held call, and clock_loop.py one that only reads its clock

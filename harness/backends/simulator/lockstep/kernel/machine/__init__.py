@@ -19,4 +19,7 @@ file_changes.py   the calls that set these times
 file_attributes.py   extended attributes
 named_pipes.py    the `open` of a named pipe
 users.py          the pretended users of a container
+
+A server's sockets are Unix sockets that carry no data, and only show their state to the kernel's `poll`.  Each call is
+answered from the TCP and UDP of `simulator.tcpip`, because the kernel's TCP has real timers and would not repeat.
 """
