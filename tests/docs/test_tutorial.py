@@ -28,18 +28,28 @@ from harness.support.places import in_checkout
 from harness.nightly import night
 from harness.diagnose.check_subject import adapter
 from harness.fit import long_wait
+from harness.search import corpus
 
 assert not in_checkout()
 night.bundled, night.BACKENDS = dict, {"sim": night.BACKENDS["sim"]}
 adapter.LOAD_S = 1.3
 long_wait.EVENTS = 5000
+corpus.REPLAYS = 1
 raise SystemExit(start())
 """
 """To be quick, a nightly run has only the project's campaign, in the simulator, and check-subject a short load.
 
-The wait for lost writes is short, too.
+The wait for lost writes is short, too, and `keep` replays a failure on real nodes only once.
 """
-PROGRAMS = {"knhk": [sys.executable, "-P", "-c", KNHK], "pytest": [sys.executable, "-P", "-m", "pytest"]}
+PYTEST = """
+import pytest
+from harness.search import known_bug
+
+known_bug.RUNS_MIN = known_bug.RUNS_MAX = 1
+raise SystemExit(pytest.console_main())
+"""
+"""To be quick, the test of a failure that was kept on real nodes has one run."""
+PROGRAMS = {"knhk": [sys.executable, "-P", "-c", KNHK], "pytest": [sys.executable, "-P", "-c", PYTEST]}
 SHORT_SWARM = """
 name = "swarm-gossip"
 shows = "Real servers take ten seconds for each seed of the bundled campaign, and this one takes less than two."
@@ -108,7 +118,7 @@ def follow(tmp_path):
                 source.write_text(source.read_text().replace(old, new))
                 continue
             program, *arguments = shlex.split(command)
-            if arguments[0] in ("sweep", "nightly"):
+            if arguments[:1] in (["sweep"], ["nightly"]):
                 arguments += ["--jobs", "1"]
             words = [*PROGRAMS[program], *arguments]
             done = subprocess.run(words, cwd=project, env=environment, capture_output=True, text=True, timeout=300)
@@ -121,13 +131,19 @@ def follow(tmp_path):
     return follow
 
 
+def with_one_seed(page):
+    """Let the last `pytest` of a page run one seed of the project's campaign, in place of five."""
+    assert "$ pytest\n6 passed" in page
+    return page.replace("$ pytest\n6 passed", "$ pytest --knhk-seeds 1\n2 passed")
+
+
 @needs_namespaces
 def test_the_tutorial_of_a_server(follow, tmp_path):
     (swarm,) = (tmp_path / "installed/harness/campaigns").rglob("swarm-gossip.toml")
     swarm.write_text(SHORT_SWARM)
     page = (ROOT / "docs/tutorials/server.md").read_text()
     quick = page.replace("sweep --for", "sweep swarm-gossip --for").replace("--for 2m", "--for 3s")
-    assert follow(quick.replace("store/CAMPAIGN/", "store/swarm-gossip/")) == [0, 0, 1, 0, 0, 0]
+    assert follow(quick.replace("store/CAMPAIGN/", "store/swarm-gossip/")) == [0, 0, 1, 0, 0, 0, 0]
     assert "socket.create_connection" in (tmp_path / "my-project/adapter.py").read_text()
 
 
@@ -146,9 +162,8 @@ def test_the_tutorial_of_a_compose_project(follow, tmp_path):
     swarm.write_text(SHORT_KILL)
     page = (ROOT / "docs/tutorials/compose.md").read_text()
     quick = page.replace("$ knhk sweep --for", "$ knhk sweep swarm-gossip --for")
-    quick = quick.replace("--for 2m --until-caught", "--for 20s --until-caught")  # a busy machine simulates slowly
     quick = quick.replace("--for 2m", "--for 3s")
-    assert follow(quick.replace("store/CAMPAIGN/", "store/swarm-gossip/")) == [0, 0, 1, 0, 0, 0, 1, 1, 1]
+    assert follow(quick.replace("store/CAMPAIGN/", "store/swarm-gossip/")) == [0, 0, 1, 0, 0, 0, 0]
 
 
 def test_the_tutorial_of_an_asyncio_program(follow, tmp_path):
@@ -159,7 +174,7 @@ def test_the_tutorial_of_an_asyncio_program(follow, tmp_path):
 def test_the_tutorial_of_a_byzantine_protocol(follow, tmp_path):
     copytree(ROOT / "docs/examples/hotstuff", tmp_path / "my-project", dirs_exist_ok=True)
     page = (ROOT / "docs/tutorials/byzantine.md").read_text()
-    assert follow(page.replace("sweep --for", "sweep swarm-liars --for")) == [0, 0, 1, 0, 1, 0]
+    assert follow(with_one_seed(page).replace("sweep --for", "sweep swarm-liars --for")) == [0, 0, 1, 0, 1, 0]
     replica = (tmp_path / "my-project/hotstuff/replica.py").read_text()
     assert all(code in replica for code in re.findall(r"```python\n(.*?)```", page, re.DOTALL))
 
@@ -170,10 +185,10 @@ def test_the_guide_to_job_queues(follow, tmp_path):
     (swarm,) = (tmp_path / "installed/harness/campaigns").rglob("swarm-gossip.toml")
     swarm.write_text(LOST_REPLIES)
     page = (ROOT / "docs/tutorials/job-queue.md").read_text()
-    quick = page.replace("sweep --for 2m --until-caught", "run swarm-gossip")
-    assert follow(quick.replace("sweep --for 2m", "sweep swarm-gossip --seeds 0")) == [0, 1, 1, 0]
+    quick = with_one_seed(page).replace("sweep --for 5m --until-caught", "run swarm-gossip")
+    assert follow(quick) == [0, 0, 1, 0, 1, 0]
     files = "".join((example / name).read_text() for name in ("my_worker.py", "adapter.py", "subject.toml"))
-    quoted = re.findall(r"```(?:python|toml)\n(.*?)```", page.partition("## The two methods")[0], re.DOTALL)
+    quoted = re.findall(r"```(?:python|toml)\n(.*?)```", page, re.DOTALL)
     assert quoted and all(code in files for code in quoted)
 
 
