@@ -14,7 +14,7 @@ exclude_docs: |
 theme:
   name: material
   font: false
-  features: [navigation.sections, navigation.footer, content.code.copy]
+  features: [navigation.footer, content.code.copy]
   palette:
     - { media: "(prefers-color-scheme: light)", scheme: default, primary: blue grey }
     - { media: "(prefers-color-scheme: dark)", scheme: slate, primary: blue grey }
@@ -39,73 +39,104 @@ not_in_nav: |
 nav:
   - Overview: index.md
   - All pages: contents.md
-  - Start here:
+  - Tutorials:
       - tutorials/asyncio.md
-      - tutorials/server.md
       - tutorials/compose.md
-      - guides/shrinking.md
-      - guides/ci.md
-  - Daily use:
-      - guides/install.md
-      - guides/project.md
-      - reference/subject.md
-      - reference/claims.md
-      - guides/unknown.md
-      - reference/sweeps.md
-      - guides/nightly.md
-      - reference/concepts.md
-  - Your kind of system:
-      - guides/servers.md
-      - guides/compose.md
-      - guides/test-commands.md
-      - guides/images.md
-      - guides/asyncio.md
-      - guides/maelstrom.md
-      - guides/virtual-time.md
-      - guides/virtual-containers.md
-      - reference/compose-keys.md
-      - guides/own-mesh.md
-      - reference/node-contract.md
-  - What to check:
-      - reference/actions.md
-      - guides/linearizability.md
-      - guides/transactions.md
-      - guides/causal.md
-      - guides/queues.md
-      - tutorials/job-queue.md
-      - guides/owned-keys.md
-      - guides/latency.md
-      - guides/crdt-laws.md
-      - reference/crdt-meanings.md
-      - guides/invariants.md
-      - guides/extending.md
-  - Faults:
-      - reference/campaigns.md
-      - guides/disks-and-clocks.md
-      - guides/resets.md
-      - guides/http-errors.md
-      - guides/dns.md
-      - guides/byzantine.md
+      - tutorials/server.md
+      - tutorials/maelstrom.md
+      - tutorials/crdt.md
       - tutorials/byzantine.md
+      - tutorials/job-queue.md
+  - Guides:
+      - Your kind of system:
+          - guides/compose.md
+          - guides/servers.md
+          - guides/asyncio.md
+          - guides/maelstrom.md
+          - guides/crdt-laws.md
+          - guides/byzantine.md
+          - guides/own-mesh.md
+          - guides/test-commands.md
+      - Daily use:
+          - guides/sweeps.md
+          - guides/claims.md
+          - guides/shrinking.md
+          - guides/unknown.md
+          - guides/campaigns.md
+          - guides/project.md
+          - guides/ci.md
+          - guides/nightly.md
+      - Where it runs:
+          - guides/install.md
+          - guides/images.md
+          - guides/virtual-time.md
+          - guides/virtual-containers.md
+      - More to check:
+          - guides/linearizability.md
+          - guides/transactions.md
+          - guides/causal.md
+          - guides/queues.md
+          - guides/owned-keys.md
+          - guides/latency.md
+          - guides/invariants.md
+          - guides/extending.md
+      - More faults:
+          - guides/disks-and-clocks.md
+          - guides/resets.md
+          - guides/http-errors.md
+          - guides/dns.md
+      - The reference mesh:
+          - guides/reference-mesh.md
+          - guides/mesh-library.md
+  - Reference:
+      - Commands and results:
+          - reference/concepts.md
+          - reference/commands.md
+          - reference/api.md
+          - reference/claims.md
+          - reference/sweeps.md
+          - reference/failures.md
+          - reference/unknown.md
+          - reference/limits.md
+          - reference/security.md
+      - Subjects:
+          - reference/subject.md
+          - reference/actions.md
+          - reference/adapter.md
+          - reference/compose.md
+          - reference/compose-keys.md
+          - reference/asyncio.md
+          - reference/virtual-time.md
+          - reference/maelstrom.md
+          - reference/node-contract.md
+      - Faults:
+          - reference/campaigns.md
+          - reference/bundled-campaigns.md
+          - reference/faults-and-backends.md
+          - reference/disks-and-clocks.md
+          - reference/connection-faults.md
+          - reference/byzantine.md
+      - Checks:
+          - reference/checkers.md
+          - reference/histories.md
+          - reference/consistency-models.md
+          - reference/job-queue.md
+          - reference/latency.md
+          - reference/crdt-laws.md
+          - reference/crdt-meanings.md
+          - reference/extensions.md
+      - The reference mesh:
+          - reference/mesh-campaigns.md
+          - reference/mesh-api.md
+          - specification/README.md
+          - specification/decisions.md
+          - specification/byzantine.md
+          - specification/checks.md
   - Results:
       - findings.md
       - performance.md
       - comparison.md
-  - The reference mesh:
-      - guides/reference-mesh.md
-      - guides/mesh-library.md
-      - specification/README.md
-      - specification/decisions.md
-      - specification/byzantine.md
-      - specification/checks.md
-  - Development:
+  - For maintainers:
       - repository/ARCHITECTURE.md
       - repository/CONTRIBUTING.md
       - repository/CHANGELOG.md
-  - Reference:
-      - reference/api.md
-      - reference/limits.md
-      - reference/commands.md
-      - reference/checkers.md
-      - reference/bundled-campaigns.md
-      - reference/faults-and-backends.md

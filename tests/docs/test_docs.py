@@ -148,8 +148,8 @@ def test_the_campaigns_cover_the_sizes_and_the_faults():
     assert {campaign.cluster.nodes for campaign in campaigns} >= {3, 4, 7, 25}
     campaigns.append(read_campaign(ROOT / "docs/examples/etcd/toxics.toml"))  # a toxic names a port of its subject
     head = 'name = "lies"\nshows = "The example of the manual."\nworkloads = [{ type = "gset" }]\n'
-    lies = head + blocks("guides/byzantine.md", "toml")[-1]  # and a lie names a kind of message
-    campaigns.append(parse_campaign(lies.encode(), source="guides/byzantine.md"))
+    lies = head + blocks("reference/byzantine.md", "toml")[-1]  # and a lie names a kind of message
+    campaigns.append(parse_campaign(lies.encode(), source="reference/byzantine.md"))
     kinds = {type(fault).__name__ for campaign in campaigns for fault in campaign.faults}
     kinds.add("OldMessagesSpec")  # an ambush injects it
     kinds.add("ClientToxicSpec")  # it is for scripts

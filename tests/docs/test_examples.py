@@ -85,7 +85,7 @@ CAMPAIGN_PARTS = [
     *blocks("reference/campaigns.md", "toml"),
     *blocks("reference/sweeps.md", "toml")[:-1],  # the last has options of a subject
     *blocks("reference/mesh-campaigns.md", "toml"),
-    *(sample for sample in blocks("guides/byzantine.md", "toml") if sample.startswith("faults")),
+    *(sample for sample in blocks("reference/byzantine.md", "toml") if sample.startswith("faults")),
 ]
 
 

@@ -1,4 +1,4 @@
-"""Runs unmodified asyncio programs in the simulator.  docs/guides/asyncio.md says what they meet there.
+"""Runs unmodified asyncio programs in the simulator.  docs/reference/asyncio.md says what they meet there.
 
 Clocks, randomness, sockets and files are patched for good, so each run has a process of its own (`..forked`):
 
