@@ -3,6 +3,9 @@
 A block has the link from each of its sources to each of its targets, except from a node to itself.  `LinkBlocks` can be
 iterated and counted like the sorted tuple of its links, so code that reads a fault need not know the form.
 `checkers/history.py` has the same form again, because checkers import none of our other packages.
+
+The shapes `ring`, `majorities-ring` and `random` need a block for each node, so their plans still grow with the square
+of the nodes.
 """
 
 from __future__ import annotations

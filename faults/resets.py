@@ -5,6 +5,9 @@ that shows a wrong retry comes after a request was carried out, and before its r
 for a segment with data, and the reset takes its place.
 
 Nothing is kept for a connection.  A reply is known by its ports, because the end that has dialled has an ephemeral one.
+
+If both ends have such a port, or none has, the data of both directions counts.  On real nodes, `lost-reply` hits all
+data for such a port, and no other.
 """
 
 from __future__ import annotations

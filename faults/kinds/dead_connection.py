@@ -8,6 +8,10 @@ after nine keepalive probes.  No deadline is that long.  So once the fault is li
 gets a reset in place of that wait.  An end that sends nothing never learns.
 
 The fault took effect if a connection has died.
+
+A connection that opens during the fault dies only if no other connection between its two nodes has died yet.
+
+A sweep has this fault only in `opening-dead-connections`, because other campaigns wait less long than a usual time-out.
 """
 
 from __future__ import annotations

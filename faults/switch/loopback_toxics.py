@@ -3,6 +3,8 @@
 A connection within a node passes no link.  So while a toxic is in force, a packet filter drops the node's TCP segments
 to itself.  The switch reads them from the loopback device, and sends them again with a mark that the filter lets pass.
 Unlike a proxy, this needs no port numbers, hits connections that are open already, and costs nothing between faults.
+
+A reply that exceeds TCP's window takes a latency several times, as on a slow network.
 """
 
 from __future__ import annotations

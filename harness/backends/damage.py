@@ -2,6 +2,8 @@
 
 The file keeps its owner, its mode and its times, as after a failure of the hardware.  Zeros at the end of a file are
 left out of the draw, because servers preallocate their logs.
+
+No link or mount is followed out of the run's directories.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ Both faults must leave a correct system alone, so they have these limits:
 - A node that is still starting is not hit.  Many servers end if they cannot resolve a name in their configuration,
   and count on a supervisor to start them again.
 - A node moves only if a peer has looked up its name, and no program was given its address.
+
+A node counts as starting after another fault has restarted it.  A node without clients also counts as starting after
+its first start, if it had looked up nothing before the fault.
 """
 
 from __future__ import annotations

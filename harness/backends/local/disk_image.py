@@ -2,6 +2,9 @@
 
 A power loss is ext4's shutdown ioctl, which drops the page cache and the open transaction, and then a new mount.
 The node sees only one directory of the image, so it never finds lost+found or the harness's files.
+
+The power loss took effect if an unsynced write of the harness is gone afterwards.  For a full disk, a file of the
+harness takes all free space.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@
     A Go program or a static program ignores that library, and gets a patched vDSO.
 
 The choice is made for each process, so a script may start programs of both kinds.
+
+If such a script runs a Go program, C code inside that program sees twice the offset, because it gets both.
 """
 
 from __future__ import annotations

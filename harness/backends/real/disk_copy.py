@@ -1,4 +1,7 @@
-"""A copy of a node's data directory."""
+"""A copy of a node's data directory.
+
+On `local` and for servers, zeros do not count against the limit of a copy, and preallocated space comes back as holes.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Reads the mounts of a service: its volumes and binds, its secrets and configs, and the files about its network."""
+"""Reads the mounts of a service: its volumes and binds, its secrets and configs, and the files about its network.
+
+A secret or config that comes from no `file` is a mount.  The service can write it, but not replace it, and each start
+renews it.
+"""
 
 from __future__ import annotations
 

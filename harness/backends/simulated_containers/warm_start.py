@@ -6,6 +6,8 @@ made in virtual time from a fixed seed, so a run is the same whether it finds th
 Not each project survives a second start: a migration may fail on its own tables.  So the files are tried once, and an
 empty file in the cache says that all runs start cold.  If the start with the files still fails in some run, as for the
 client, that run begins again without them.
+
+A project with more than 1 GiB of files, or with a bind of more than 50,000 files, always starts cold.
 """
 
 from __future__ import annotations

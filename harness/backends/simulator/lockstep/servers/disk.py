@@ -11,6 +11,9 @@ Where file systems differ, this disk does as ext4 does, so that a verdict agrees
 - The sync of a directory commits.  So does the `fsync` of a file whose content or names have changed.
 - `fdatasync`, O_DSYNC and `msync` commit only if the file is new, or has a new size or new blocks.
 - A power loss undoes all that is not safe.  With a torn write, the first few changes stay.
+
+Writes are followed only in a script, or in a plan with a kill, a disk fault, a slow disk, a late join or a user's own
+fault.  In other plans, O_SYNC takes no time, and the sync of an unchanged file takes as long as any other.
 """
 
 from __future__ import annotations

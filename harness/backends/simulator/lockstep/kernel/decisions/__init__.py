@@ -15,4 +15,7 @@ What passes must also work alike on each kernel since Linux 5.19.  So a newer ca
     rows.py      what both are made of
 
 The filter is built from these tables, and `calls/gate.py` carries them out.  A test compares them with the handlers.
+
+tests/suites/differences.toml lists each test of CPython's and Go's own suites that differs in virtual time, with the
+reason.
 """
