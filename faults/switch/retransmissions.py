@@ -9,6 +9,8 @@ answer ends the back-off, and the kernel sends the rest.
 The invariant: the switch sends only what the node's kernel would send later.  So it repeats no reset, no bare
 acknowledgement, no keep-alive, and nothing of a connection that the kernel has given up.  A peer that would never learn
 of a dead connection does not learn of it from the switch.  A repeated segment meets the link's faults like any other.
+
+An older kernel still gives up only after its usual time: 2 minutes for a `connect`, and 15 for unacknowledged data.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@ faults, as it does for a file that fixes the number.
 
 A Byzantine node may be silent for ever.  So it uses up one of the f nodes that such a system can do without, and so
 does a node that leaves, loses its data, or stays away while the others must serve.
+
+Other faults may hit any number of nodes, because they end before the final reads.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Sends some of the clients' writes to both instances of the nodes that have twins."""
+"""Sends some of the clients' writes to both instances of the nodes that have twins.
+
+Such a write always has the outcome `info`.  Clients read only from correct nodes.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """The handler of the fault `twins`.  Bytes of each twin must reach its side.
 
 A real link leads to one instance.  So a node that is on both sides of a scene talks only with the twins.
+
+Scenes that pass while a twin starts are left out.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 ext4 lists by a hash of each name, with a key that `mkfs` has drawn.  So the order tells nothing about the names
 or the age of the files.  Two listings of one disk agree with each other, and another disk has another order.
+
+An asyncio program gets this order only for its node's own directories.  Other directories are listed by name, and so
+are all in a plan from before 0.6.0.
 """
 
 from __future__ import annotations

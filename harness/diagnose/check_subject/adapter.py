@@ -5,6 +5,8 @@ mistakes that would make the verdicts of campaigns worthless.  A failure that no
 one client on one node sees it, too.  A crash is always the system's, and so is a failed step of the same run.
 
 A Maelstrom program has no adapter that could be wrong.  So it gets the runs, and of the probes only that of its pace.
+
+Asyncio programs and classes get the same probes as servers, except the one that checks which nodes the clients dial.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Runs the health check of one real container when it is due.  The engine's own checks are switched off."""
+"""Runs the health check of one real container when it is due.  The engine's own checks are switched off.
+
+A check that exceeds its `timeout` fails.  Unlike in Docker, it is not killed.
+"""
 
 from __future__ import annotations
 

@@ -7,6 +7,8 @@
 
 Each list runs in its order, until a failure.  In the project's start, a failure fails the run, as it fails `docker
 compose up`.  Later, a fault may be its cause.  A step is then tried again, and a command's failure is only logged.
+
+As in Compose 5.5, a step without `user` or `working_dir` has those of its image.
 """
 
 from __future__ import annotations
