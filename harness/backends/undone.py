@@ -1,4 +1,8 @@
-"""What a power loss has undone on one disk: changes of names, and writes.  It is the data of the event UNDONE."""
+"""What a power loss has undone on one disk: changes of names, and writes.  It is the data of the event UNDONE.
+
+On real nodes, only the names and sizes of the files are compared.  The journal of a class has no files, so its lost
+records are counted.
+"""
 
 from __future__ import annotations
 

@@ -10,6 +10,8 @@
 A fatal line is always chosen.  Any other line must lie between BEFORE_NS before the first shown event and a moment
 after the last cited one.  An earlier line may be about a fault that is not shown.  A later one cannot be the cause, but
 in that moment the peers tell what the node has sent them.
+
+`show` prints 24 lines, and the run's page 60.
 """
 
 from __future__ import annotations

@@ -9,6 +9,8 @@ calls `_leave_out`, which also replaces the campaign's `shows`.
 
 The steps run once, in the order of `Fitting.__init__`, and each sees the result of those before it.  The types come
 early, because most other steps ask what the workloads are.  The pace comes before each step that sets a time.
+
+Budgets of `work`, `footprint` and `ticks` judge only the reference mesh.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Fits the times of a campaign to the subject's round: the time in which it replaces a leader, or spreads a write."""
+"""Fits the times of a campaign to the subject's round: the time in which it replaces a leader, or spreads a write.
+
+Under a latency of SLOW_MS or more, an adapter gets more clients and a longer time-out, because its nodes may have to
+ask another node for each request.
+"""
 
 from __future__ import annotations
 

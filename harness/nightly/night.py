@@ -7,6 +7,10 @@ follow, and then the sweeps (`harness.nightly.night_sweeps`).  All outcomes go i
 
 Each night has its own store, beside those of earlier nights, and one line in nights.jsonl.  The report compares the
 lines.
+
+The known failures get up to half of the time.  Real nodes get a quarter, or all of it if the simulator cannot run the
+subject.  The link `latest` exists only after a nightly run has come to its end, so an old report cannot pass for a new
+one.
 """
 
 from __future__ import annotations

@@ -7,6 +7,14 @@ which campaigns happened to run.
 A run on a full machine measures the machine.  It counts only if its campaign has no quiet run that night.  The figure
 is then called disturbed: the report shows it, but in no trend.
 
+These figures are disturbed:
+
+- Convergence, latency and ticks on real nodes, if each run of the campaign had no idle processor for a quarter of its
+  time, because of other load.
+- The seeds per second on real nodes, if that happened to a quarter of all runs.
+- The seeds per second in the simulator, if the machine was less than 10% idle, and other programs took a quarter of its
+  processors.  Dask workers are not measured.
+
 A figure's name is its key in nights.jsonl.  Early releases took one median over all campaigns, under names without a
 campaign.  These figures continue no trend.
 """

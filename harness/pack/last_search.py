@@ -2,6 +2,8 @@
 
 A known secret that is still there is replaced; a file that cannot be edited is removed.  All that may be a secret and
 stays is returned, so that the sender can look at it.
+
+It also looks for each secret in Base64, in hexadecimal, with the escapes of URLs, JSON and HTML, and cut off.
 """
 
 from __future__ import annotations

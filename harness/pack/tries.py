@@ -3,6 +3,9 @@
 Any change of a program moves its threads and its elections, so the stored seed may pass although the bug is still
 there.  The tries keep the steps and their times, and change the seed.  `pack` counts how many of them fail with the
 faulty build, so that a replay can say what passed tries prove.
+
+The tries also renumber the nodes, because the seed decides who leads.  If only a few have failed with the faulty build,
+a replay makes up to TRIES_MAX, so that the faulty build would pass them all with a chance of about CHANCE_MAX.
 """
 
 from __future__ import annotations

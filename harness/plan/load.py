@@ -7,9 +7,15 @@ are planned, too, which keeps the run bounded and lets shrinking delete them.
 
 Each client has its own random streams, so a change in one workload does not change the operations of the others.
 
+Elements are numbers, digits as text, long strings and Unicode, as far as the subject takes them.  All clients add and
+remove a few shared elements, so that their writes conflict.  Some requests have up to eight writes, and one request
+comes near the size limit.
+
 A load can hide the losses that it should show.  The next write to a register replaces a lost one, and a dequeue of
 unknown outcome may have taken a lost message.  With `keep_evidence`, the objects therefore take the writes in turn, so
 the last write of each turn stays until the final reads.  A queue instead gets no dequeue near a fault.
+
+For the same reason, the bundled swarms often send writes to registers as `cas`, if the subject has it.
 """
 
 from __future__ import annotations

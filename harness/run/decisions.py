@@ -6,6 +6,9 @@ heal the questions become rarer, because the wait for a recovery can be long.
 
 The last question is repeated until each node has answered, and two nodes have shown the same height.  The history says
 if a node still has not answered.  Only the checker knows whether that node should have.
+
+A simulated class is also asked when it crashes or is killed.  An exception in a server's client only counts as no
+answer, because the server may have been down.  A run that was stored without the offer replays without the questions.
 """
 
 from __future__ import annotations

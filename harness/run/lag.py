@@ -4,6 +4,8 @@ No protocol is known here, so the judgement rests on signs.  The backend looks a
 (`harness.backends.snapshot_signs`), and counts the bytes that reach the node.  If these are enough for the last value
 of each object, and far too few for all the values that the node has missed, then it was sent no log.
 
+The harness sees the files on `sim` and `local`, and the traffic on `sim` and for adapters.
+
 Cannot see: a snapshot that comes later than CATCH_UP_NS, or one as large as the log that leaves no sign in the files.
 """
 

@@ -2,6 +2,8 @@
 
 The leader is a node that names itself, because followers go on naming a dead leader.  A deposed leader may name itself,
 too.  So the node that most answers name wins, and a tie gives no leader.
+
+A plan stores that a fault aims, and not at which node.  So a replay asks for the leader again.
 """
 
 from __future__ import annotations

@@ -6,6 +6,9 @@ made the run, so that each command which searches gets the same answer.
 
 A run may show an accepted bug and a new one together.  So it is also shrunk for each anomaly that the accepted bugs
 have not had.  Whatever stays in doubt is not accepted.
+
+If the smallest schedule has further kinds of steps than the accepted one, it must also fail without them, itself or as
+a nearby schedule.  If shrinking has used up its share of a sweep, the campaign of such runs waits.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""A known bug as data: what a file of the corpus has.  A stored run that has failed can be read as one, too."""
+"""A known bug as data: what a file of the corpus has.  A stored run that has failed can be read as one, too.
+
+The file has the smallest schedule, the trace hash of its run, and the plan before shrinking.  A bug that only real
+nodes show has the whole plan, unless `knhk shrink` has made the run smaller.  `keep` replays such a bug 5 times, and
+stores how often it showed.  The known bugs of the reference mesh are skipped for other subjects.
+"""
 
 from __future__ import annotations
 

@@ -5,6 +5,8 @@
 
 An equal anomaly shows nothing, and neither do the faults of a run that was not shrunk to the end: many bugs lose a
 write under a kill.  Even two bugs can have one shape, and one bug can have several.
+
+Two crashes are at the same place if their headlines differ only in numbers, addresses, paths and quoted values.
 """
 
 from __future__ import annotations

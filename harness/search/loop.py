@@ -15,6 +15,8 @@ no new batch begins.  Work that still runs after a grace is abandoned, and its s
 
 That must not drop just the runs that fail, and a run whose nodes do not recover is the longest of all.  So the loop
 goes on while a run is past its heal.  If such a run has not ended after FINISH_S, the search is unknown.
+
+A run of real nodes on Dask is not abandoned either.
 """
 
 from __future__ import annotations

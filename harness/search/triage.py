@@ -12,6 +12,9 @@ So no run is counted for looking like another one.  The exception is the limit: 
 compared, NOT_COMPARED_MAX stay, from as many campaigns as possible.  A run on real nodes always stays, because it
 cannot be made again.
 
+A run that is the same failure as a stored one is stored, too, if its steps differ in number or order, or if it has an
+anomaly that no stored run has.
+
 `shrink_time` says when a shrink may begin.  The first failure of each group goes first.  Next is the failure that is
 most likely another bug: one that lacks a fault of each known smallest schedule.
 """

@@ -12,4 +12,7 @@ failure a smaller plan must still show.
     http_steps.py       does the same for the hits of an `http-error`
     smaller_ambush.py   shortens the script of an ambush.  smaller_script.py does so for scenes, and fewer_scenes.py
                         for twins
+
+More processors make a search faster, and do not change its steps.  A user's fault is one step, whatever it does.  A
+seed node keeps leaving late: if it left before the other nodes had met, correct nodes would stay apart, too.
 """

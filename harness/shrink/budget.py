@@ -1,4 +1,13 @@
-"""How long a search for the smallest schedule goes on."""
+"""How long a search for the smallest schedule goes on.
+
+A search has a processor time.  If that allows fewer than RUNS_WANTED runs, the search goes on up to a second limit:
+
+    shrink --for TIME         TIME on each processor, and no longer
+    shrink                    60 s, then up to 6 minutes
+    run, campaigns, pytest    10 s, then up to 1 minute
+    sweep --for               a quarter of the sweep's remaining time, but 10 to 60 s.  Then up to that quarter, or with
+                              --until-caught all the remaining time, but at most 5 minutes (`search.shrink_time`)
+"""
 
 from __future__ import annotations
 

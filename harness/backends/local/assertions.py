@@ -7,6 +7,9 @@ assertion becomes one event for its node.
 All processes of a node share its file.  An older SDK empties the file in each of them, and a failure that was written
 since the last read is then lost without a trace.  So such an SDK makes the verdict unknown, as does a file that is seen
 to have been emptied.
+
+A condition counts as in Python: `None`, `0` and `[]` are false.  If a kill leaves half a line in the file, the verdict
+only notes that.  Any other line that is not understood makes the verdict unknown.
 """
 
 from __future__ import annotations

@@ -2,6 +2,14 @@
 
 A node that gets no processor is late with everything.  So the history has these times, and `own_load` says whether the
 run itself caused them.  This works only on Linux.  On other systems, no such time is recorded.
+
+The checkers use these times by the following rules (`checkers.evidence.load`).  Something is late if more time could
+have mended it: a missed deadline, a time-out, a write that only some core nodes have, or work and traffic up to twice
+their budgets.  A run is unknown in these cases:
+
+- Something was late, and outside load filled the machine for half of that time.
+- A fault did not prove its effect, and outside load filled the machine for a tenth of its time.
+- The run itself filled the machine while something was late, or for half of its time.
 """
 
 from __future__ import annotations

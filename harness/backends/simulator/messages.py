@@ -1,4 +1,8 @@
-"""Records the messages between simulated nodes, for the sequence diagram.  No checker reads them."""
+"""Records the messages between simulated nodes, for the sequence diagram.  No checker reads them.
+
+A message of plain HTTP, Redis, JSON or other text is labelled with its beginning, as in `TCP to 6379: PSYNC ? -1`.
+HTTP shows no headers.  Binary data and TLS show only their size.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Finds an author's node class, calls its nodes, and checks what they return, for the simulator and for processes."""
+"""Finds an author's node class, calls its nodes, and checks what they return, for the simulator and for processes.
+
+A campaign may change the limit of a frame.  It may raise it only in the simulator, because a real frame must fit into a
+datagram.  Under the fault `small-frames`, the link drops a frame that is too large, and the node does not crash.
+"""
 
 from __future__ import annotations
 

@@ -15,6 +15,8 @@ row.  Faults by the clock seldom hit one.  An ambush listens to all messages, an
 
 `faults.ambush_script` has the scenes that the seed draws.  Each act is an ordinary fault or operation, at a nanosecond
 of its own.  So `harness.shrink.frozen` can replace the ambush by fixed steps, and the run stays the same.
+
+A wrong guess of the leader never changes a verdict, because the subject must survive each fault on any node.
 """
 
 from __future__ import annotations
