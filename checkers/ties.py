@@ -7,6 +7,8 @@ Intervals alone cannot express this.  If two processes have a tie at one time, e
 first call, and overlaps the other's.  So `views` gives several sets of intervals, each with the ties of some processes.
 No view has an order that the history lacks, so an anomaly in a view is real.  Each process has all its ties in one
 view, so a rule about one call and the calls before or after it misses nothing.
+
+If several last reads of a set have one time, an element is lost only if they all lack it.
 """
 
 from __future__ import annotations

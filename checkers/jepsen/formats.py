@@ -1,6 +1,9 @@
 """Finds the events in the text of a history: EDN, Jepsen's log lines, JSON, or JSON Lines.  The content tells which.
 
 Text that looks like an operation is read, or refused, or named in a note.
+
+A file is refused if an action never has a `value`.  Colour codes, bytes that are not UTF-8 outside an operation, and a
+torn last line get a note.  The text is decoded in one piece, which can pass the limit of memory for a moment.
 """
 
 from __future__ import annotations

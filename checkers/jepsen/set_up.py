@@ -2,6 +2,9 @@
 
 To leave out a real operation could change the verdict.  So an unknown action counts as set-up only where it cannot be
 part of the load, and a note names it.  Any other unknown action is refused: the model is probably the wrong one.
+
+Set-up is an unknown action at the beginning of the history.  It is also an action without data, such as `connect`, that
+comes before the operations of its own process.
 """
 
 from __future__ import annotations

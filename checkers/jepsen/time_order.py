@@ -2,6 +2,10 @@
 
 The lines decide only what the times cannot: the order of a process's events that have one time, or whose operations
 overlap by their times.
+
+A `fail`, an `info` or an event of the nemesis may lack a time.  It takes the time before it: that of its process, or
+for the nemesis that of the line above.  A file with any other event without a time is refused.  But if no time goes
+back, and the model is not one for transactions, the order of the lines counts instead, with a note.
 """
 
 from __future__ import annotations

@@ -6,6 +6,11 @@
 
 So the settings and profiles of Hypothesis decide how much is tried, and whether each test tries the same.  Its database
 keeps a failed example, which the next test tries first.
+
+Each kind of run is there for a kind of bug.  Short runs find most mistakes in a merge.  Drawn runs have late and
+repeated messages, and restarts.  Mixed runs find rare orders among many replicas.  Bursts find small counters, windows
+of recent ids, and tombstones that are collected too early.  Runs of a lone replica find wrong edits and undos.  New
+readers that hear a few updates in any order find updates that are kept back for good.
 """
 
 from __future__ import annotations

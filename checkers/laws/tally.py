@@ -1,4 +1,8 @@
-"""What the runs of one search have tested, and whether that is enough to pass."""
+"""What the runs of one search have tested, and whether that is enough to pass.
+
+A wrong type would pass if no request changes a value, if no two updates are concurrent, or if the meaning judges
+nothing.  The test then ends with `Untested`.
+"""
 
 from __future__ import annotations
 

@@ -11,6 +11,9 @@ last four names are the session guarantees (Terry et al., PDIS 1994).
 
 A register may rightly hide a write behind a later one.  So the story begins with the write that was read, and shows why
 that is the earlier of the two.  The shortest chain is the one that passes the fewest reads.
+
+At most three violations of each name are counted.  If a read is stale by thousands of transactions, the note may not
+name each model that it rules out.
 """
 
 from __future__ import annotations

@@ -3,7 +3,8 @@
 Until the deadline, equal nodes are not enough: they must also show each acknowledged write (`harness.run.awaited`).
 If such writes are still arriving at the deadline, the subject is working off a backlog of our load.  That shows no
 loss, so the deadline begins again, at most BACKLOGS_MAX times.  The same holds while the subject answers requests of
-the load that have timed out, or reads of ours that have waited behind these.
+the load that have timed out, or reads of ours that have waited behind these.  Only an asyncio program shows such late
+answers.  For a server, the harness cannot see them.
 
 Nodes that answer get a second deadline, so that the verdict can tell late convergence from none.  A node that has not
 answered for a whole deadline has had its time.  On a busy machine the wait is made longer once, because only a long

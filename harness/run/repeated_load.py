@@ -7,6 +7,9 @@ A *series* is a request with those that it needs before and after it, such as a 
 No other client is active, so a correct system has no reason to refuse.  Any one node may serve a series, because a
 node need not have each key.  But a key may also be stuck in the memory of one node.  So if nodes serve side by side,
 those that have met errors on a key must now at least answer for it.  `checkers.service.repeated_load` is the judge.
+
+Transactions write the keys of the load again, and a bank gets a transfer from each account.  If a lock is refused, and
+a client may still hold it, the harness tries a lock with a new name.
 """
 
 from __future__ import annotations
