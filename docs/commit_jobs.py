@@ -13,6 +13,7 @@ permissions:
 
 env:
   # The harness is not on PyPI. Name a git URL with a commit, or the path of a wheel in your repository.
+  # `pip wheel --no-deps --wheel-dir vendor PATH/TO/CLONE` makes that wheel.
   KNHK_SOURCE: git+https://HOST/REPOSITORY@COMMIT
 """
 START = """

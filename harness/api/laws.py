@@ -80,7 +80,8 @@ def _test(kind: type[Replica], options: Options, seconds: float | None) -> None:
     line = f"{kind.__name__} kept the laws for {took_s:.1f} s, at {search.tally.runs / took_s:,.0f} runs per second: "
     line += str(search.tally)
     if search.was_cut_short and seconds is None:
-        line += "; the type is slow, so fewer runs were made than usual, and `seconds=` gives it more time"
+        line += "; fewer runs were made than usual, because the type is slow or the machine was busy"
+        line += ", and `seconds=` gives it more time"
     say(line, *(f"  {steps}" for steps in coverage(search)))
     share = search.batches / options.hypothesis.max_examples
     if search.was_cut_short and share < ENOUGH_RUNS:
