@@ -11,8 +11,12 @@ import pytest
 
 from harness.backends.docker.engine import problem_here
 from harness.cli import main
+from harness.nightly.stored_nights import read_nights
+from harness.plan.stored_plan import read_plan
 from harness.report.write import write_report
+from harness.subjects.subject import read_subject
 from tests.compose.test_compose import needs_compose
+from tests.further_cases import nightly
 from tests.harness.disks.nodes import needs_servers
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 from tests.released.stored_files import V0_3, V0_4, V0_5, V0_6, harness_without_shrinking, program, unpack
@@ -57,42 +61,49 @@ def case(release, folder, command, anomaly=None, trace_hash=None, *, marks=()):
     return pytest.param(release, folder, command, anomaly, trace_hash, marks=marks, id=f"{release} {folder} {command}")
 
 
+def further(*values, marks=()):
+    """Return a case for the night."""
+    return case(*values, marks=[pytest.mark.nightly, *marks])
+
+
 @pytest.mark.parametrize(
     ("release", "folder", "command", "anomaly", "trace_hash"),
     [
-        case(V0_3, "raft", "replay store/swarm-consensus/latest", None, "0fc603d93164"),
+        further(V0_3, "raft", "replay store/swarm-consensus/latest", None, "0fc603d93164"),
         case(V0_3, "raft", "replay store-log/swarm-consensus/latest", None, "54a1c431b097"),
         case(V0_3, "queue", "replay store/swarm-consensus/latest/smallest", "queue/lost", "45c29f5a677b"),
-        case(V0_3, "threads", "replay store/cut/latest", None, on_python_3_11("02cf6ac24072")),
-        case(V0_4, "maelstrom", "replay store-correct/cut/latest", marks=needs_virtual_time),
-        case(V0_4, "maelstrom", "replay store/cut/latest", LOST_WRITE, marks=needs_virtual_time),
+        further(V0_3, "threads", "replay store/cut/latest", None, on_python_3_11("02cf6ac24072")),
+        further(V0_4, "maelstrom", "replay store-correct/cut/latest", marks=[needs_virtual_time]),
+        further(V0_4, "maelstrom", "replay store/cut/latest", LOST_WRITE, marks=[needs_virtual_time]),
         case(V0_4, "maelstrom", "replay store/cut/latest/smallest", LOST_WRITE, marks=needs_virtual_time),
         case(V0_4, "causal", "replay store/bridge/latest", None, "dfffca5957c7"),
         case(V0_4, "causal", "replay store-bug/bridge/latest", CAUSAL_BUG, "55b55f6b2ecb"),
-        case(V0_4, "causal", "replay store-bug/bridge/latest/smallest", CAUSAL_BUG),
-        case(V0_4, "server", "replay store/power/latest", marks=needs_servers),
+        further(V0_4, "causal", "replay store-bug/bridge/latest/smallest", CAUSAL_BUG),
+        further(V0_4, "server", "replay store/power/latest", marks=needs_servers),
         case(V0_4, "compose", "check store/restart/latest"),
         case(V0_5, "ambush", "replay store/ambush/latest", STALE_READ, "7525559ce504"),
-        case(V0_5, "ambush", "replay store/ambush/latest/smallest", STALE_READ),
+        further(V0_5, "ambush", "replay store/ambush/latest/smallest", STALE_READ),
         case(V0_5, "files", "replay store/crashes/latest", None, on_python_3_11("f92c27e8718d")),
         case(V0_5, "files", "check store-bug/crashes/latest", LOST_WRITE),
-        case(V0_5, "files", "replay store-bug/crashes/latest/smallest", LOST_WRITE),
-        case(V0_5, "files", "replay store/upkeep/latest", None, on_python_3_11("cba14c5fca81")),
+        further(V0_5, "files", "replay store-bug/crashes/latest/smallest", LOST_WRITE),
+        further(V0_5, "files", "replay store/upkeep/latest", None, on_python_3_11("cba14c5fca81")),
         case(V0_5, "large", "check store/slow/latest"),
-        case(V0_5, "large", "replay store/slow/latest", None, on_python_3_11("ef1923fcc68b")),
-        case(V0_5, "maelstrom", "replay store/maelstrom-test/latest", marks=needs_virtual_time),
-        case(V0_5, "maelstrom", "run maelstrom-test", marks=needs_virtual_time),
-        case(V0_6, "lies", "replay store/liar/latest", None, "f7170ee84afe"),
+        further(V0_5, "large", "replay store/slow/latest", None, on_python_3_11("ef1923fcc68b")),
+        further(V0_5, "maelstrom", "replay store/maelstrom-test/latest", marks=[needs_virtual_time]),
+        further(V0_5, "maelstrom", "run maelstrom-test", marks=[needs_virtual_time]),
+        further(V0_6, "lies", "replay store/liar/latest", None, "f7170ee84afe"),
         case(V0_6, "lies", "replay store-bug/lie/latest", CRASH, "6bbf28c56fa0"),
-        case(V0_6, "lies", "replay store-bug/lie/latest/smallest", CRASH),
-        case(V0_6, "lies", "run lie.toml --subject subject.toml"),
+        further(V0_6, "lies", "replay store-bug/lie/latest/smallest", CRASH),
+        further(V0_6, "lies", "run lie.toml --subject subject.toml"),
         case(V0_6, "scenes", "replay store/scenes/latest", None, "f1e9de4e3427"),
-        case(V0_6, "scenes", "run scenes.toml --subject subject.toml"),
-        case(V0_6, "reset", "replay store/reset/latest", DUPLICATE, on_python_3_11("7d56265c12ab")),
-        case(V0_6, "reset", "replay store/reset/latest/smallest", DUPLICATE),
+        further(V0_6, "scenes", "run scenes.toml --subject subject.toml"),
+        further(V0_6, "reset", "replay store/reset/latest", DUPLICATE, on_python_3_11("7d56265c12ab")),
+        further(V0_6, "reset", "replay store/reset/latest/smallest", DUPLICATE),
         case(V0_6, "packed", "replay .", DUPLICATE, on_python_3_11("f3b37dd45ad9")),
-        case(V0_6, "latency", "replay store/burst/latest", None, on_python_3_11("77b7e6e9c6dc")),
-        case(V0_6, "latency", "replay store-bug/burst/latest", "latency/slow-recovery", on_python_3_11("0231a0cc7745")),
+        further(V0_6, "latency", "replay store/burst/latest", None, on_python_3_11("77b7e6e9c6dc")),
+        further(
+            V0_6, "latency", "replay store-bug/burst/latest", "latency/slow-recovery", on_python_3_11("0231a0cc7745")
+        ),
     ],
 )
 def test_a_run_keeps_its_verdict_and_trace_hash(project, command, anomaly, trace_hash):
@@ -105,6 +116,20 @@ def test_a_run_keeps_its_verdict_and_trace_hash(project, command, anomaly, trace
         assert record["trace_hash"].startswith(trace_hash)
 
 
+@pytest.mark.parametrize(("release", "folder"), [(V0_3, "."), (V0_4, "."), (V0_5, "."), (V0_6, ".")])
+def test_each_stored_plan_and_subject_is_read(project):
+    """This includes the files of the runs that replay only at night."""
+    assert [read_plan(file) for file in project.rglob("plan.json")]
+    assert [read_subject(file) for file in project.glob("*/subject.toml")]
+
+
+@pytest.mark.parametrize(("release", "folder"), [(V0_4, "night"), (V0_5, "night")])
+def test_the_line_of_a_stored_night_is_read(project):
+    (night,) = read_nights(project / "store/nights")
+    assert night.failures
+
+
+@pytest.mark.nightly
 @needs_compose
 @pytest.mark.containers(problem=problem_here((BASE_IMAGE,)))
 @pytest.mark.parametrize(("release", "folder"), [(V0_4, "compose")])
@@ -138,7 +163,7 @@ def test_stored_files_are_read(project, command, exit_code):
     ("release", "folder", "command", "exit_code", "expected"),
     [
         (V0_3, "transactions", "pytest", 0, "2 passed"),
-        (V0_3, "roles", "harness list --subject subject.toml", 0, "redis-lock"),
+        *nightly((V0_3, "roles", "harness list --subject subject.toml", 0, "redis-lock")),
         (V0_4, "night", "pytest corpus", 1, "writes-follow-reads"),
         (V0_5, "night", "pytest corpus", 1, "lost-write"),
     ],
@@ -154,6 +179,7 @@ def test_a_packed_failure_is_shown(project, capsys):
     assert "duplicate" in capsys.readouterr().out
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(("release", "folder"), [(V0_6, "latency")])
 def test_a_sweep_writes_its_campaign_as_a_junit_case(project):
     command = "sweep burst.toml --seeds 0 --subject repaired.toml --backend sim --junit junit.xml"
@@ -162,6 +188,7 @@ def test_a_sweep_writes_its_campaign_as_a_junit_case(project):
     assert ElementTree.parse(project / "junit.xml").find(".//testcase[@name='burst']") is not None
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(("release", "folder"), [(V0_6, "laws")])
 def test_the_laws_fail_only_the_wrong_program(project):
     code, output = program(project, "pytest", "--junitxml=junit.xml")
@@ -170,7 +197,9 @@ def test_the_laws_fail_only_the_wrong_program(project):
     assert "LawBroken" in failure.get("message")
 
 
-@pytest.mark.parametrize(("release", "folder", "campaign"), [(V0_4, "night", "bridge"), (V0_5, "night", "crashes")])
+@pytest.mark.parametrize(
+    ("release", "folder", "campaign"), [(V0_5, "night", "crashes"), *nightly((V0_4, "night", "bridge"))]
+)
 def test_the_next_nightly_run_knows_the_stored_failure(project, campaign):
     """A failure is new if no earlier line of nights.jsonl has its fingerprint."""
     code, output = program(project, "harness", "nightly", "--for", "4s", "--backend", "sim")

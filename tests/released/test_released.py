@@ -16,6 +16,7 @@ from harness.report.stored import first_anomaly, read_run
 from harness.report.write import write_report
 from harness.subject import read_subject
 from knhk_moved import MODULES
+from tests.further_cases import nightly
 from tests.node_process import ROOT, Node
 from tests.released.stored_files import (
     FIRST,
@@ -134,7 +135,7 @@ def test_stored_runs_keep_their_verdicts(files, release, capsys):
 
 
 @pytest.mark.parametrize("backend", ["local"])
-@pytest.mark.parametrize("release", [V0_3, V0_4, V0_5, V0_6])
+@pytest.mark.parametrize("release", [V0_3, *nightly(V0_4, V0_5, V0_6)])
 def test_a_run_on_processes_replays_on_processes(files, backend):
     (run,) = files.glob("store/short-cut/*-1")
     assert main(["replay", str(run), "--backend", backend]) == 0
@@ -201,12 +202,14 @@ def test_a_killed_node_has_its_data(files, folder, root):
     ("folder", "run", "anomaly", "trace_hash"),
     [
         (".", "store/short-cut/*-0", "", "5bcc6984424839c0d885e16acb90c318"),
-        (".", "store/too-strict/latest", "over-budget", "6cbea2836160"),
-        (".", "store/too-strict/latest/smallest", "over-budget", "3e69e9ff9a41"),
-        ("programs/mesh", "runs/test_scripted/latest", "", "a8cd397936a9"),
-        ("programs/mesh", "runs/restarts/latest", "", "4d19299f0e62"),
         ("programs/mesh", "runs/blackout/latest/smallest", "lost-write", "bf7cde0f2d7a"),
-        ("programs/asyncio", "store/short-cut/latest", "", "8269a791f849"),
+        *nightly(
+            (".", "store/too-strict/latest", "over-budget", "6cbea2836160"),
+            (".", "store/too-strict/latest/smallest", "over-budget", "3e69e9ff9a41"),
+            ("programs/mesh", "runs/test_scripted/latest", "", "a8cd397936a9"),
+            ("programs/mesh", "runs/restarts/latest", "", "4d19299f0e62"),
+            ("programs/asyncio", "store/short-cut/latest", "", "8269a791f849"),
+        ),
     ],
 )
 def test_a_stored_plan_replays_with_its_verdict_and_trace_hash(files, folder, run, anomaly, trace_hash):
