@@ -16,12 +16,13 @@ from harness.support.places import ROOT
 from tests.compose.test_compose import needs_compose
 from tests.docs.ci_machines import WHOLE_JOBS, GitHub, GitLab, assert_both_jobs_are_green, commit, install, report_of
 from tests.docs.image_registry import published, remove_images
+from tests.further_cases import nightly
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 from tests.harness.namespaces.servers_here import needs_namespaces
 
 SHOP = ROOT / "docs/examples/compose-orders"
 LINE = "maelstrom test -w broadcast --bin ./node --node-count 3 --time-limit 6 --nemesis partition --nemesis-interval 1"
-on_each_service = pytest.mark.parametrize("service", [GitHub, GitLab])
+on_github_and_at_night_on_gitlab = pytest.mark.parametrize("service", [GitHub, *nightly(GitLab)])
 
 
 @pytest.fixture(scope="session")
@@ -56,14 +57,15 @@ def edit(file, old, new):
     Path(file).write_text(text.replace(old, new))
 
 
-@on_each_service
 @pytest.mark.parametrize(
-    ("template", "guide"),
+    ("template", "guide", "service"),
     [
-        ("class", "byzantine"),
-        ("asyncio", "asyncio"),
-        pytest.param("maelstrom", "maelstrom", marks=needs_virtual_time),
-        pytest.param("server", "servers", marks=needs_namespaces),
+        ("class", "byzantine", GitLab),
+        pytest.param("server", "servers", GitHub, marks=needs_namespaces),
+        *nightly(("class", "byzantine", GitHub), ("asyncio", "asyncio", GitHub), ("asyncio", "asyncio", GitLab)),
+        pytest.param("maelstrom", "maelstrom", GitHub, marks=[needs_virtual_time, pytest.mark.nightly]),
+        pytest.param("maelstrom", "maelstrom", GitLab, marks=[needs_virtual_time, pytest.mark.nightly]),
+        pytest.param("server", "servers", GitLab, marks=[needs_namespaces, pytest.mark.nightly]),
     ],
 )
 def test_both_jobs_are_green_for_an_example(push, template, guide):
@@ -71,7 +73,7 @@ def test_both_jobs_are_green_for_an_example(push, template, guide):
     assert_both_jobs_are_green(push(guide))
 
 
-@on_each_service
+@on_github_and_at_night_on_gitlab
 @needs_virtual_time
 def test_both_jobs_are_green_for_a_maelstrom_line(push):
     Path("node").write_text(f"#!{sys.executable}\n" + (TEMPLATES / "maelstrom_node.py.txt").read_text())
@@ -90,7 +92,7 @@ def seeds_of(job):
     return [json.loads(plan.read_text())["seed"] for plan in job.artifacts.glob("*/my-campaign/*/plan.json")]
 
 
-@on_each_service
+@on_github_and_at_night_on_gitlab
 def test_red_jobs_keep_their_failure_and_a_night_has_new_seeds_even_without_its_cache(push):
     main(["init"])
     edit("my_mesh.py", "ACKNOWLEDGE_EARLY = False", "ACKNOWLEDGE_EARLY = True")
@@ -115,7 +117,7 @@ def test_red_jobs_keep_their_failure_and_a_night_has_new_seeds_even_without_its_
 class TestImage:
     """pytest-xdist may give each class to another worker."""
 
-    @on_each_service
+    @pytest.mark.parametrize("service", [GitLab, *nightly(GitHub)])
     def test_both_jobs_pull_the_image_and_are_green(self, push):
         main(["init", "--template", "server"])
         edit("adapter.py", "sys.executable, my_server.__file__", '"python3", "-c", open(my_server.__file__).read()')
@@ -141,12 +143,13 @@ class TestCompose:
             yield partial(remove_images, pulled, built)
             remove_images(built)
 
-    @on_each_service
+    @on_github_and_at_night_on_gitlab
     def test_both_jobs_pull_the_images_and_are_green(self, push, project, forget_images):
         assert main(["init", "--compose", "compose.yaml"]) == 0
         shutil.copy(SHOP / "client.py", project)
         assert_both_jobs_are_green(push("compose", COMPOSE_FILE="compose.yaml"), before_each=forget_images)
 
+    @pytest.mark.nightly
     @pytest.mark.parametrize("service", [GitHub])
     def test_both_jobs_are_green_with_test_commands(self, push, project, forget_images):
         shutil.copytree(SHOP / "tests", "tests")

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from checkers.laws import LawBroken, laws
+from tests.further_cases import nightly
 
 DOCS = Path(__file__).parents[2] / "docs"
 EXAMPLES = DOCS / "examples" / "crdt-laws"
@@ -28,7 +29,7 @@ def test_the_laws_find_that_pycrdt_loses_a_letter():
 @pytest.mark.parametrize(
     ("example", "finding"),
     [
-        ("pycrdt_map.py", "with the same updates"),
+        *nightly(("pycrdt_map.py", "with the same updates")),
         ("crdts_counter.py", "a shows 1, but its updates mean 2"),
         ("py3crdt_orset.py", "a.value raised TypeError"),
     ],
@@ -53,6 +54,7 @@ def test_the_findings_name_each_example():
 needs_loro = pytest.mark.skipif(sys.version_info >= (3, 15), reason="loro has no wheels for this Python")
 
 
+@pytest.mark.nightly
 @needs_loro
 def test_the_laws_find_that_loro_panics():
     """A document that has panicked does so again when it is freed, so this runs in a process of its own."""
@@ -62,6 +64,7 @@ def test_the_laws_find_that_loro_panics():
     assert ".do raised PanicException: counter should be continuous" in done.stderr
 
 
+@pytest.mark.nightly
 @needs_loro
 def test_nothing_is_found_in_loro_with_a_new_id_after_each_restart():
     class WithNewId(runpy.run_path(str(EXAMPLES / "loro_map.py"))["LoroMap"]):

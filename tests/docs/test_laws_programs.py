@@ -11,6 +11,7 @@ import pytest
 import knhk
 from harness.api.law_program import Running
 from knhk import LawBroken, Mesh, Program, Untested, laws, meanings
+from tests.further_cases import nightly
 from tests.waiting import PATIENCE_S
 
 DOCS = Path(__file__).parents[2] / "docs"
@@ -26,6 +27,8 @@ AROUND_THE_BUGS = {
 LIBRARY_TESTS = re.findall(r"^test_(\w+) =", (EXAMPLES / "javascript/test_libraries.py").read_text(), re.MULTILINE)
 # The way around this example's bug is --jitter, whose runs do not repeat. So a fixed run tests the example.
 LIBRARY_TESTS.remove("loro_tree_undo")
+ON_EACH_CHANGE = ["yjs_rich_text", "yjs_text_undo", "automerge_map", "loro_tree", "collabs_movable_list"]
+AT_NIGHT = [name for name in LIBRARY_TESTS if name not in ON_EACH_CHANGE]
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* had time for only")
 
@@ -60,7 +63,7 @@ def test_the_first_example_passes(javascript, briefly, capsys):
     assert "the meaning judged" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("name", LIBRARY_TESTS)
+@pytest.mark.parametrize("name", [*ON_EACH_CHANGE, *nightly(*AT_NIGHT)])
 def test_a_library_keeps_the_laws_apart_from_its_finding(javascript, briefly, name, monkeypatch, capsys):
     library = name.partition("_")[0]
 
@@ -166,6 +169,7 @@ def test_the_laws_see_that_collabs_keeps_a_deleted_item(javascript):
             c.hear(a.tell())
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("script", "expected"),
     [
@@ -184,6 +188,7 @@ def test_a_finding_shows_without_the_harness(javascript, script, expected):
     assert subprocess.check_output(["node", script], cwd=javascript, text=True, timeout=PATIENCE_S).strip() == expected
 
 
+@pytest.mark.nightly
 def test_loro_panics_without_the_harness(javascript):
     script = ["node", "loro-restart-panic.mjs"]
     done = subprocess.run(script, cwd=javascript, capture_output=True, text=True, timeout=PATIENCE_S, check=False)

@@ -1,4 +1,7 @@
-"""The example in Rust works, and what docs/findings.md says of yrs is true."""
+"""The example in Rust works, and what docs/findings.md says of yrs is true.
+
+The build takes long, so its tests run at night.  test_laws_programs.py tests the same protocol on each change.
+"""
 
 import json
 import re
@@ -41,6 +44,7 @@ def around_the_bugs(command, **options):
     return laws(Program(command, cwd=EXAMPLE), derandomize=True, **options)
 
 
+@pytest.mark.nightly
 @pytest.mark.filterwarnings("ignore:.* had time for only")
 @pytest.mark.parametrize("name", re.findall(r"^test_\w+", (EXAMPLE / "test_yrs.py").read_text(), re.MULTILINE))
 def test_yrs_keeps_the_laws_apart_from_its_findings(built, name, monkeypatch, capsys):
@@ -51,6 +55,7 @@ def test_yrs_keeps_the_laws_apart_from_its_findings(built, name, monkeypatch, ca
     assert re.search("kept the laws .* the meaning judged", capsys.readouterr().out)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("name", "expected"),
     [
@@ -77,6 +82,7 @@ def read_out_of_order(arguments):
             reader.hear(updates[letter])
 
 
+@pytest.mark.nightly
 def test_the_laws_see_that_yrs_keeps_updates_back(built):
     with pytest.raises(LawBroken, match="c shows 'ab', but a showed 'abcd'"):
         read_out_of_order("text")
@@ -95,12 +101,14 @@ def relay_after_a_lost_update(arguments):
         relay.sync(reader)
 
 
+@pytest.mark.nightly
 def test_the_laws_see_that_yrs_does_not_pass_a_change_on(built):
     with pytest.raises(LawBroken, match="sync is at rest"):
         relay_after_a_lost_update("map --sync")
     relay_after_a_lost_update("map --sync --handshake-first")
 
 
+@pytest.mark.nightly
 def test_a_panic_becomes_an_error_and_the_program_goes_on(built):
     calls = [
         {"id": 1, "method": "new", "me": 0},

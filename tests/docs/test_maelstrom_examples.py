@@ -54,7 +54,7 @@ def test_the_readme_has_a_row_for_each_bug(measure):
 
 
 @needs_virtual_time
-@pytest.mark.parametrize("language", [pytest.param("go", marks=needs_go), "python"])
+@pytest.mark.parametrize("language", ["python", pytest.param("go", marks=[needs_go, pytest.mark.nightly])])
 def test_a_broadcast_passes_and_repeats_and_its_bug_is_found(measure, campaign, tmp_path, language):
     if language == "go":
         measure.build_go(tmp_path)

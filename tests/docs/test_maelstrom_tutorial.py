@@ -11,12 +11,6 @@ from tests.harness.lockstep.odd_subject import needs_virtual_time
 follow = test_tutorial.follow
 PAGE = "tutorials/maelstrom.md"
 EDIT = re.compile(r"^```diff\n-(.*)\n\+(.*)\n```\n", re.MULTILINE)
-ONE_NEARBY_SCHEDULE = """
-from harness.search import retest
-
-all_schedules = retest.nearby_schedules
-retest.nearby_schedules = lambda *arguments: all_schedules(*arguments)[:1]
-"""
 
 
 @needs_virtual_time
@@ -34,7 +28,7 @@ def test_the_tutorial(follow, tmp_path):
     assert blocks(PAGE, "toml")[0] in subject.read_text()
     subject.write_text(subject.read_text().replace('"python3"', f'"{sys.executable}", "-S"'))
     (project / "campaigns/short.toml").write_text(SHORT_PARTITION)
-    (project / "conftest.py").write_text(ONE_NEARBY_SCHEDULE)
+    (project / "conftest.py").write_text(test_tutorial.ONE_NEARBY_SCHEDULE)
 
     node.write_text(node.read_text().replace(correct, wrong))
     assert follow(search) == [1, 0, 1]

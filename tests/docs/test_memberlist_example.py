@@ -9,7 +9,8 @@ import pytest
 from faults.toxiproxy import find_server
 from harness.cli.parser import main
 
-pytestmark = pytest.mark.real_nodes
+# On each change, test_foreign_subject.py tests a program that keeps the node contract, and one of its failures.
+pytestmark = [pytest.mark.real_nodes, pytest.mark.nightly]
 
 EXAMPLE = Path(__file__).parents[2] / "docs" / "examples" / "memberlist"
 PROGRAM = "memberlist-gset"

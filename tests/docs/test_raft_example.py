@@ -8,6 +8,7 @@ import pytest
 import knhk
 from harness.support.places import ROOT
 from knhk import node
+from tests.further_cases import nightly
 
 EXAMPLE = ROOT / "docs/examples/raft"
 FRAME = 400
@@ -63,7 +64,7 @@ class Cluster:
         return self.answers
 
 
-@pytest.mark.parametrize("campaign", ["register", "failover"])
+@pytest.mark.parametrize("campaign", ["failover", *nightly("register")])
 def test_the_example_is_valid(campaign, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert knhk.run(campaign, subject=EXAMPLE / "subject.toml").verdict.validity == "valid"

@@ -12,6 +12,7 @@ import pytest
 
 from harness.backends.docker.engine import problem_here
 from tests.compose.test_compose import needs_compose
+from tests.further_cases import nightly
 from tests.harness.namespaces.servers_here import needs_namespaces
 
 ROOT = Path(__file__).parents[2]
@@ -75,23 +76,21 @@ faults = [
     { fault = "kill", role = "warehouse", start_s = 0.7 },
 ]
 """
-NIGHTS = """
-$ knhk init
-$ knhk run my-campaign
-```diff
--ACKNOWLEDGE_EARLY = False
-+ACKNOWLEDGE_EARLY = True
-$ knhk nightly --for 1s
-failure in my-campaign on sim: durability/lost-write: add, power loss
-the nightly run is red
-$ knhk keep store/nights/latest/my-campaign/latest
-```diff
--ACKNOWLEDGE_EARLY = True
-+ACKNOWLEDGE_EARLY = False
-$ knhk nightly --for 1s
-known bugs: 1 tried, and none is back
-the nightly run is green
+SHORT_LIAR = """
+name = "swarm-liars"
+shows = "One of four nodes lies.  With seed 90, it forks the chain within these two seconds."
+cluster = { nodes = 4 }
+load = { duration_s = 2 }
+workloads = [{ type = "register", objects = 1, rate = 15 }]
+faults = [{ fault = "liar", pick = 1, start_s = 0.1, duration_s = 1.8 }]
 """
+ONE_NEARBY_SCHEDULE = """
+from harness.search import retest
+
+all_schedules = retest.nearby_schedules
+retest.nearby_schedules = lambda *arguments: all_schedules(*arguments)[:1]
+"""
+"""As conftest.py, it lets the test of a repaired bug try one schedule beside the kept one."""
 
 
 @pytest.fixture
@@ -167,14 +166,20 @@ def test_the_tutorial_of_a_compose_project(follow, tmp_path):
 
 
 def test_the_tutorial_of_an_asyncio_program(follow, tmp_path):
-    assert follow((ROOT / "docs/tutorials/asyncio.md").read_text()) == [0, 1, 0, 1, 0, 0]
+    assert follow(with_one_seed((ROOT / "docs/tutorials/asyncio.md").read_text())) == [0, 1, 0, 1, 0, 0]
     assert "class Actions" in (tmp_path / "my-project/adapter.py").read_text()
 
 
-def test_the_tutorial_of_a_byzantine_protocol(follow, tmp_path):
+@pytest.mark.parametrize("is_short", [True, *nightly(False)], ids=["short", "long"])
+def test_the_tutorial_of_a_byzantine_protocol(follow, tmp_path, is_short):
     copytree(ROOT / "docs/examples/hotstuff", tmp_path / "my-project", dirs_exist_ok=True)
     page = (ROOT / "docs/tutorials/byzantine.md").read_text()
-    assert follow(with_one_seed(page).replace("sweep --for", "sweep swarm-liars --for")) == [0, 0, 1, 0, 1, 0]
+    if is_short:
+        (swarm,) = (tmp_path / "installed/harness/campaigns").rglob("swarm-liars.toml")
+        swarm.write_text(SHORT_LIAR)
+        (tmp_path / "my-project/conftest.py").write_text(ONE_NEARBY_SCHEDULE)
+    sweep = f"sweep swarm-liars --seed {90 if is_short else 0} --for"
+    assert follow(with_one_seed(page).replace("sweep --for", sweep)) == [0, 0, 1, 0, 1, 0]
     replica = (tmp_path / "my-project/hotstuff/replica.py").read_text()
     assert all(code in replica for code in re.findall(r"```python\n(.*?)```", page, re.DOTALL))
 
@@ -184,14 +189,10 @@ def test_the_guide_to_job_queues(follow, tmp_path):
     copytree(example, tmp_path / "my-project", dirs_exist_ok=True)
     (swarm,) = (tmp_path / "installed/harness/campaigns").rglob("swarm-gossip.toml")
     swarm.write_text(LOST_REPLIES)
+    (tmp_path / "my-project/conftest.py").write_text(ONE_NEARBY_SCHEDULE)
     page = (ROOT / "docs/tutorials/job-queue.md").read_text()
     quick = with_one_seed(page).replace("sweep --for 5m --until-caught", "run swarm-gossip")
     assert follow(quick) == [0, 0, 1, 0, 1, 0]
     files = "".join((example / name).read_text() for name in ("my_worker.py", "adapter.py", "subject.toml"))
     quoted = re.findall(r"```(?:python|toml)\n(.*?)```", page, re.DOTALL)
     assert quoted and all(code in files for code in quoted)
-
-
-def test_the_default_template_from_a_red_nightly_run_to_a_green_one(follow, tmp_path):
-    assert follow(NIGHTS) == [0, 0, 1, 0, 0]
-    assert ": gone" in (tmp_path / "my-project/store/nights/latest/report/summary.md").read_text()

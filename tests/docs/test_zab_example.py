@@ -6,6 +6,7 @@ import pytest
 
 import knhk
 from harness.support.places import ROOT
+from tests.further_cases import nightly
 
 EXAMPLE = ROOT / "docs/examples/zab"
 SEEDS = 12
@@ -20,14 +21,17 @@ def verdicts(campaign, directory, bug=""):
         yield knhk.run(campaign, seed=seed, subject=subject, store=directory / "store").verdict.validity
 
 
-@pytest.mark.parametrize("campaign", ["swarm-ambush", "swarm-lag", "swarm-crashes", "swarm-single-node"])
+@pytest.mark.parametrize("campaign", ["swarm-single-node", *nightly("swarm-ambush", "swarm-lag", "swarm-crashes")])
 def test_the_correct_store_is_valid(campaign, tmp_path):
     assert next(verdicts(campaign, tmp_path)) == "valid"
 
 
 @pytest.mark.parametrize(
     ("bug", "campaign"),
-    [("no-truncation", "swarm-ambush"), ("diff-across-gap", "swarm-lag"), ("torn-tail-kept", "swarm-single-node")],
+    [
+        ("torn-tail-kept", "swarm-single-node"),
+        *nightly(("no-truncation", "swarm-ambush"), ("diff-across-gap", "swarm-lag")),
+    ],
 )
 def test_a_swarm_finds_the_bug(bug, campaign, tmp_path):
     assert "invalid" in verdicts(campaign, tmp_path, bug)
