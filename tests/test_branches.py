@@ -1,8 +1,8 @@
-"""The check that workloads and kinds of subjects stay data."""
+"""The check that workloads and kinds of subjects stay data.  `make check` applies it to the harness."""
 
 import pytest
 
-from tests.branches import ROOT, complaints
+from tests.branches import complaints
 
 
 def complaints_about(root, name, line):
@@ -10,10 +10,6 @@ def complaints_about(root, name, line):
         (root / "harness" / file).parent.mkdir(parents=True, exist_ok=True)
         (root / "harness" / file).write_text(text)
     return complaints(root)
-
-
-def test_the_harness_has_no_such_branch():
-    assert complaints(ROOT) == []
 
 
 @pytest.mark.parametrize(

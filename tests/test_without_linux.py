@@ -59,5 +59,7 @@ def test_doctor_offers_the_simulator_and_sends_the_rest_to_the_container(childre
 
 
 def test_a_sweep_works_with_workers_that_are_not_forked(children_like_macos, tmp_path):
-    done = python("-m", "harness", "sweep", "baseline", "--seeds", "0-1", "--jobs", "2", "--store", str(tmp_path))
+    campaign = tmp_path / "short.toml"
+    campaign.write_text('name = "short"\nshows = "x"\nload.duration_s = 1\nworkloads = [{ type = "gset" }]\n')
+    done = python("-m", "harness", "sweep", str(campaign), "--seeds", "0-1", "--jobs", "2", "--store", str(tmp_path))
     assert done.returncode == 0, done.stdout + done.stderr

@@ -12,6 +12,7 @@ from knhk import LawBroken
 from tests.checkers.laws.test_steps import OneChair, SavedAndTold, Scores
 from tests.checkers.laws.test_sync import Acknowledged, OneByOne
 from tests.checkers.laws.verdicts import name_of
+from tests.further_cases import nightly
 
 
 class RaisesAtTheTenthMessage(SavedAndTold):
@@ -39,7 +40,7 @@ def tally_of_a_batch(kind, sends_messages=True):
     return search.tally.steps, search.tally.kinds, search.tally.effective
 
 
-@pytest.mark.parametrize("kind", [OneChair, SavedAndTold, Scores, OneByOne, Acknowledged], ids=name_of)
+@pytest.mark.parametrize("kind", [SavedAndTold, Acknowledged, *nightly(OneChair, Scores, OneByOne)], ids=name_of)
 def test_a_program_gets_the_steps_of_its_class(kind):
     sends_messages = kind not in (OneByOne, Acknowledged)
     with Running(program_of(kind)) as remote:

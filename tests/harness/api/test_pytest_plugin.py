@@ -179,7 +179,8 @@ def test_a_package_of_the_users_that_is_called_harness_works_beside_campaigns(tm
 def test_a_stored_plan_is_replayed(run, tmp_path):
     from harness.cli.parser import main
 
-    assert main(["run", str(bundled()["halves"]), "--seed", "5", "--store", str(tmp_path / "s")]) == 0
+    (tmp_path / "halves.toml").write_text(HALVES)
+    assert main(["run", str(tmp_path / "halves.toml"), "--seed", "5", "--store", str(tmp_path / "s")]) == 0
     code, output = run({"halves": HALVES}, "--knhk-replay", str(tmp_path / "s" / "halves" / "latest"))
     assert code == 0 and "1 passed" in output
 

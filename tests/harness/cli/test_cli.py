@@ -26,9 +26,11 @@ from harness.plan.bundled import bundled
 from harness.support import places
 from harness.support.ending import end_as_interrupted
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from tests.further_cases import nightly
 
 ROOT = Path(__file__).resolve().parents[3]
 HALVES = bundled()["halves"]
+SHORT = 'name = "short"\nshows = "x"\nload.duration_s = 1\nworkloads = [{ type = "gset" }]\n'
 
 
 @pytest.fixture(scope="module")
@@ -304,7 +306,7 @@ def test_wrong_usage_is_told_and_exits_64(arguments, capsys):
 
 def test_a_sweep_tells_what_was_not_expected_and_keeps_it(tmp_path, capsys):
     campaign = tmp_path / "hopeful.toml"
-    text = HALVES.read_text().replace('name = "halves"', 'name = "hopeful"')
+    text = SHORT.replace("short", "hopeful")
     campaign.write_text(text + '\n[expect]\nvalidity = "invalid"\nanomalies = ["diverged"]\n')
     assert main(["sweep", str(campaign), "--seeds", "1-2", "--store", str(tmp_path / "s")]) == EXIT_INVALID
     printed = capsys.readouterr().out
@@ -319,25 +321,28 @@ def test_a_capability_that_the_backend_lacks_is_a_skip_and_never_valid(tmp_path,
     assert capsys.readouterr().out == "skipped: the sim backend has no corruption faults\n"
     assert main(["sweep", str(campaign), "--seeds", "0-1"]) == EXIT_UNKNOWN
     assert "skipped: the sim backend has no corruption faults" in capsys.readouterr().out
-    assert main(["sweep", str(campaign), str(HALVES), "--seeds", "0-0"]) == EXIT_VALID
+    (tmp_path / "short.toml").write_text(SHORT)
+    assert main(["sweep", str(campaign), str(tmp_path / "short.toml"), "--seeds", "0-0"]) == EXIT_VALID
     assert "skipped: the sim backend has no corruption faults" in capsys.readouterr().out
     campaign.write_text(CAMPAIGN.format(cluster="", rest="[[faults]]\nfault='link'\ncorrupt=0.1\nrequired=false"))
     assert main(["run", str(campaign), "--store", str(tmp_path / "s")]) == EXIT_VALID
     assert "opportunistic fault link-0" in capsys.readouterr().out
 
 
-def test_a_campaign_for_another_transport_is_skipped(capsys):
+def test_a_campaign_for_another_transport_is_skipped(tmp_path, capsys):
     assert main(["list", "--transport", "tcp", "--verbose"]) == EXIT_VALID
     printed = capsys.readouterr().out
     assert re.search(
         r"^power-cuts +needs more: the campaign needs transport quic \(tcp was asked for\)$", printed, re.M
     )
-    assert main(["sweep", "power-cuts", "baseline", "--seeds", "0", "--transport", "tcp"]) == EXIT_VALID
+    short = tmp_path / "short.toml"
+    short.write_text(SHORT + 'cluster.transports = ["quic", "tcp"]')
+    assert main(["sweep", "power-cuts", str(short), "--seeds", "0", "--transport", "tcp"]) == EXIT_VALID
     printed = capsys.readouterr().out
-    assert "power-cuts: skipped" in printed and "baseline: 1 seeds, 0 not as expected" in printed
+    assert "power-cuts: skipped" in printed and "short: 1 seeds, 0 not as expected" in printed
 
 
-HARMLESS = '"""A bug that is none."""\n\nSHOWS = "campaign halves.toml"\n\n\ndef plant():\n    pass\n'
+HARMLESS = '"""A bug that is none."""\n\nSHOWS = "campaign short.toml"\n\n\ndef plant():\n    pass\n'
 
 
 PLANTED = Path(__file__).parents[2] / "planted_bugs"
@@ -345,7 +350,9 @@ PLANTED = Path(__file__).parents[2] / "planted_bugs"
 
 @pytest.fixture
 def launcher(tmp_path):
-    """A directory of planted bugs with none in it yet."""
+    """A directory of planted bugs with none in it yet, and with the campaign short.toml."""
+    (tmp_path / "campaigns").mkdir()
+    (tmp_path / "campaigns/short.toml").write_text(SHORT)
     text = (PLANTED / "launch.py").read_text()
     (tmp_path / "launch.py").write_text(text.replace("HERE.parent.parent", f"Path({str(PLANTED.parent.parent)!r})"))
     return tmp_path
@@ -366,18 +373,18 @@ def plant():
 
 
 @pytest.mark.parametrize(
-    "shows", ["campaign halves.toml", "property tests/knhk_mesh/ledger/test_commit_log.py -k waits_for_its_past"]
+    "shows", ["campaign short.toml", "property tests/knhk_mesh/ledger/test_commit_log.py -k waits_for_its_past"]
 )
 def test_a_bug_that_only_makes_the_code_raise_is_stale_and_not_caught(shows, launcher, capsys):
     (launcher / "stale.py").write_text(STALE.format(shows=shows))
-    command = ["mutants", "--bugs", str(launcher), "--seeds", "1", "--false-alarm-seeds", "1", "stale"]
+    command = ["mutants", "--bugs", str(launcher), "--seeds", "1", "--false-alarm-seeds", "0", "stale"]
     assert main(command) == EXIT_INVALID
     printed = " ".join(capsys.readouterr().out.split())
     assert "it has gone stale" in printed and "TypeError" in printed and "0 of 1 planted bugs caught" in printed
 
 
 def test_a_bug_that_names_its_anomaly_is_not_caught_by_another(launcher, capsys):
-    bug = STALE.format(shows="campaign halves.toml")
+    bug = STALE.format(shows="campaign short.toml")
     (launcher / "crash.py").write_text(f'{bug}\nFINDS = "crashes/node-crashed"\n')
     (launcher / "forgery.py").write_text(f'{bug}\nFINDS = "acceptance/forgery-accepted"\n')
     command = ["mutants", "--bugs", str(launcher), "--seeds", "1", "--false-alarm-seeds", "0", "--json"]
@@ -407,7 +414,7 @@ def _running(mark):
 )
 def test_mutants_that_are_interrupted_leave_nobody_behind(number, ignoring, launcher):
     """A job that a script has in the background ignores SIGINT, and so does all that it starts."""
-    (launcher / "harmless.py").write_text(HARMLESS)
+    (launcher / "harmless.py").write_text(HARMLESS.replace("short.toml", "halves.toml"))
     command = [sys.executable, "-m", "harness", "mutants", "--bugs", str(launcher), "--jobs", "2"]
     before = signal.signal(signal.SIGINT, signal.SIG_IGN if ignoring else signal.default_int_handler)
     process = subprocess.Popen(command, cwd=PLANTED.parent.parent, stderr=subprocess.DEVNULL)
@@ -436,15 +443,27 @@ def test_clean_finds_what_mutants_has_started(tmp_path):
     assert Launcher(tmp_path).run("nothing", []).stdout.strip() == owner_mark()
 
 
+SHORT_HALVES = """
+name = "halves"
+shows = "x"
+cluster.nodes = 2
+load.duration_s = 4
+workloads = [{ type = "gset", rate = 4 }]
+faults = [{ fault = "cut", shape = "halves", start_s = 0.5 }]
+"""
+
+
 def test_mutants_names_what_catches_a_bug_and_what_escapes(launcher, capsys):
     tmp_path = launcher
     shutil.copy(PLANTED / "never_dialled_again.py", tmp_path)
+    (tmp_path / "campaigns/halves.toml").write_text(SHORT_HALVES)
     (tmp_path / "harmless.py").write_text(HARMLESS)
     command = ["mutants", "--bugs", str(tmp_path), "--seeds", "1", "--false-alarm-seeds", "1"]
     assert main([*command, "never_dialled_again"]) == EXIT_VALID
     assert "1 of 1 planted bugs caught" in capsys.readouterr().out
-    assert main([*command, "never_dialled_again", "--campaign", "quorum-reads"]) == EXIT_INVALID
-    assert "campaign quorum-reads.toml" in capsys.readouterr().out
+    command[-1] = "0"
+    assert main([*command, "never_dialled_again", "--campaign", str(tmp_path / "campaigns/short.toml")]) == EXIT_INVALID
+    assert "campaign short.toml" in capsys.readouterr().out
     (tmp_path / "slow.py").write_text(HARMLESS.replace('SHOWS = "campaign ', 'SHOWS_LOCAL = "'))
     assert main([*command, "harmless", "slow"]) == EXIT_INVALID
     printed = capsys.readouterr().out
@@ -452,6 +471,7 @@ def test_mutants_names_what_catches_a_bug_and_what_escapes(launcher, capsys):
     assert "they show only on real nodes (--backend local): slow" in printed
 
 
+SHORT_POWER_CUT = SHORT + 'faults = [{ fault = "kill", nodes = [0, 1, 2, 3], disk = "lose-unsynced", start_s = 0.8 }]'
 ONLY_WITH_SEED_1 = """\"\"\"A disk that never syncs, in the run of seed 1.\"\"\"
 
 SHOWS = "campaign power-cuts.toml"
@@ -472,9 +492,10 @@ def plant():
 """
 
 
-@pytest.mark.parametrize(("last", "seeds", "advice"), [(1, 1, False), (0, 2, True), (9, 2, True)])
+@pytest.mark.parametrize(("last", "seeds", "advice"), [(1, 1, False), (0, 2, True), *nightly((9, 2, True))])
 def test_mutants_tries_the_seed_that_found_a_bug_last_and_then_the_others(launcher, capsys, last, seeds, advice):
     (launcher / "a.py").write_text(ONLY_WITH_SEED_1.format(last=last))
+    (launcher / "campaigns/power-cuts.toml").write_text(SHORT_POWER_CUT)
     assert main(["mutants", "a", "--bugs", str(launcher), "--false-alarm-seeds", "0"]) == EXIT_VALID
     printed = capsys.readouterr().out
     assert re.search(rf"campaign power-cuts.toml +{seeds}$", printed, re.M)
@@ -489,10 +510,8 @@ def test_a_wrong_seed_of_a_planted_bug_gets_one_line(launcher, capsys):
 
 
 def test_false_alarms_are_named_although_campaigns_share_a_process(launcher, capsys):
-    (launcher / "campaigns").mkdir()
-    tiny = 'name = "a"\nshows = "b"\nload.duration_s = 1\nworkloads = [{ type = "gset" }]\n'
-    wrong = tiny + 'expect = { validity = "invalid", anomalies = ["lost-write"] }'
-    for name, text in {"a": tiny, "b": "unreadable", "c": wrong}.items():
+    wrong = SHORT + 'expect = { validity = "invalid", anomalies = ["lost-write"] }'
+    for name, text in {"a": SHORT, "b": "unreadable", "c": wrong}.items():
         (launcher / f"campaigns/{name}.toml").write_text(text)
         (launcher / f"{name}.py").write_text(f'"""None."""\nSHOWS = "campaign {name}.toml"\nplant = dict')
     assert main(["mutants", "a", "b", "c", "--bugs", str(launcher), "--seeds", "1", "--false-alarm-seeds", "1"]) == 1

@@ -162,7 +162,10 @@ def test_a_class(check, code, toml, exit_code, said):
     check("class", code, toml, exit_code, said)
 
 
-@on_both_backends
+@pytest.mark.parametrize(
+    "backend",
+    [pytest.param("sim", marks=needs_servers), pytest.param("local", marks=[needs_namespaces, pytest.mark.nightly])],
+)
 @pytest.mark.parametrize(
     ("code", "toml", "exit_code", "said"),
     [

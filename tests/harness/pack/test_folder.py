@@ -138,6 +138,7 @@ def test_the_reference_mesh_takes_a_users_checker_along(project):
     assert b"**The rule that is broken:** All is well (" in files["README.md"]
 
 
+@pytest.mark.nightly
 @needs_virtual_time
 @needs_namespaces
 def test_a_server_that_sees_its_own_path_has_one_trace_in_each_copy(project):

@@ -196,7 +196,9 @@ def test_a_fault_is_drawn_until_it_was_lifted_or_could_not_be_put_in_force(stage
 
 
 def test_passed_runs_of_the_simulator_are_counted_without_being_stored(tmp_path):
-    assert main(["sweep", "baseline", "--seeds", "0-1", "--store", str(tmp_path)]) == 0
+    campaign = tmp_path / "short.toml"
+    campaign.write_text('name = "short"\nshows = "x"\nload.duration_s = 1\nworkloads = [{ type = "gset" }]\n')
+    assert main(["sweep", str(campaign), "--seeds", "0-1", "--store", str(tmp_path)]) == 0
     (tally,) = msgspec.json.decode((write_report(tmp_path).parent / "report.json").read_bytes())["campaigns"]
     assert (tally["seeds"], tally["passed"], tally["runs"]) == (2, 2, 2)
 

@@ -11,7 +11,7 @@ from harness.support import pythons
 @pytest.mark.parametrize(("newest", "warnings"), [(sys.version_info[:2], 0), ((3, 10), 1)])
 def test_a_command_warns_once_on_an_untested_python(monkeypatch, capsys, newest, warnings):
     monkeypatch.setattr(pythons, "NEWEST_TESTED", newest)
-    assert main(["list"]) == 0
+    assert main(["completion", "bash"]) == 0
     assert capsys.readouterr().err.count("is not tested on Python") == warnings
 
 
