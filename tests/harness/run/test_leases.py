@@ -12,6 +12,8 @@ from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
+from harness.search.loop import Loop
+from harness.search.turns import opening_has_ended
 from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program
@@ -84,11 +86,18 @@ def test_a_lease_that_stands_in_for_a_register_changes_hands_often(tmp_path):
     ("store", "lease_s", "code", "state"),
     [("current", 1, 0, "held"), ("unfenced", 1, 1, "broken"), ("unfenced", 30, 2, "not tested")],
 )
-def test_a_sweep_holds_fencing_only_after_a_late_write(tmp_path, capsys, store, lease_s, code, state):
+def test_a_sweep_holds_fencing_only_after_a_late_write(tmp_path, capsys, monkeypatch, store, lease_s, code, state):
+    """The sweep ends with its opening, however long that takes."""
+    may_begin = Loop._may_begin_batch
+
+    def only_in_the_opening(loop, left_s):
+        return [] if opening_has_ended(loop._work.campaigns) else may_begin(loop, left_s)
+
+    monkeypatch.setattr(Loop, "_may_begin_batch", only_in_the_opening)
     source = Path(__file__).with_name("lease_server.py").read_text().replace("7000, 1.0", f"7000, {lease_s}")
     keys = f'durable = false\nmajority = false\noptions = {{ store = "{store}" }}'
     file = a_program(tmp_path, source, type="lease", toml=keys)
-    options = ["--for", "15s", "--until-caught", "--jobs", "1", "--json", "--store", str(tmp_path / "store")]
+    options = ["--for", "10m", "--until-caught", "--jobs", "1", "--json", "--store", str(tmp_path / "store")]
     exit_code = main(["sweep", "--subject", str(file), *options])
     rows = {row["name"]: row["state"] for row in json.loads(capsys.readouterr().out)["claims"]}
     assert (exit_code, rows["fencing"]) == (code, state)

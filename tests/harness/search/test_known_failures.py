@@ -16,6 +16,7 @@ from harness.run.where import where_to
 from harness.search import known_failures, nearby, retest, timed_sweep
 from harness.search.known_bug import read_entry
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
+from tests.further_cases import nightly
 
 SOURCE = """
 import asyncio, json, os
@@ -119,6 +120,10 @@ def project(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
     names = iter(f"2026010{day}T010000Z" for day in range(1, 9))
     monkeypatch.setattr(stored_nights, "name_for_now", lambda: next(names))
+    # A shrink that is cut short gives its failure another fingerprint.  A busy machine must not do that.
+    monkeypatch.setattr("harness.search.loop.GRACE_S", 600.0)
+    for module in ("search.shrink_time", "search.corpus", "cli.commands", "cli.search_commands"):
+        monkeypatch.setattr(f"harness.{module}.AT_ONCE_S", 600.0)
     monkeypatch.setattr(nearby, "OTHER_SEEDS", 1)
     monkeypatch.setattr(nearby, "WHOLE_RUNS", 1)
     monkeypatch.setattr(nearby, "SHIFTS_NS", ())
@@ -142,7 +147,7 @@ def test_a_failure_of_the_store_is_red_until_it_is_repaired_and_is_then_named_on
     assert run.name not in project.output and run.exists()
 
 
-@pytest.mark.parametrize("left", ["twice", "no sync"])
+@pytest.mark.parametrize("left", ["twice", *nightly("no sync")])
 def test_a_second_bug_in_the_same_run_is_not_lost_with_the_first(project, left):
     project.fail("power", "twice", "no sync")
     project.build(left)
@@ -150,7 +155,7 @@ def test_a_second_bug_in_the_same_run_is_not_lost_with_the_first(project, left):
         assert project.sweep() == EXIT_INVALID
 
 
-@pytest.mark.parametrize("options", [["--for", "1s"], ["--seeds", "0"]])
+@pytest.mark.parametrize("options", [["--seeds", "0"], *nightly(["--for", "1s"])])
 def test_a_red_sweep_explains_its_failure_and_not_an_unknown_run(project, without_shrinking, options):
     project.build("forgets")
     idle = CAMPAIGN.format(name="idle", fault=FAULTS["pause"]) + 'checks = [{ name = "durability" }]'
@@ -243,10 +248,12 @@ def test_an_accepted_bug_fails_nothing_and_each_summary_names_it(project):
     ("accepted", "bugs", "campaign"),
     [
         (("power", "no sync"), ("no sync", "keeps eight"), "kill"),
-        (("kill", "keeps eight"), ("keeps eight", "forgets"), "kill"),
-        (("kill", "twice"), ("twice", "forgets"), "kill"),
-        (("kill", "forgets"), ("twice", "forgets"), "kill"),
         (("kill", "crashes"), ("crashes", "crashes with nine"), "power"),
+        *nightly(
+            (("kill", "keeps eight"), ("keeps eight", "forgets"), "kill"),
+            (("kill", "twice"), ("twice", "forgets"), "kill"),
+            (("kill", "forgets"), ("twice", "forgets"), "kill"),
+        ),
     ],
 )
 def test_an_accepted_bug_hides_no_other_one(project, accepted, bugs, campaign):

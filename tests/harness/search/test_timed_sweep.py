@@ -170,8 +170,9 @@ def test_a_run_that_cannot_be_stored_is_no_success(sweep, tmp_path, capsys, opti
     assert "result: unknown" in output.out and "not stored: " in output.err
 
 
-def test_dask_runs_the_same_batches(sweep, tmp_path):
+def test_dask_runs_the_same_batches(sweep, tmp_path, monkeypatch):
     distributed = pytest.importorskip("distributed")
+    monkeypatch.setattr("harness.search.loop.GRACE_S", 240.0)  # the worker must first import the harness
     options = {"n_workers": 1, "threads_per_worker": 1, "dashboard_address": "127.0.0.1:0"}
     with distributed.LocalCluster(**options) as cluster:
         assert sweep(TINY, "--dask", cluster.scheduler_address) == EXIT_VALID
