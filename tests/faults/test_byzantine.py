@@ -40,6 +40,7 @@ from knhk_mesh.node import GOSSIP_TIMER, PROBE_TIMER, Node
 from knhk_mesh.requests import ClientOperation, Write
 from knhk_mesh.security.validator import ReplayWindow
 from tests.commit_graphs import signer
+from tests.further_cases import nightly
 from tests.node_process import Node as NodeProcess
 from tests.waiting import PATIENCE_S
 
@@ -388,7 +389,8 @@ duration_s = 2.0
 
 
 @pytest.mark.parametrize(
-    ("strategy", "nodes", "seats"), [(name, 4, 1) for name in sorted(set(STRATEGIES) - {"vouch"})] + [("mix", 7, 2)]
+    ("strategy", "nodes", "seats"),
+    [("mix", 4, 1), ("mix", 7, 2), *nightly(*((name, 4, 1) for name in sorted(set(STRATEGIES) - {"vouch", "mix"})))],
 )
 def test_no_strategy_within_f_breaks_the_mesh(strategy, nodes, seats):
     campaign = parse_campaign(CAMPAIGN.format(strategy=strategy, nodes=nodes, seats=seats).encode(), source="lies")

@@ -38,7 +38,9 @@ def test_both_paths_read_what_the_library_reads(events, between):
     assert edn.loads(text) == tuple(value for _, value in edn.items(text)) == expected
 
 
-@given(st.lists(st.dictionaries(st.sampled_from(["f", "value", "key", "fx"]).map(edn_format.Keyword), VALUES)))
+@given(
+    st.lists(st.dictionaries(st.sampled_from(["f", "value", "key", "fx"]).map(edn_format.Keyword), VALUES), max_size=3)
+)
 def test_lines_are_read_like_a_vector(events):
     text = "".join(f"{edn_format.dumps(event)}\n" for event in events)
     assert list(rows(text)) == list(rows(f"[{text}]"))

@@ -9,6 +9,7 @@ from checkers.history import HistoryError
 from checkers.jepsen import edn, streams
 from checkers.jepsen.formats import Reading, decode, rows
 from checkers.jepsen.streams import stream
+from tests.further_cases import nightly
 
 STRINGS = ["", "a b", "[1 2]", "]", ":type :ok", ", :value [", "nil", "null", '"', "\\", "}\n{", "é", "; x", "\udc80"]
 KEYWORDS = [edn.Keyword(name) for name in ("r", "append", "x", "nil", "null", "vanilla", "a-b", "a.b", "true", "value")]
@@ -77,9 +78,10 @@ def outcome(read):
         lambda event: f"#a.Op{in_one_layout(event).replace(', :', ' :')}",
     ],
 )
-def test_blocks_give_what_the_whole_text_gives(dumps):
+@pytest.mark.parametrize("texts", [150, *nightly(1000)])
+def test_blocks_give_what_the_whole_text_gives(dumps, texts):
     refused = 0
-    for seed in range(1000):
+    for seed in range(texts):
         random = Random(seed)
         unusual, end = random.choice([0, 0.2, 0.6]), random.choice(["\n", "\n", "\r\n"])
         opener, between, closer = random.choice(FRAMES)
@@ -94,7 +96,7 @@ def test_blocks_give_what_the_whole_text_gives(dumps):
         whole = outcome(lambda reading, data=data: rows(decode(data), reading))
         assert outcome(lambda reading, chunks=chunks: stream(chunks, reading)) == whole, (seed, data)
         refused += whole[1] is None
-    assert 100 < refused < 600
+    assert 0.1 < refused / texts < 0.6
 
 
 @pytest.mark.parametrize(

@@ -10,6 +10,7 @@ from checkers.laws.search import Search, options_of
 from knhk import LawBroken, Replica, laws
 from tests.checkers.laws import deep_bugs
 from tests.checkers.laws.deep_bugs import CORRECT, WRONG, Counter
+from tests.further_cases import nightly
 
 USUAL = {"max_examples": 100, "derandomize": True}
 """The default of Hypothesis.  These tests are about that default, so the nightly run has no use for them."""
@@ -32,7 +33,10 @@ def tally_of(kind, *, replicas=3, steps=20, examples=10):
     return search.tally
 
 
-@pytest.mark.parametrize("kind", WRONG)
+@pytest.mark.parametrize(
+    "kind",
+    [deep_bugs.PrunesToFourWriters, *nightly(*(kind for kind in WRONG if kind is not deep_bugs.PrunesToFourWriters))],
+)
 def test_a_deep_bug_is_found_and_its_script_fails_again(kind):
     assert short_runs(kind) > 100
     broken = failure_of(kind)
@@ -41,7 +45,7 @@ def test_a_deep_bug_is_found_and_its_script_fails_again(kind):
     assert str(again.value) == str(broken)
 
 
-@pytest.mark.parametrize("kind", CORRECT)
+@pytest.mark.parametrize("kind", [CORRECT[0], *nightly(*CORRECT[1:])])
 def test_the_correct_variant_passes_long_runs(kind):
     tally = tally_of(kind, examples=25)
     assert tally.longest > 200
@@ -52,8 +56,7 @@ def test_the_correct_variant_passes_long_runs(kind):
     ("kind", "requests", "replicas"),
     [
         (deep_bugs.PrunesToFourWriters, 5, 5),
-        (deep_bugs.EpochInThreeBits, 8, 2),
-        (deep_bugs.ComparesCountsAsText, 11, 2),
+        *nightly((deep_bugs.EpochInThreeBits, 8, 2), (deep_bugs.ComparesCountsAsText, 11, 2)),
     ],
 )
 def test_the_script_has_only_the_requests_and_replicas_that_the_bug_needs(kind, requests, replicas):

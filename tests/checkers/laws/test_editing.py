@@ -6,6 +6,7 @@ from knhk import Mesh, Replica, Untested, meanings
 from tests.checkers.laws.editors import Marked, Undoing, Words
 from tests.checkers.laws.logs import after
 from tests.checkers.laws.verdicts import assert_passes, name_of, script_of_failure
+from tests.further_cases import nightly
 
 
 class PastesLists(Words):
@@ -51,12 +52,12 @@ class LosesAConcurrentMark(Marked):
     ("kind", "meaning"),
     [
         (Words, meanings.sequence_without_interleaving),
-        (PastesLists, meanings.sequence),
-        (Interleaves, meanings.sequence),
         (Marked, meanings.peritext),
-        (CoversOnlyWhatItSaw, meanings.peritext),
         (LosesAConcurrentMark, meanings.rich_text),
         (Undoing, meanings.sequence),
+        *nightly(
+            (PastesLists, meanings.sequence), (Interleaves, meanings.sequence), (CoversOnlyWhatItSaw, meanings.peritext)
+        ),
     ],
     ids=name_of,
 )
@@ -143,15 +144,17 @@ class InsertsAtTheFrontAfterAnUndo(Undoing):
     [
         (PastesBackward, meanings.sequence, r"\('insert', 0, '..'\) must give"),
         (Interleaves, meanings.sequence_without_interleaving, "were typed as one word"),
-        (DeletesFromEndToEnd, meanings.sequence, "its updates leave the items"),
         (MarksOneTooFew, meanings.rich_text, r"\('mark', .* must give"),
         (LosesAConcurrentMark, meanings.peritext, "the mark 'colour' of .* must be"),
-        (LosesAMarkBesideAnInsert, meanings.rich_text, "the mark 'colour' of .* must be"),
-        (MarksByPlace, meanings.rich_text, "the mark 'colour' of .* must be"),
         (UndoesTheOldest, meanings.sequence, "the undo must give"),
         (RedoesOneLetter, meanings.sequence, "the redo must give"),
         (UndoesByPlace, meanings.sequence, "which no request of this replica has touched"),
-        (InsertsAtTheFrontAfterAnUndo, meanings.sequence, r"\('insert', .* must give"),
+        *nightly(
+            (DeletesFromEndToEnd, meanings.sequence, "its updates leave the items"),
+            (LosesAMarkBesideAnInsert, meanings.rich_text, "the mark 'colour' of .* must be"),
+            (MarksByPlace, meanings.rich_text, "the mark 'colour' of .* must be"),
+            (InsertsAtTheFrontAfterAnUndo, meanings.sequence, r"\('insert', .* must give"),
+        ),
     ],
     ids=name_of,
 )

@@ -8,11 +8,12 @@ from hypothesis import Phase
 
 from checkers.laws import LawBroken, Mesh, OneOf, Replica, latest, laws
 from knhk_mesh.crdt import TYPES
+from tests.further_cases import nightly
 from tests.own_types import replica_of
 
 
 @pytest.mark.hypothesis
-@pytest.mark.parametrize("name", TYPES)
+@pytest.mark.parametrize("name", ["orset", *nightly(*(name for name in TYPES if name != "orset"))])
 def test_every_type_of_the_mesh_keeps_the_laws(name):
     laws(replica_of(name))()
 
@@ -208,7 +209,7 @@ class TotalOnAnyNetwork(Total):
     once = False
 
 
-@pytest.mark.parametrize("kind", [ORSet, Register, Total])
+@pytest.mark.parametrize("kind", [ORSet, *nightly(Register, Total)])
 def test_a_correct_type_keeps_them(kind):
     laws(kind)()
 

@@ -2,8 +2,9 @@
 
 import pytest
 
-from checkers.laws.runs import short_runs
+from checkers.laws.runs import SHORT_RUNS_MAX, short_runs
 from knhk import LawBroken, Mesh, Replica, Untested, laws, meanings
+from tests.further_cases import nightly
 
 
 class Log(Replica):
@@ -167,7 +168,9 @@ def test_each_meaning_has_its_types():
 
 
 @pytest.mark.parametrize("name", RIGHT_AND_WRONG)
-def test_a_meaning_passes_its_type(name, capsys):
+@pytest.mark.parametrize("short_runs_max", [200, *nightly(SHORT_RUNS_MAX)])
+def test_a_meaning_passes_its_type(name, short_runs_max, capsys, monkeypatch):
+    monkeypatch.setattr("checkers.laws.short.SHORT_RUNS_MAX", short_runs_max)
     laws(RIGHT_AND_WRONG[name][0], meaning=getattr(meanings, name), max_examples=5)()
     assert "the meaning judged" in capsys.readouterr().out
 

@@ -5,6 +5,7 @@ import pytest
 from knhk import Mesh, Untested, meanings
 from tests.checkers.laws.logs import Logged, after
 from tests.checkers.laws.verdicts import assert_passes, name_of, script_of_failure
+from tests.further_cases import nightly
 
 
 class DeleteWins(Logged):
@@ -95,7 +96,7 @@ class UndoesAMove(DeleteWins):
         return "move", element, position, None
 
 
-@pytest.mark.parametrize("kind", [DeleteWins, LaterMoveWins, Replayed, UndoesAMove], ids=name_of)
+@pytest.mark.parametrize("kind", [Replayed, *nightly(DeleteWins, LaterMoveWins, UndoesAMove)], ids=name_of)
 def test_a_correct_list_passes(kind):
     assert_passes(kind, meanings.movable_list)
 
@@ -159,13 +160,13 @@ class CountsTheMovedElement(DeleteWins):
 @pytest.mark.parametrize(
     ("kind", "objection"),
     [
-        (DeletesAndInserts, "stands twice"),
         (UndoesByACopy, "stands twice, although no request"),
-        (LosesOnConflict, "is lost"),
         (DropsAConcurrentMove, "no move explains"),
         (DropsAConcurrentDelete, "was deleted"),
-        (DropsAConcurrentSet, "in place of"),
         (CountsTheMovedElement, r"\('move', 0, 1\) must give"),
+        *nightly(
+            (DeletesAndInserts, "stands twice"), (LosesOnConflict, "is lost"), (DropsAConcurrentSet, "in place of")
+        ),
     ],
     ids=name_of,
 )

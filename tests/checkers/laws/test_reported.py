@@ -10,9 +10,11 @@ from pathlib import Path
 import pytest
 
 from knhk import LawBroken, laws
+from tests.further_cases import nightly
 
 REPORTS = sorted(Path(__file__).with_name("reported").glob("*.py"))
 each_report = pytest.mark.parametrize("path", REPORTS, ids=lambda path: path.stem)
+one_report_by_day = pytest.mark.parametrize("path", [REPORTS[0], *nightly(*REPORTS[1:])], ids=lambda path: path.stem)
 
 
 @each_report
@@ -22,13 +24,13 @@ def test_the_known_run_shows_the_bug_only_in_the_wrong_type(path):
     assert not report["show"](report["Right"])
 
 
-@each_report
+@one_report_by_day
 def test_the_default_finds_the_bug(path):
     with pytest.raises(LawBroken):
         laws(runpy.run_path(str(path))["Wrong"], max_examples=100, derandomize=True)()
 
 
-@each_report
+@one_report_by_day
 def test_the_repaired_type_passes(path, capsys):
     laws(runpy.run_path(str(path))["Right"], max_examples=5, derandomize=True)()
     assert "Right kept the laws" in capsys.readouterr().out

@@ -5,9 +5,11 @@ from itertools import permutations
 import pytest
 
 from checkers.laws.judge import Meaning
+from checkers.laws.runs import SHORT_RUNS_MAX
 from checkers.types.update import Update
 from knhk import LawBroken, Mesh, Untested, laws, meanings
 from tests.checkers.laws.texts import Fugue, Halves, OlderFirst, Orphans, Rga
+from tests.further_cases import nightly
 
 
 class TwoLetters(Rga):
@@ -34,16 +36,17 @@ class OrphansWithThreeLetters(Orphans):
     ("kind", "meaning"),
     [
         (Halves, meanings.sequence),
-        (ListOfRecords, meanings.sequence),
         (Rga, meanings.weak_sequence),
         (TwoLetters, meanings.sequence_without_interleaving),
         (Fugue, meanings.sequence_without_interleaving_both_ways),
-        (OneLetter, meanings.sequence_without_interleaving_both_ways),
+        *nightly((ListOfRecords, meanings.sequence), (OneLetter, meanings.sequence_without_interleaving_both_ways)),
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
-def test_a_correct_text_passes(kind, meaning, capsys):
-    laws(kind, meaning=meaning, max_examples=10)()
+@pytest.mark.parametrize(("examples", "short_runs_max"), [(3, 200), *nightly((10, SHORT_RUNS_MAX))])
+def test_a_correct_text_passes(kind, meaning, examples, short_runs_max, capsys, monkeypatch):
+    monkeypatch.setattr("checkers.laws.short.SHORT_RUNS_MAX", short_runs_max)
+    laws(kind, meaning=meaning, max_examples=examples)()
     assert "the meaning judged" in capsys.readouterr().out
 
 

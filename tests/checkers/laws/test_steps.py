@@ -7,6 +7,7 @@ import pytest
 
 from knhk import LawBroken, Mesh, Replica, laws, meanings
 from tests.checkers.laws.verdicts import assert_passes, script_of_failure
+from tests.further_cases import nightly
 
 
 class OneChair(Replica):
@@ -119,7 +120,7 @@ def test_a_snapshot_gives_restarts(capsys):
     assert "restarts" in had and "restarts" not in lacked
 
 
-@pytest.mark.parametrize("base", [Saved, SavedAndTold])
+@pytest.mark.parametrize("base", [Saved, *nightly(SavedAndTold)])
 def test_a_snapshot_that_sets_its_clock_back_is_found(base):
     class SetsItsClockBack(base):
         def save(self):

@@ -4,6 +4,7 @@ import pytest
 
 from knhk import Mesh, Replica, laws, meanings
 from tests.checkers.laws.verdicts import assert_passes, name_of, script_of_failure
+from tests.further_cases import nightly
 
 
 class Items(Replica):
@@ -107,7 +108,7 @@ class KeepsTheSmallest(Stream):
         return {item for item in self.items if item >= 0 and ~item not in self.items}
 
 
-@pytest.mark.parametrize("kind", [Stream, OneByOne, Acknowledged, AlsoMerges, KeepsTheSmallest], ids=name_of)
+@pytest.mark.parametrize("kind", [Stream, Acknowledged, *nightly(OneByOne, AlsoMerges, KeepsTheSmallest)], ids=name_of)
 def test_a_correct_protocol_passes(kind, capsys):
     assert_passes(kind)
     had = capsys.readouterr().out.splitlines()[1]
@@ -170,11 +171,13 @@ class AgreesOnTooLittle(Stream):
     ("kind", "objection", "steps"),
     [
         (TrustsWhatItSent, "sync is at rest", 4),
-        (SavesWhatItSent, "sync is at rest", 4),
-        (OneStateForAllPeers, "sync is at rest", 4),
         (Greets, "do not come to rest", 3),
-        (SendsOnce, "sync is at rest", 3),
         (AgreesOnTooLittle, "its updates mean", 3),
+        *nightly(
+            (SavesWhatItSent, "sync is at rest", 4),
+            (OneStateForAllPeers, "sync is at rest", 4),
+            (SendsOnce, "sync is at rest", 3),
+        ),
     ],
     ids=name_of,
 )

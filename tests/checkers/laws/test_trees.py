@@ -5,6 +5,7 @@ import pytest
 from knhk import Mesh, Untested, meanings
 from tests.checkers.laws.logs import Logged
 from tests.checkers.laws.verdicts import assert_passes, name_of, script_of_failure
+from tests.further_cases import nightly
 
 TRASH = "trash"
 
@@ -116,7 +117,9 @@ class Ordered(SkipsCycles):
         return list(super().value().items())
 
 
-@pytest.mark.parametrize("kind", [SkipsCycles, OffersCycles, CyclesToTheRoot, DeletesWhatItSaw, AsJson], ids=name_of)
+@pytest.mark.parametrize(
+    "kind", [SkipsCycles, *nightly(OffersCycles, CyclesToTheRoot, DeletesWhatItSaw, AsJson)], ids=name_of
+)
 def test_a_correct_tree_passes(kind):
     assert_passes(kind, meanings.tree)
 
@@ -135,7 +138,7 @@ class PlacesSiblingsAgain(Ordered):
         super().place(parents, node, parent, entry)
 
 
-@pytest.mark.parametrize("kind", [Ordered, PlacesSiblingsAgain], ids=name_of)
+@pytest.mark.parametrize("kind", [Ordered, *nightly(PlacesSiblingsAgain)], ids=name_of)
 def test_a_correct_ordered_tree_passes(kind):
     assert_passes(kind, meanings.ordered_tree)
 

@@ -16,6 +16,7 @@ from harness.run.runner import Runner
 from harness.search.seed import seed_result
 from harness.shrink.frozen import frozen, is_reactive
 from harness.shrink.smallest import find_smallest
+from tests.further_cases import nightly
 from tests.harness.ambush.rafts import ambush_plan, raft, scripted
 
 RIVALS = {"writes": 1, "restarts": 0.4, "old_messages": 0.3}
@@ -36,7 +37,7 @@ def answers(run):
 
 
 @pytest.mark.parametrize("binary", [False, True], ids=["json", "binary"])
-@pytest.mark.parametrize("bug", SCRIPTS)
+@pytest.mark.parametrize("bug", ["read-trusts-earlier-round", *nightly("commit-of-earlier-term", "vote-not-persisted")])
 def test_a_script_shows_its_bug_and_leaves_the_correct_raft_valid(bug, binary, tmp_path):
     faulty, correct = raft(tmp_path, bug=bug, binary=binary), raft(tmp_path, binary=binary)
     failing = next((plan for plan in scripted(faulty, SCRIPTS[bug], TRIES) if is_invalid(plan, faulty)), None)
@@ -44,7 +45,7 @@ def test_a_script_shows_its_bug_and_leaves_the_correct_raft_valid(bug, binary, t
     assert execute(failing, subject=correct).verdict.validity == "valid"
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", [1, *nightly(0, *range(2, 8))])
 def test_a_stored_plan_replays_and_its_frozen_plan_has_the_same_answers(seed, tmp_path):
     subject = raft(tmp_path)
     plan = ambush_plan(subject, seed)

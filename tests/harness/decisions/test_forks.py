@@ -18,6 +18,7 @@ from harness.shrink.shrink import Shrinker
 from harness.subjects.claims import claims_of
 from harness.subjects.decisions import from_method, from_pairs
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 from tests.harness.decisions.subjects import CAMPAIGN, HERE, class_file, result_of, run, subject_file
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 
@@ -158,7 +159,7 @@ def test_an_asyncio_program_is_asked(tmp_path, body, validity, words):
 
 
 @needs_virtual_time
-@pytest.mark.parametrize(("body", "validity", "words"), BODIES)
+@pytest.mark.parametrize(("body", "validity", "words"), [*BODIES[:2], *nightly(*BODIES[2:])])
 def test_a_server_is_asked_by_its_client(tmp_path, body, validity, words):
     (tmp_path / "adapter.py").write_text(SERVER.format(tests=str(HERE.parent / "lockstep"), body=body))
     subject = subject_file(tmp_path, adapter="adapter.py", **{"options.way": "synced"})

@@ -1,8 +1,10 @@
 """What breaks a correct node is a finding.  On a Byzantine node, the same is none."""
 
 import pytest
+from msgspec.structs import replace
 
 from harness.explain.render import failing_anomalies
+from harness.plan.work import work_budget
 from tests.harness.decisions.subjects import class_file, result_of, run, subject_file
 from tests.harness.namespaces.servers_here import needs_namespaces
 
@@ -23,7 +25,9 @@ def byzantine(node):
         ("Forks", "decisions/fork"),
     ],
 )
-def test_node_3_is_judged_unless_it_is_byzantine(tmp_path, variant, anomaly):
+def test_node_3_is_judged_unless_it_is_byzantine(tmp_path, monkeypatch, variant, anomaly):
+    small = replace(work_budget(4), reserve=20_000)  # a storm lasts until the reserve is spent
+    monkeypatch.setattr("harness.plan.compiler.work_budget", lambda *_, **__: small)
     subject = class_file(tmp_path, variant, tolerates=["byzantine"], nodes=4)
     assert anomaly in failing_anomalies(run(subject, byzantine(2)).verdict)
     outcome = run(subject, byzantine(3))
@@ -92,7 +96,7 @@ def test_a_failed_task_counts_only_on_a_correct_node(tmp_path, node, found):
     assert [anomaly.name for anomaly in result_of(outcome, "crashes").anomalies] == found
 
 
-@pytest.mark.parametrize("backend", ["sim", pytest.param("local", marks=needs_namespaces)])
+@pytest.mark.parametrize("backend", ["sim", pytest.param("local", marks=[needs_namespaces, pytest.mark.nightly])])
 def test_a_program_with_a_twin_may_end_in_each_life(tmp_path, backend):
     program = PROGRAM.replace('raise KeyError("view")', "os._exit(3)").replace("import asyncio", "import asyncio, os")
     (tmp_path / "adapter.py").write_text(program)

@@ -8,7 +8,7 @@ from faults.kinds.leave import Leave
 from harness.cli.parser import main
 from harness.fit.byzantine_quorums import size_for, why_no_quorum_stays
 from harness.fit.fit import SIMULATOR, Where, plan_for
-from harness.plan.bundled import bundled
+from harness.plan.bundled import bundled, bundled_file
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import byzantine_seats, nodes_under
 from harness.shrink.simpler import without_last_node
@@ -22,7 +22,7 @@ def subject_of(directory, **keys):
 
 
 def planned(name, where, seed=0):
-    return plan_for(read_campaign(bundled()[name]), seed, where, source=name, outline=True)
+    return plan_for(read_campaign(bundled_file(name)), seed, where, source=name, outline=True)
 
 
 def test_the_size_is_rounded_down_but_to_at_least_four(tmp_path):

@@ -12,6 +12,7 @@ from harness.plan.workloads.transactions import written_keys
 from harness.run.execution import execute
 from harness.search.seed import run_seed
 from harness.shrink.frozen import frozen
+from tests.further_cases import nightly
 from tests.harness.draws.subjects import box, plans
 from tests.harness.scenes.plans import notes_of
 from tests.harness.search.test_swarms import campaign, example
@@ -26,7 +27,7 @@ def test_a_few_long_runs_in_a_row_have_each_shape():
     assert len(drawn[3].operations) > 1500
 
 
-@pytest.mark.parametrize(("bug", "seed"), [("{ lives_s = 100 }", 0), ("{ limits = { writes = 1000 } }", 2)])
+@pytest.mark.parametrize(("bug", "seed"), [("{ lives_s = 100 }", 0), *nightly(("{ limits = { writes = 1000 } }", 2))])
 def test_only_a_long_run_shows_a_late_loss(tmp_path, bug, seed):
     assert run_seed(campaign("swarm-long"), seed, box(tmp_path), None).validity == "valid"
     assert run_seed(campaign("pauses"), seed, box(tmp_path, bug), None).validity == "valid"
@@ -75,7 +76,7 @@ def test_a_queue_gets_its_planned_requests_early_and_each_client_keeps_their_ord
 
 @pytest.mark.parametrize(
     ("name", "seed", "bug"),
-    [("swarm-scenes", 1, "epoch-before-history"), ("swarm-single-node", 4, "disk-error-survived")],
+    [("swarm-single-node", 4, "disk-error-survived"), *nightly(("swarm-scenes", 1, "epoch-before-history"))],
 )
 def test_an_interrupted_catch_up_and_a_single_failed_sync_show_bugs_of_zab(name, seed, bug):
     assert run_seed(campaign(name), seed, example("zab", options={"bug": bug}), None).validity == "invalid"

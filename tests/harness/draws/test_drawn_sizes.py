@@ -7,6 +7,7 @@ from harness.fit.fit import SIMULATOR, Where
 from harness.fit.obstacles import campaign_obstacles
 from harness.search.seed import run_seed
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 from tests.harness.draws.subjects import plans
 from tests.harness.search.test_swarms import EXAMPLES, campaign
 
@@ -49,6 +50,7 @@ def test_a_file_that_fixes_its_nodes_keeps_them(hotstuff):
     assert "fixes the number" in campaign_obstacles(campaign("swarm-large"), where, source="")[0]
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(("line", "is_wrong"), [("self.quorum = 2 * self.f + 1", True), ("pass", False)])
 def test_six_nodes_show_a_wrong_quorum(hotstuff, line, is_wrong):
     where = hotstuff(line)
@@ -60,7 +62,7 @@ def test_six_nodes_show_a_wrong_quorum(hotstuff, line, is_wrong):
 
 @pytest.mark.parametrize(
     ("line", "rule"),
-    [("assert len(self.names) % 3 == 1", "size-refused"), ("self.quorum = 7", None)],
+    [("assert len(self.names) % 3 == 1", "size-refused"), *nightly(("self.quorum = 7", None))],
     ids=["refuses", "takes the size and is silent"],
 )
 def test_only_a_refusal_of_the_size_is_left_out(hotstuff, line, rule):

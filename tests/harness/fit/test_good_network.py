@@ -40,9 +40,10 @@ def planned(name, where, seed=0):
 
 
 def test_no_bundled_campaign_leaves_an_adapter_a_poor_network():
-    for name in bundled() | large():
+    for name, file in (bundled() | large()).items():
+        campaign = read_campaign(file)
         for seed in range(4 if name.startswith("swarm") else 1):
-            assert not poor_links(planned(name, SERVER, seed).cluster), name
+            assert not poor_links(plan_for(campaign, seed, SERVER, source=name, outline=True).cluster), name
 
 
 @pytest.mark.parametrize("where", [SERVER, CLASS])

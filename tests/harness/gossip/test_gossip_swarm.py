@@ -13,6 +13,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.plan import link_limit
 from harness.run.execution import execute
 from harness.subjects.subject import REFERENCE, read_subject, subject_obstacles
+from tests.further_cases import nightly
 
 SWARM = read_campaign(bundled_file("swarm-gossip"))
 ASYNC_SET = read_subject(Path(__file__).parents[3] / "docs/examples/async-set/subject.toml")
@@ -49,7 +50,9 @@ def scuttle(directory, name):
     return read_subject(directory / f"{name}.toml")
 
 
-@pytest.mark.parametrize(("bug", "draw"), [("SkipsTheRest", has_backlog), ("GenerationFromTheClock", has_step)])
+@pytest.mark.parametrize(
+    ("bug", "draw"), [("GenerationFromTheClock", has_step), *nightly(("SkipsTheRest", has_backlog))]
+)
 def test_the_bug_is_found_by_seeds_that_correct_nodes_pass(tmp_path, bug, draw):
     seeds = seeds_that(draw)[:3]
     assert not all(is_valid(scuttle(tmp_path, bug), seed) for seed in seeds)

@@ -14,6 +14,7 @@ from harness.shrink.shrink import Shrinker
 from harness.subjects.claims import claims_of
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 from tests.harness.latency.timed_subjects import (
     BUDGET,
     EXAMPLE,
@@ -89,7 +90,7 @@ def test_a_wrong_table_is_refused_with_its_place(tmp_path, table, place):
     assert raised.value.place.startswith(place)
 
 
-@pytest.mark.parametrize("name", CAMPAIGNS[1:])
+@pytest.mark.parametrize("name", [CAMPAIGNS[1], *nightly(*CAMPAIGNS[2:])])
 def test_a_burst_shows_the_retry_storm_and_not_in_the_repaired_shop(name):
     storm, repaired = (read_subject(EXAMPLE / file) for file in ("subject.toml", "repaired.toml"))
     found = latency_of(execute(bundled_plan(name, storm), subject=storm, repeat=False))
@@ -141,6 +142,7 @@ def test_a_valid_run_with_a_burst_tests_that_claim_and_a_campaign_s_own_budget_d
         assert run.verdict.validity == "valid" and ("latency after a burst" in tested) is tests_it
 
 
+@pytest.mark.nightly
 @needs_namespaces
 def test_a_plain_sweep_measures_computing_on_real_nodes(tmp_path, capsys):
     more = "[latency]\nrate = 5\nbudgets = [{ max_ms = 1, percentile = 50 }]"

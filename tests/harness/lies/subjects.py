@@ -16,6 +16,7 @@ from tests.harness.lockstep.odd_subject import needs_virtual_time
 
 HERE = Path(__file__).parent
 MAELSTROM = pytest.param("maelstrom", marks=needs_virtual_time)
+MAELSTROM_AT_NIGHT = pytest.param("maelstrom", marks=[needs_virtual_time, pytest.mark.nightly])
 FORGED_VOTES = """
 name = "forged-votes"
 shows = "One peer gets another block, and votes for it in all names."

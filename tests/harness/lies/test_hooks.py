@@ -9,6 +9,7 @@ from harness.plan.bundled import bundled
 from harness.search.turns import next_campaign
 from harness.subjects.claims import claims_of
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_VALID
+from tests.further_cases import nightly
 from tests.harness.lies.subjects import MAELSTROM, plan_of, qbft, run
 from tests.harness.search.test_turns import end_a_run, progress_of
 
@@ -53,14 +54,16 @@ def test_the_swarms_give_most_of_their_time_to_byzantine_nodes(home):
     ("variant", "form", "code", "said"),
     [
         ("Node", "class", EXIT_VALID, "ok      hooks"),
-        ("wrong_hooks:BinaryWithHooks", "class", EXIT_VALID, "ok      hooks"),
-        pytest.param("Node", "maelstrom", EXIT_VALID, "ok      hooks", marks=MAELSTROM.marks),
+        pytest.param("Node", "maelstrom", EXIT_VALID, "ok      hooks", marks=[*MAELSTROM.marks, pytest.mark.nightly]),
         ("wrong_hooks:SignsNothing", "class", EXIT_BAD_INPUT, "sign does not renew the signature"),
         ("wrong_hooks:WithoutSign", "class", EXIT_VALID, "give the class the methods sign and digest"),
-        ("wrong_hooks:OtherKey", "class", EXIT_BAD_INPUT, "peers do not accept them"),
         ("wrong_hooks:OtherHash", "class", EXIT_BAD_INPUT, 'digest gives a hash for "block", but no message has'),
-        ("wrong_hooks:Raises", "class", EXIT_BAD_INPUT, "raised KeyError"),
-        ("wrong_hooks:Binary", "class", EXIT_BAD_INPUT, "give the subject the hooks decode and encode"),
+        *nightly(
+            ("wrong_hooks:BinaryWithHooks", "class", EXIT_VALID, "ok      hooks"),
+            ("wrong_hooks:OtherKey", "class", EXIT_BAD_INPUT, "peers do not accept them"),
+            ("wrong_hooks:Raises", "class", EXIT_BAD_INPUT, "raised KeyError"),
+            ("wrong_hooks:Binary", "class", EXIT_BAD_INPUT, "give the subject the hooks decode and encode"),
+        ),
     ],
 )
 def test_check_subject_proves_that_peers_accept_what_the_hooks_have_signed(

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from harness.fit.fit import Where
 from harness.run.reactive.ambush.rounds import Rounds
 from harness.subjects.subject import read_subject
@@ -18,6 +20,7 @@ checks = [{ name = "leaks" }]
 """
 
 
+@pytest.mark.nightly
 def test_an_idle_store_stops_growing_and_serves_again():
     where = Where(subject=read_subject(HOTSTUFF))
     verdict = run(plan_of(CALM, where), where).verdict
@@ -25,6 +28,7 @@ def test_an_idle_store_stops_growing_and_serves_again():
     assert {"leaks", "recovery"} <= {result.checker for result in verdict.results}
 
 
+@pytest.mark.nightly
 def test_rounds_that_are_broken_off_in_a_row_show_a_commit_across_a_gap():
     faulty = Where(subject=read_subject(HOTSTUFF.with_name("bug-commit-across-gap.toml")))
     plans = (plan_of("swarm-coups", faulty, seed) for seed in range(30, 50))

@@ -19,7 +19,8 @@ from harness.shrink.frozen import frozen, is_reactive
 from harness.shrink.simpler import without_last_node
 from harness.shrink.smallest import anomaly_of, find_smallest
 from harness.support.errors import BadInput
-from tests.harness.lies.subjects import FORGED_VOTES, MAELSTROM, lies_in, plan_of, qbft, run
+from tests.further_cases import nightly
+from tests.harness.lies.subjects import FORGED_VOTES, MAELSTROM, MAELSTROM_AT_NIGHT, lies_in, plan_of, qbft, run
 
 FORK = "decisions/fork"
 UNDER_OTHER_FAULTS = """
@@ -53,7 +54,8 @@ def home(tmp_path_factory):
 
 
 @pytest.mark.parametrize(
-    "form", [pytest.param("class", marks=pytest.mark.smoke), "udp", "lines", "length", "compressed", MAELSTROM]
+    "form",
+    [pytest.param("class", marks=pytest.mark.smoke), "udp", "length", MAELSTROM, *nightly("lines", "compressed")],
 )
 def test_forged_votes_fork_the_store_that_trusts_them_and_no_other(home, form):
     trusting = qbft(home, "TrustsVotes", form)
@@ -66,13 +68,15 @@ def test_forged_votes_fork_the_store_that_trusts_them_and_no_other(home, form):
 @pytest.mark.parametrize(
     ("variant", "campaign", "seed"),
     [
-        ("SmallQuorum", "swarm-liars", 0),
         ("TrustsVotes", "swarm-liars", 0),
-        ("CountsCopies", "swarm-liars", 0),
-        ("RunsRequestsAgain", "swarm-liars", 2),
-        ("RepeatedSeals", "swarm-liars", 2),
-        ("IgnoresLocks", "swarm-coups", 13),
         ("TrustsLocks", "swarm-coups", 7),
+        *nightly(
+            ("SmallQuorum", "swarm-liars", 0),
+            ("CountsCopies", "swarm-liars", 0),
+            ("RunsRequestsAgain", "swarm-liars", 2),
+            ("RepeatedSeals", "swarm-liars", 2),
+            ("IgnoresLocks", "swarm-coups", 13),
+        ),
     ],
 )
 def test_a_swarm_finds_the_missing_check_with_a_plan_that_the_correct_store_survives(home, variant, campaign, seed):
@@ -86,9 +90,9 @@ def test_a_swarm_finds_the_missing_check_with_a_plan_that_the_correct_store_surv
 @pytest.mark.parametrize(
     ("form", "campaign"),
     [
-        ("class", "swarm-coups"),
-        ("length", "opening-liar"),
-        pytest.param("maelstrom", "opening-liar", marks=MAELSTROM.marks),
+        ("class", "opening-liar"),
+        pytest.param("maelstrom", "opening-liar", marks=[*MAELSTROM.marks, pytest.mark.nightly]),
+        *nightly(("class", "swarm-coups"), ("length", "opening-liar")),
     ],
 )
 def test_the_drawn_lies_become_steps_of_a_plan_with_the_same_run(home, form, campaign):
@@ -104,7 +108,7 @@ def test_the_drawn_lies_become_steps_of_a_plan_with_the_same_run(home, form, cam
 
 def test_a_failure_shrinks_to_one_lie_that_the_schedule_says_and_the_diagram_marks(home, tmp_path):
     where = qbft(home, "TrustsVotes")
-    smallest = find_smallest(plan_of("swarm-liars", where), [FORK], where=where, beside=tmp_path)
+    smallest = find_smallest(plan_of("opening-liar", where, seed=8), [FORK], where=where, beside=tmp_path)
     plan, result = smallest.outcome.plan, smallest.outcome
     (lie,) = [planned.fault for planned in plan.faults if isinstance(planned.fault, Lie)]
     (line,) = [line for line in schedule_lines(plan, EventWords(result.history)) if " tells " in line]
@@ -136,7 +140,7 @@ def test_bundled_partitions_may_leave_a_quorum_no_time_to_serve(home, tolerates,
     assert result.verdict.validity == "unknown" and (rule is RULES["too-few-answers"]) == is_left_out
 
 
-@pytest.mark.parametrize("form", ["class", "length", MAELSTROM])
+@pytest.mark.parametrize("form", ["class", *nightly("length"), MAELSTROM_AT_NIGHT])
 def test_a_liar_goes_on_after_a_pause_a_kill_and_twins(home, form):
     where = qbft(home, form=form, tolerates=["byzantine", "kills"])
     result = run(plan_of(UNDER_OTHER_FAULTS, where), where)
@@ -163,12 +167,14 @@ def test_two_of_seven_nodes_lie_with_both_keys(home):
         (["wrong_hooks:Raises"], "raised KeyError: 'no such field' (wrong_hooks.py:"),
         (["wrong_hooks:ReturnsNothing"], "returned null, and not a dictionary"),
         (["wrong_hooks:Hangs"], "the hook sign"),
-        (["wrong_hooks:OtherKey"], "and peers do not accept them"),
         (["wrong_hooks:SignsNothing"], "sign does not renew the signature"),
         (["wrong_hooks:Binary"], "give the subject the hooks decode and encode"),
         pytest.param(["Node", "maelstrom", "refuses"], "failed: error 10", marks=MAELSTROM.marks),
-        pytest.param(["Node", "maelstrom", "ignores"], "got no answer within 2 s", marks=MAELSTROM.marks),
+        pytest.param(
+            ["Node", "maelstrom", "ignores"], "got no answer within 2 s", marks=[*MAELSTROM.marks, pytest.mark.nightly]
+        ),
         pytest.param(["Node", "maelstrom", "exits"], "the program ended at the request sign", marks=MAELSTROM.marks),
+        *nightly((["wrong_hooks:OtherKey"], "and peers do not accept them")),
     ],
 )
 def test_an_error_in_a_hook_makes_the_run_unknown(home, subject, cause):

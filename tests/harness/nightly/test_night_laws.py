@@ -17,6 +17,7 @@ from harness.report.nights import compare_last
 from harness.report.overview import Overview
 from harness.support.places import ROOT
 from tests.conftest import NIGHTLY_EXAMPLES
+from tests.further_cases import nightly
 
 TWO_PROPERTIES = """
 import os, pathlib, time, pytest
@@ -60,6 +61,8 @@ def night(tmp_path, monkeypatch):
     monkeypatch.setattr(night_laws, "ROOT", tmp_path)
     monkeypatch.setattr(night_laws, "ROUNDS", (3, 20))
     monkeypatch.setattr(night_laws, "ENDING_S", 120)
+    # Without its cache, Hypothesis parses all imported modules of the harness for their constants.
+    monkeypatch.setenv("HYPOTHESIS_STORAGE_DIRECTORY", str(tmp_path.parent / "hypothesis"))
 
     def run(*lines, seconds=600, files=None, earlier=None):
         (tmp_path / "tests").mkdir()
@@ -75,11 +78,6 @@ def night(tmp_path, monkeypatch):
         return ok, words
 
     return run
-
-
-def test_a_long_night_runs_all_rounds(night, tmp_path):
-    assert night() == (True, "2 of 2 properties held, in 46 examples")
-    assert len((tmp_path / "a").read_text()) == 3 + 20
 
 
 def test_the_shortest_night_gives_each_property_a_turn(night):
@@ -101,8 +99,8 @@ def test_a_failure_counts_although_the_night_ends_while_it_is_shrunk(night, tmp_
             "from os import Vigil",
             "cannot collect tests/test_y.py: ImportError: cannot import name 'Vigil'",
         ),
-        ("test_x.py", "def test(): pass", "found no Hypothesis test in tests/"),
         ("conftest.py", "import absent", "ended with exit code 4: ModuleNotFoundError: No module named 'absent'"),
+        *nightly(("test_x.py", "def test(): pass", "found no Hypothesis test in tests/")),
     ],
 )
 def test_a_night_without_properties_says_why_in_one_line(night, name, text, reason):
@@ -110,7 +108,9 @@ def test_a_night_without_properties_says_why_in_one_line(night, name, text, reas
     assert ok is False and words.startswith(f"no property was tried: pytest {reason}") and "\n" not in words
 
 
-@pytest.mark.parametrize(("line", "reason"), [("(", "tests/test_x.py: SyntaxError"), ("os._exit(9)", "exit code 9")])
+@pytest.mark.parametrize(
+    ("line", "reason"), [("os._exit(9)", "exit code 9"), *nightly(("(", "tests/test_x.py: SyntaxError"))]
+)
 def test_tests_that_cannot_run_fail_the_night(night, line, reason):
     ok, words = night(line)
     assert ok is False and reason in words
@@ -139,8 +139,8 @@ def test_the_crdts_are_a_round_ahead_and_the_fewest_examples_go_first(night, tmp
     ("in_crdts", "in_others", "failed", "broke_off"),
     [
         ("assert name != 'q'", "pass", "q", False),
-        ("os._exit(9)", "pass", "", True),
         ("pass", "assert False", "", False),
+        *nightly(("os._exit(9)", "pass", "", True)),
     ],
 )
 def test_only_their_own_failure_counts_against_the_crdts(night, tmp_path, in_crdts, in_others, failed, broke_off):

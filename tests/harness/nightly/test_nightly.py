@@ -112,7 +112,7 @@ def test_real_nodes_run_before_all_other_work(nightly, monkeypatch, interrupted)
     assert begun == (["local", "laws"] if interrupted else ["local", "laws", "sim"])
 
 
-@pytest.mark.parametrize("missing", ["campaign", "store"])
+@pytest.mark.parametrize("missing", ["campaign", pytest.param("store", marks=pytest.mark.nightly)])
 def test_a_failure_that_was_not_tested_is_not_called_gone(nightly, tmp_path, missing):
     latest = tmp_path / "nights" / "latest"
     nightly(TINY + WRONG)

@@ -10,6 +10,7 @@ import pytest
 from harness.observers.mesh import rounds_sampler
 from harness.observers.mesh.rounds import default_trials, rounds_quantile, specification_rounds
 from harness.observers.mesh.rounds_sampler import rounds_sample
+from tests.further_cases import nightly
 
 TABLE = {
     # nodes, fanout: mean of push, pull, push-pull, and push-pull with 30 % loss and a third silent; most of the latter
@@ -36,8 +37,11 @@ def assert_mean(nodes: int, fanout: int, column: int) -> None:
         assert sample.max() <= TABLE[nodes, fanout][4] + 2
 
 
+ROWS = [key for key in TABLE if key != (10, 5)]
+
+
 @pytest.mark.parametrize("column", range(4), ids=NAMES)
-@pytest.mark.parametrize(("nodes", "fanout"), [key for key in TABLE if key != (10, 5)])
+@pytest.mark.parametrize(("nodes", "fanout"), [*ROWS[:2], *nightly(*ROWS[2:])])
 def test_means_are_those_of_the_specification_s_documents(nodes: int, fanout: int, column: int) -> None:
     assert_mean(nodes, fanout, column)
 

@@ -21,6 +21,7 @@ from harness.plan.campaign import read_campaign
 from harness.search.seed import run_seed
 from harness.subjects.claims import GUARANTEE, TABLE, claims_of
 from harness.subjects.subject import REFERENCE, Tolerated, read_subject
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program
 from tests.harness.outcome.outcomes import ledger_with
 from tests.harness.search.test_swarms import EXAMPLES, campaign, example
@@ -130,11 +131,13 @@ def test_a_claim_that_the_backend_cannot_test_is_named_and_one_that_the_file_for
     [
         ("majority = true", "", "valid", True, False),
         ("majority = true", "waits-for-all", "invalid", False, True),
-        ("majority = true", "writes-to-all", "invalid", False, True),
         ('majority = true\noffers = ["leader"]', "one-home", "invalid", False, True),
-        ('majority = true\noffers = ["leader"]', "asks-the-first", "invalid", False, True),
-        ("", "", "valid", True, False),
         ("", "waits-for-all", "valid", False, True),
+        *nightly(
+            ("majority = true", "writes-to-all", "invalid", False, True),
+            ('majority = true\noffers = ["leader"]', "asks-the-first", "invalid", False, True),
+            ("", "", "valid", True, False),
+        ),
     ],
 )
 def test_a_missing_failover_is_invalid_only_if_the_file_claims_it(store, keys, bug, validity, tested, broken):

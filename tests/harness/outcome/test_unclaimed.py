@@ -22,6 +22,7 @@ from harness.report.claims import shown_claim
 from harness.subjects.claims import TABLE, claims_of
 from harness.subjects.subject import Unclaimed, read_subject
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 from tests.harness.search.test_swarms import campaign, example
 
 LATEST_WINS = """
@@ -80,7 +81,7 @@ def rows_of(where):
     return {row.name: row for row in conclude(ledger).claims}
 
 
-@pytest.mark.parametrize("name", ["", "async-set", "raft"])
+@pytest.mark.parametrize("name", ["", "raft", *nightly("async-set")])
 def test_each_anomaly_and_each_fault_of_a_bundled_campaign_has_a_row(name):
     where = example(name) if name else Where()
     claims = claims_of(where.subject)
@@ -180,7 +181,7 @@ def test_a_failure_names_the_key_and_the_key_ends_the_stored_failure(cells, tmp_
     "command",
     [
         ["run", "opening-skew"],
-        ["sweep", "opening-skew", "--seeds", "1-3", "--until-caught", "--jobs", "1"],
+        *nightly(["sweep", "opening-skew", "--seeds", "1-3", "--until-caught", "--jobs", "1"]),
         ["sweep", "opening-skew", "--for", "20s", "--until-caught", "--jobs", "1"],
     ],
     ids=["run", "seeds", "timed"],

@@ -16,6 +16,7 @@ from harness.report.cycle import finding
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 
 EXAMPLE = Path(__file__).parents[3] / "docs/examples/causal-store"
 HOSTS = Path(__file__).with_name("causal_hosts.py")
@@ -77,8 +78,7 @@ def nodes_per_client(plan):
     ("bug", "seed", "anomaly"),
     [
         ("no-causes", 13, "writes-follow-reads"),
-        ("wall-clock", 2, "read-your-writes"),
-        ("shows-early", 7, "monotonic-reads"),
+        *nightly(("wall-clock", 2, "read-your-writes"), ("shows-early", 7, "monotonic-reads")),
     ],
 )
 def test_the_swarm_finds_each_planted_bug_and_passes_the_correct_store(folder, bug, seed, anomaly):
@@ -183,7 +183,7 @@ def test_a_lost_disk_excuses_what_follows(subject, tmp_path):
 
 @pytest.mark.parametrize(
     ("type", "consistency", "anomaly"),
-    [("rw-register", "read-atomic", "fractured-read"), ("list-append", "causal", "G0")],
+    [("rw-register", "read-atomic", "fractured-read"), *nightly(("list-append", "causal", "G0"))],
 )
 def test_transactions_must_show_as_a_whole(subject, type, consistency, anomaly):
     correct = subject('python = "store_hosts:Transactions"', type=type, consistency=consistency)

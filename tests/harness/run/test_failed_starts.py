@@ -11,6 +11,7 @@ from harness.fit.fit import Where, plan_for
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from harness.support.errors import NotStarted
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program, starting_with
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 
@@ -52,7 +53,7 @@ def test_a_start_that_is_only_slow_for_some_seeds_is_valid(tmp_path):
     assert {run(subject, seed).verdict.validity for seed in range(4)} == {"valid"}
 
 
-@pytest.mark.parametrize("failure", [RAISES, HANGS, "import no_such_module"])
+@pytest.mark.parametrize("failure", [RAISES, HANGS, *nightly("import no_such_module")])
 def test_a_start_that_fails_for_all_seeds_is_bad_input(tmp_path, failure):
     with pytest.raises(NotStarted, match="node 0"):
         run(a_start(tmp_path, failure), 0)

@@ -20,6 +20,7 @@ from harness.plan.stored_plan import read_plan
 from harness.plan.workloads import WORKLOADS
 from harness.run.execution import execute
 from harness.subjects.subject import REFERENCE, Subject
+from tests.further_cases import nightly
 
 
 def only(type, node="Node", backend="sim", **fields):
@@ -39,7 +40,7 @@ def options(plan, name):
     return next(check.options for check in plan.checks if check.name == name)
 
 
-@pytest.mark.parametrize("type", ["gset", "gcounter"])
+@pytest.mark.parametrize("type", ["gcounter", *nightly("gset")])
 def test_one_type_is_enough_for_every_campaign_whose_point_needs_no_more(type):
     campaigns, skipped = runnable_campaigns(bundled().values(), only(type))
     assert len(campaigns) >= 29 and "anything" in {campaign.name for campaign, _ in campaigns}
@@ -47,20 +48,27 @@ def test_one_type_is_enough_for_every_campaign_whose_point_needs_no_more(type):
     assert all(reason.startswith("mine ") for _, reason in skipped)
 
 
-@pytest.mark.parametrize("type", WORKLOADS)
+@pytest.mark.parametrize(
+    "type",
+    [type if type in ("gset", "lwwregister") else pytest.param(type, marks=pytest.mark.nightly) for type in WORKLOADS],
+)
 def test_an_early_acknowledgement_is_found_with_one_type(type):
     assert validity("power-cuts", only(type)) == "valid"
     assert validity("power-cuts", only(type, "Hasty")) == "invalid"
 
 
-@pytest.mark.parametrize("type", ["gset", "gcounter", "ewflag"])
+@pytest.mark.parametrize("type", ["gset", *nightly("gcounter", "ewflag")])
 def test_a_peer_that_was_given_up_is_found_with_one_type(type):
     assert validity("long-absence", only(type)) == "valid"
     assert validity("long-absence", only(type, "GivesUp")) == "invalid"
 
 
 @pytest.mark.parametrize(
-    "where", [only("gcounter"), only("orset", backend="local", transports=("tcp",), offers=("peers",)), Where("local")]
+    "where",
+    [
+        only("orset", backend="local", transports=("tcp",), offers=("peers",)),
+        *nightly(only("gcounter"), Where("local")),
+    ],
 )
 def test_every_seed_of_anything_can_run(where, monkeypatch):
     monkeypatch.setattr("harness.backends.local.hosts.missing_here", lambda plan: [])
@@ -78,7 +86,7 @@ def test_every_seed_of_anything_can_run(where, monkeypatch):
     )
 
 
-@pytest.mark.parametrize("name", ["kills", "all-types"])
+@pytest.mark.parametrize("name", ["kills", *nightly("all-types")])
 def test_a_correct_class_with_types_of_last_writes_is_valid(name):
     types = ("ewflag", "mvregister", "ormap", "rwset", "twopset")
     assert validity(name, Where("sim", replace(only("gset").subject, types=types))) == "valid"

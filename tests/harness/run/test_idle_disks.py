@@ -8,6 +8,7 @@ import pytest
 import knhk
 from harness.backends.local.disks import disk_images
 from harness.explain.summary import hits_on_subject
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program
 from tests.harness.namespaces.servers_here import needs_namespaces
 
@@ -60,7 +61,7 @@ def test_a_fault_on_an_idle_disk_is_valid_and_has_no_effect(tmp_path, fault):
     assert not any(hits_on_subject(verdict).values())
 
 
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", ["power loss", "errors", *nightly("slow", "damage", "after a write")])
 def test_it_is_unknown_if_no_node_writes(tmp_path, fault):
     assert exposure(run(tmp_path, fault, writes=False)) == "unknown"
 

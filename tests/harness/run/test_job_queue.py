@@ -13,6 +13,7 @@ from harness.cli.parser import main
 from harness.subjects.adapter.adapter import WrongAdapter
 from harness.subjects.adapter.channel import as_json
 from harness.subjects.adapter.job_effects import listed_effects
+from tests.further_cases import nightly
 
 EXAMPLE = Path(__file__).parents[3] / "docs/examples/job-queue/subject.toml"
 RESENDS = 'tolerates = ["resends"]'
@@ -50,10 +51,12 @@ def of_jobs(result):
         ("hangs", "", "stuck"),
         ("redelivers", "", "repeated-job"),
         ("refuses", "", "refused-job-done"),
-        ("no-keys", RESENDS, "repeated-job"),
         ("key-stays", RESENDS, "blocked-id"),
-        ("key-before-job", RESENDS, "lost-job"),
-        ("drops", RESENDS, "lost-job"),
+        *nightly(
+            ("no-keys", RESENDS, "repeated-job"),
+            ("key-before-job", RESENDS, "lost-job"),
+            ("drops", RESENDS, "lost-job"),
+        ),
     ],
 )
 def test_each_bug_has_its_anomaly(bug, claims, anomaly):
@@ -64,10 +67,9 @@ def test_each_bug_has_its_anomaly(bug, claims, anomaly):
     ("bug", "claims"),
     [
         ("", RESENDS),
-        ("key-expires", RESENDS),
-        ("no-keys", ""),
         ("redelivers", "repeats = true"),
         ("delays", "deadline_s = 80"),
+        *nightly(("key-expires", RESENDS), ("no-keys", "")),
     ],
 )
 def test_a_queue_that_keeps_its_claims_is_valid(bug, claims):

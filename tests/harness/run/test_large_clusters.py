@@ -23,6 +23,7 @@ from knhk_mesh.effects import Reply
 from knhk_mesh.ledger.replica import Replica
 from knhk_mesh.node import Node
 from knhk_mesh.requests import Refusal, Write
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program
 
 LARGE = SMALL_CLUSTER_NODES_MAX + 1
@@ -73,7 +74,7 @@ def test_the_largest_small_cluster_keeps_its_lists_and_all_new_writes():
     assert plan.recovery.idle_writers_max is UNSET
 
 
-@pytest.mark.parametrize("only", [None, 0, 1, 2])
+@pytest.mark.parametrize("only", [None, *nightly(0, 1, 2)])
 def test_blocks_give_the_same_run_as_lists(only):
     slow = {"fault": "link", "latency_ms": 40.0, "loss": 0.2, "start_s": 0.01, "duration_s": 0.3}
     narrow = {"fault": "link", "shape": "one-way", "rate_kb_s": 20.0, "start_s": 0.05, "duration_s": 0.4}
@@ -135,6 +136,7 @@ def test_an_idle_node_that_gets_no_new_writes_is_found_although_it_writes_none(m
     assert not_recovered(execute(plan)) == [[stuck]]
 
 
+@pytest.mark.nightly
 def test_a_node_of_the_load_that_refuses_writes_after_the_heal_is_found(monkeypatch):
     submit = Node.submit
 

@@ -13,6 +13,7 @@ from harness.plan.limits import SECOND
 from harness.plan.plan import LongWait
 from harness.report.marks import marks_of
 from harness.shrink import shrink
+from tests.further_cases import nightly
 from tests.harness.run.brokers import OWN_TYPE, RESET, Case, anomalies, case
 
 LOSSES = {
@@ -32,7 +33,7 @@ def names_of(run, checker: str) -> set[str]:
     return {anomaly.name for name, anomaly in anomalies(run).items() if name.startswith(f"{checker}/")}
 
 
-@pytest.mark.parametrize("type", LOSSES)
+@pytest.mark.parametrize("type", ["gset", *nightly("gcounter", "queue", "job-queue", OWN_TYPE)])
 def test_a_write_that_comes_after_half_an_hour_is_late_and_the_named_deadline_allows_it(tmp_path, type) -> None:
     settings = {"type": type, "drops": True, "redeliver_s": 1800}
     found = anomalies(case(tmp_path, **settings).run())
@@ -42,7 +43,7 @@ def test_a_write_that_comes_after_half_an_hour_is_late_and_the_named_deadline_al
     assert case(tmp_path, deadline_s=late["deadline_s"], **settings).run().verdict.validity == "valid"
 
 
-@pytest.mark.parametrize("type", LOSSES)
+@pytest.mark.parametrize("type", ["gset", "job-queue", *nightly("gcounter", "queue", OWN_TYPE)])
 def test_a_write_that_never_comes_is_lost(tmp_path, type) -> None:
     checker, loss = LOSSES[type]
     run = case(tmp_path, type=type, drops=True).run()
@@ -67,7 +68,7 @@ def test_the_way_has_the_fault_after_the_last_trace_although_the_job_was_not_see
     assert any("kill node 1" in row.text for row in trail.rows)
 
 
-@pytest.mark.parametrize("type", ["gset", "gcounter", "job-queue"])
+@pytest.mark.parametrize("type", ["gset", *nightly("gcounter", "job-queue")])
 def test_a_system_that_does_no_new_work_either_is_stuck(tmp_path, type) -> None:
     assert names_of(case(tmp_path, type=type, fault=RESET, halts=True).run(), LOSSES[type][0]) == {"stuck"}
 

@@ -14,6 +14,7 @@ from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
 from harness.subjects.subject import REFERENCE, read_subject
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 
 ADAPTER = Path(__file__).with_name("changing_raft.py")
 EXAMPLES = Path(__file__).parents[3] / "docs" / "examples"
@@ -118,7 +119,7 @@ def test_a_joiner_that_has_stored_its_old_identity_is_replaced_anew(raft):
     assert outcome.verdict.validity == "valid" and told(outcome, "crashed") == [("crashed", 1)]
 
 
-@pytest.mark.parametrize("start_s", [0.3, 0.8])
+@pytest.mark.parametrize("start_s", [0.3, *nightly(0.8)])
 @pytest.mark.parametrize(
     ("fault", "other"), [(REPLACE, "kill"), (REPLACE, "pause"), (REPLACE, "slow-disk"), (SLOW_DISK, "kill")]
 )

@@ -13,6 +13,7 @@ from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 
 ADAPTER = Path(__file__).with_name("memory_service.py")
 KILL = {"fault": "kill", "role": "store", "start_s": 0.5, "duration_s": 0.2}
@@ -54,7 +55,7 @@ def waited_s(outcome):
 @pytest.mark.parametrize("fault", [KILL, POWER_LOSS])
 @pytest.mark.parametrize(
     ("type", "anomaly"),
-    [("gset", "durability/lost-write"), ("gcounter", "counter/out-of-bounds")],
+    [("gset", "durability/lost-write"), *nightly(("gcounter", "counter/out-of-bounds"))],
 )
 def test_a_restart_may_lose_data_only_without_the_claim_of_durability(run, fault, type, anomaly):
     assert anomaly in failing_anomalies(run(fault, type=type).verdict)

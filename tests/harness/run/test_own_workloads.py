@@ -13,6 +13,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.plan import encode_plan
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program
 from tests.harness.run.test_key_runs import subject as key_subject
 
@@ -60,6 +61,7 @@ def seen(outcome):
     return operations, outcome.verdict.validity, [name for name, _ in anomalies], options, outcome.plan.faults
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("campaign", "read", "validity"),
     [
@@ -93,7 +95,7 @@ def test_a_model_with_several_next_states_judges_a_run(tmp_path, read, validity)
     [
         ("power-cuts", key_subject(), "valid"),
         ("halves", key_subject("IgnoresDeletes"), "invalid"),
-        ("restarts", key_subject(durable=True), "invalid"),
+        *nightly(("restarts", key_subject(durable=True), "invalid")),
     ],
 )
 def test_a_copy_of_owned_keys_gives_the_same_run(campaign, subject, validity):

@@ -12,6 +12,7 @@ from harness.plan.bundled import bundled
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.run.execution import execute
 from harness.subjects.subject import Subject, read_subject
+from tests.further_cases import nightly
 
 EXAMPLE = Path(__file__).parents[3] / "docs/examples/queue"
 CALM = {
@@ -96,6 +97,6 @@ def test_a_planted_bug_is_found(name, anomaly):
     assert any(f"queue/{anomaly}" in failing_anomalies(swarm(name, seed)) for seed in range(10))
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [0, *nightly(1, 2)])
 def test_the_correct_queue_passes_and_repeats_pass_if_claimed(seed):
     assert swarm("subject", seed).validity == swarm("resends", seed, repeats=True).validity == "valid"

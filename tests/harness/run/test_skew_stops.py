@@ -8,6 +8,7 @@ from harness.backends.namespaces.faketime import libfaketime
 from harness.cli.parser import main
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program
 from tests.harness.namespaces.servers_here import needs_namespaces
 
@@ -108,7 +109,9 @@ WRONG = {
 }
 
 
-@pytest.mark.parametrize(("options", "anomaly"), WRONG.values(), ids=WRONG)
+@pytest.mark.parametrize(
+    ("options", "anomaly"), [*list(WRONG.values())[:4], *nightly(*list(WRONG.values())[4:])], ids=WRONG
+)
 def test_a_skew_excuses_nothing_else(tmp_path, options, anomaly):
     assert anomaly in anomalies(run(tmp_path, **options))
 

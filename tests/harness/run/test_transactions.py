@@ -17,6 +17,7 @@ from harness.run.execution import execute
 from harness.shrink import clues
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 
 STORE = Path(__file__).with_name("txn_store.py")
 
@@ -73,8 +74,7 @@ def test_a_planted_bug_is_found_without_faults(store, type, bug, consistency, an
     ("type", "campaign"),
     [
         *((type, campaign) for type in ("list-append", "rw-register", "bank") for campaign in ("", "swarm-consensus")),
-        ("list-append", "outages"),
-        ("rw-register", "disk-errors"),
+        *nightly(("list-append", "outages"), ("rw-register", "disk-errors")),
     ],
 )
 def test_the_correct_store_is_valid(store, type, campaign):

@@ -7,6 +7,7 @@ from harness.outcome import evidence
 from harness.subjects.claims import claims_of
 from harness.subjects.worker_advice import advice_on_workers
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 from tests.harness.namespaces.servers_here import needs_namespaces
 from tests.harness.run.brokers import OWN_TYPE, RESET, anomalies, case
 
@@ -22,7 +23,7 @@ def means_of(run) -> set[str]:
     return {means for turn in run.evidence.told(workers.ALONE) for means in turn.data["away"]}
 
 
-@pytest.mark.parametrize("type", ["gset", "gcounter", "queue", "job-queue", OWN_TYPE])
+@pytest.mark.parametrize("type", ["gset", "job-queue", *nightly("gcounter", "queue", OWN_TYPE)])
 def test_a_deaf_worker_is_named_and_correct_workers_pass(tmp_path, type) -> None:
     settings = {"type": type, "role": WORKERS, "fault": RESET, "redeliver_s": 1}
     correct = case(tmp_path, **settings)

@@ -21,6 +21,7 @@ from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import REFERENCE, read_subject
 from harness.support.errors import BadInput
 from harness.support.places import ROOT
+from tests.further_cases import nightly
 from tests.harness.ambush.rafts import raft
 from tests.harness.ambush.test_traps import courier
 from tests.harness.scenes.plans import drawn_plan, first_failure, notes_of, strikes_of, with_script
@@ -56,9 +57,10 @@ def test_drawn_scenes_find_a_stale_read_and_a_loss_that_the_next_write_would_hid
     assert "convergence/diverged" in failing_anomalies(idle.verdict)
 
 
-def test_drawn_scenes_pass_a_correct_raft_and_a_correct_gossip(tmp_path):
-    assert first_failure(raft(tmp_path), range(6)) is None
-    assert first_failure(courier(tmp_path, "Courier"), range(3)) is None
+@pytest.mark.parametrize(("of_raft", "of_gossip"), [([0], [0]), *nightly((range(1, 6), range(1, 3)))])
+def test_drawn_scenes_pass_a_correct_raft_and_a_correct_gossip(tmp_path, of_raft, of_gossip):
+    assert first_failure(raft(tmp_path), of_raft) is None
+    assert first_failure(courier(tmp_path, "Courier"), of_gossip) is None
 
 
 @pytest.mark.parametrize(("name", "is_found"), [("IdleCourier", True), ("Courier", False)])

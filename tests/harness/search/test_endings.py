@@ -18,6 +18,7 @@ from harness.search.coverage import LEFT_OUT
 from harness.search.seed import run_seed
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN
 from harness.workers.pool import worker_pool
+from tests.further_cases import nightly
 from tests.harness.search.test_timed_sweep import TINY, WRONG
 
 ADAPTER = """
@@ -64,10 +65,9 @@ def test_idle_workers_end_without_a_traceback(capfd):
 @pytest.mark.parametrize(
     ("command", "code"),
     [
-        (["campaigns"], EXIT_BAD_INPUT),
         (["sweep", "--seeds", "2"], EXIT_BAD_INPUT),
-        (["sweep", "--seeds", "2", "--jobs", "2"], EXIT_BAD_INPUT),
         (["sweep", "--for", "0.3s", "--jobs", "2"], EXIT_UNKNOWN),
+        *nightly((["campaigns"], EXIT_BAD_INPUT), (["sweep", "--seeds", "2", "--jobs", "2"], EXIT_BAD_INPUT)),
     ],
 )
 def test_a_campaign_whose_nodes_do_not_start_does_not_stop_the_others(command, code, capsys):

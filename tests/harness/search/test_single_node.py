@@ -10,6 +10,7 @@ from harness.fit.single_node import DOES_NOT_SERVE
 from harness.search.seed import run_seed
 from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 from tests.harness.search.test_swarms import campaign, totals
 
 NAME = "opening-single-node"
@@ -72,7 +73,7 @@ def test_the_schedule_says_in_words_what_a_power_loss_waits_for(tmp_path):
     assert any(line.endswith("after node 0 has acknowledged a write (number 7)") for line in lines)
 
 
-@pytest.mark.parametrize("name", [NAME, "swarm-single-node"])
+@pytest.mark.parametrize("name", [NAME, *nightly("swarm-single-node")])
 @pytest.mark.parametrize("way", ["refuses", "needs-a-peer"])
 def test_a_run_of_a_node_that_does_not_serve_alone_is_skipped_and_not_repeated(tmp_path, way, name):
     swept = totals(campaign(name), where(tmp_path, way), range(5))

@@ -10,6 +10,7 @@ from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.where import where_to
 from harness.shrink.smallest import find_smallest, found_lines
+from tests.further_cases import nightly
 
 ADAPTER = """
 import asyncio, os, time
@@ -62,7 +63,9 @@ def failed_run(folder, step):
     return knhk.run(campaign, subject=folder / "s.toml", store=folder)
 
 
-@pytest.mark.parametrize(("step", "named"), [("disk", ["slow disk"]), ("network", ["latency"]), ("nothing", [])])
+@pytest.mark.parametrize(
+    ("step", "named"), [("disk", ["slow disk"]), *nightly(("network", ["latency"]), ("nothing", []))]
+)
 def test_only_the_condition_that_the_bug_needs_is_left(tmp_path, step, named):
     failed = failed_run(tmp_path, step)
     assert len(condition_lines(failed.plan, "sim")) == 2

@@ -17,6 +17,7 @@ from harness.shrink.budget import Budget
 from harness.shrink.real_shrink import RealShrinker
 from harness.shrink.smallest import SMALLEST, find_smallest, found_lines
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 
 REPEATED_ID = "unique_ids/duplicate-id"
 ADAPTER = """
@@ -58,7 +59,7 @@ def checks_of(plan):
     return {check.name for check in plan.checks}
 
 
-@pytest.mark.parametrize("is_stored", [True, False])
+@pytest.mark.parametrize("is_stored", [True, *nightly(False)])
 def test_the_requests_after_the_heal_stay_if_the_anomaly_needs_them(where, tmp_path, is_stored):
     run = stored_run(where, tmp_path / "run", {})
     found = find_smallest(run.plan, [REPEATED_ID], where=where, beside=run.path if is_stored else None)

@@ -21,6 +21,7 @@ from knhk_mesh import Mesh
 from knhk_mesh.crdt import TYPES
 from knhk_mesh.process.storage import Storage
 from tests.embedded import SECRET, addresses, each_transport, lines, nodes, real_nodes, run, running, shows, until
+from tests.further_cases import nightly
 from tests.node_process import ROOT, Node
 from tests.waiting import PATIENCE_S
 
@@ -151,7 +152,7 @@ def test_a_node_with_another_secret_gets_nothing_and_gives_nothing(tmp_path, tra
 
 
 @real_nodes
-@each_transport
+@pytest.mark.parametrize("transport", ["quic", *nightly("tcp")])
 def test_a_seed_is_found_by_another_name_when_it_starts_late_and_with_a_new_key(tmp_path, transport):
     async def program():
         seed, other = addresses(2)
@@ -170,7 +171,7 @@ def test_a_seed_is_found_by_another_name_when_it_starts_late_and_with_a_new_key(
 
 @real_nodes
 @each_transport
-@pytest.mark.parametrize("turns", [*range(1, 12), "connected"])
+@pytest.mark.parametrize("turns", [1, 5, "connected", *nightly(2, 3, 4, *range(6, 12))])
 def test_nothing_is_left_whenever_and_however_often_the_block_is_cancelled(tmp_path, transport, turns):
     async def use(meshes):
         async with running(meshes):

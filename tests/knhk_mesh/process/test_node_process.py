@@ -213,7 +213,15 @@ def test_a_body_of_just_a_mebibyte_is_read(node: Node, path: str, begun: str) ->
     assert raw(node, "POST", path, begun.ljust(limit + 1).encode())[0] == 413
 
 
-@pytest.mark.parametrize("coding", ["gzip", "deflate", "br", "lzma"])
+@pytest.mark.parametrize(
+    "coding",
+    [
+        "gzip",
+        pytest.param("deflate", marks=pytest.mark.nightly),
+        pytest.param("br", marks=pytest.mark.nightly),
+        pytest.param("lzma", marks=pytest.mark.nightly),
+    ],
+)
 def test_a_compressed_body_is_never_unpacked(node: Node, coding: str) -> None:
     bomb = gzip.compress(bytes(30_000_000))
     for body in (bomb, b"garbage", gzip.compress(json.dumps({"operations": [ADD]}).encode())):
@@ -317,7 +325,7 @@ def test_what_strangers_send_or_leave_unfinished_is_sent_away_without_a_word(own
     assert own.said == ""
 
 
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+@pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.nightly)])
 def test_it_drains_and_exits_0_and_everything_is_there_afterwards(own: Node, number: signal.Signals) -> None:
     own.start()
     acknowledged: set[int] = set()
@@ -504,7 +512,7 @@ def test_the_event_log_keeps_the_last_and_counts_the_lost(told: int, kept: int, 
     assert lost == len([number for number in range(1, told + 1) if number > after and number not in held])
 
 
-@pytest.mark.parametrize("transport", ["quic", "tcp"])
+@pytest.mark.parametrize("transport", ["quic", pytest.param("tcp", marks=pytest.mark.nightly)])
 def test_two_nodes_agree_again_after_a_kill_and_after_a_stop(tmp_path: Path, transport: str) -> None:
     nodes = one, other = [Node(tmp_path / name, "--transport", transport) for name in "ab"]
     one.meet(other)

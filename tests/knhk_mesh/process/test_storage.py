@@ -20,6 +20,7 @@ from knhk_mesh.process.journal import JournalWriter
 from knhk_mesh.process.keys import node_id
 from knhk_mesh.process.storage import DATABASE, Storage
 from knhk_mesh.requests import ClientOperation, Write
+from tests.further_cases import nightly
 from tests.node_process import ROOT
 from tests.released.stored_files import V0_5, unpack
 from tests.waiting import PATIENCE_S
@@ -287,7 +288,7 @@ import os; os._exit(0)  # as a kill would
 """
 
 
-@pytest.mark.parametrize("limit", [0, 50, 512, 4096, 4200, 9000, 20_000, 50_000])
+@pytest.mark.parametrize("limit", [0, 4096, 9000, *nightly(50, 512, 4200, 20_000, 50_000)])
 def test_a_disk_that_is_full_at_any_point_leaves_a_journal_that_opens(tmp_path: Path, limit: int) -> None:
     command = [sys.executable, "-c", LIMITED, str(tmp_path), str(limit)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)

@@ -12,6 +12,7 @@ from knhk_mesh.peer_registry.registry import PeerRegistry
 from knhk_mesh.peer_registry.selection import PeerInfo
 from knhk_mesh.topology.manager import TopologyManager, _near_places
 from knhk_mesh.topology.round_trips import WINDOW, RoundTrips
+from tests.further_cases import nightly
 
 MS = 1_000_000
 
@@ -205,7 +206,7 @@ HUGE = 3_600_000.0
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
-@pytest.mark.parametrize("lies", [(0.0,), (HUGE,), (0.0, 1.0, 40.0, HUGE)])
+@pytest.mark.parametrize("lies", [(0.0, 1.0, 40.0, HUGE), *nightly((0.0,), (HUGE,))])
 @pytest.mark.parametrize(("nodes", "faulty", "k"), [(10, 3, 5), (4, 1, 2)])
 def test_liars_who_choose_their_distance_stay_below_the_bound(strategy, lies, nodes, faulty, k):
     """10,000 selections between rebalances, at each of which the liars have made up their round trips anew."""

@@ -120,7 +120,7 @@ async def exchange(one: Member, two: Member, frame: bytes) -> None:
 # --- links that fail ----------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("cut_s", [0.3, 2.5])
+@pytest.mark.parametrize("cut_s", [2.5, pytest.param(0.3, marks=pytest.mark.nightly)])
 def test_a_link_that_was_cut_both_ways_carries_frames_soon_after_it_heals(kind, cut_s):
     async def test():
         async with pair(kind) as (one, two, links):
