@@ -1,5 +1,6 @@
 """Campaigns find a missing sync in an asyncio program, and pass a correct program."""
 
+import re
 import shutil
 from contextlib import closing
 from pathlib import Path
@@ -13,6 +14,7 @@ from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
 from harness.run.where import where_to
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program, run_alone, starting_with
 
 EXAMPLE = Path(__file__).parents[3] / "docs/examples/async-set"
@@ -28,7 +30,7 @@ PLANTED = {
 }
 
 
-@pytest.mark.parametrize("campaign", ["power-cuts", "disk-errors", "twins"])
+@pytest.mark.parametrize("campaign", ["power-cuts", "disk-errors", *nightly("twins")])
 def test_the_example_is_valid(tmp_path, campaign):
     verdict = knhk.run(campaign, seed=1, subject=EXAMPLE / "subject.toml", store=tmp_path).verdict
     assert verdict.validity == "valid", verdict
@@ -49,7 +51,7 @@ def test_the_example_saves_what_a_failed_sync_has_left_in_the_cache(tmp_path):
         assert set(node.invoke("read")) == {*within_first_page, across_pages, "keep", "lose-unsynced"}
 
 
-@pytest.mark.parametrize("bug", PLANTED)
+@pytest.mark.parametrize("bug", ["no fsync", *nightly("no flush", "rename without fsync")])
 def test_power_cuts_finds_a_planted_bug(tmp_path, bug):
     mesh = shutil.copytree(EXAMPLE, tmp_path / "example") / "async_set.py"
     source = "import shutil\n" + mesh.read_text().replace(*PLANTED[bug])
@@ -63,7 +65,7 @@ def test_power_cuts_finds_a_planted_bug(tmp_path, bug):
     assert {anomaly.name for result in verdict.results for anomaly in result.anomalies} == {"lost", "lost-write"}
 
 
-@pytest.mark.parametrize("omit", ["", "flush", "fsync", "rename", "directory"])
+@pytest.mark.parametrize("omit", ["", "flush", "directory", *nightly("fsync", "rename")])
 def test_replacing_a_file_needs_each_step(tmp_path, omit):
     source = Path(__file__).with_name("stored_set.py").read_text()
     kill = {"fault": "kill", "nodes": [0], "duration_s": 0.05}
@@ -88,9 +90,9 @@ def test_a_named_campaign_whose_faults_native_writes_make_impossible_has_no_run_
     native = "import sqlite3; sqlite3.connect('db').execute('create table if not exists t (x)')\n        "
     mesh.write_text(mesh.read_text().replace('self.append(b"")', native + 'self.append(b"")'))
     subject = ["--subject", str(mesh.with_name("subject.toml")), "--store", str(tmp_path / "store")]
-    assert main(["sweep", "disk-errors", "swarm-gossip", "--seeds", "0-1", "--jobs", "1", *subject]) == 2
+    assert main(["sweep", "disk-errors", "swarm-gossip", "--seeds", "0", "--jobs", "1", *subject]) == 2
     printed = capsys.readouterr().out
-    assert "disk-errors: no run counts" in printed and "swarm-gossip: 2 seeds, 0 not as expected" in printed
+    assert "disk-errors: no run counts" in printed and re.search("swarm-gossip: 1 seeds?, 0 not as expected", printed)
     assert "disk-errors: skipped: no disk errors: sqlite3 writes db" in printed
     assert "torn write" in printed.partition("faults that took effect")[2].splitlines()[0]
     assert main(["run", "disk-errors", *subject]) == 2

@@ -12,6 +12,7 @@ from harness.run.execution import execute
 from harness.run.where import where_to
 from harness.shrink import shrink
 from harness.shrink.smallest import find_smallest
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import ACTIONS, a_program, run_alone
 
 DIES = f"""import threading
@@ -65,7 +66,7 @@ async def start(node):
 """
 
 
-@pytest.mark.parametrize("read", ["return []", "raise OSError()"])
+@pytest.mark.parametrize("read", ["raise OSError()", *nightly("return []")])
 def test_check_subject_blames_no_adapter_for_a_failed_thread(tmp_path, monkeypatch, capsys, read):
     monkeypatch.chdir(tmp_path)
     assert main(["check-subject", str(a_program(tmp_path, DIES.replace("READ", read)))]) == 1

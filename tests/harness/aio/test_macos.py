@@ -8,6 +8,7 @@ import pytest
 
 from harness.backends.simulator.aio import launcher
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program, run_alone, starting_with
 
 pytestmark = pytest.mark.usefixtures("children_like_macos")
@@ -19,7 +20,9 @@ libc.pthread_create(ctypes.byref(ctypes.c_void_p()), None, libc.pause, None)
 """
 
 
-@pytest.mark.parametrize(("command", "validity"), [("F_FULLFSYNC", "valid"), ("85", "valid"), ("F_GETFL", "invalid")])
+@pytest.mark.parametrize(
+    ("command", "validity"), [("F_FULLFSYNC", "valid"), *nightly(("85", "valid")), ("F_GETFL", "invalid")]
+)
 def test_fcntl_syncs_files_and_directories(tmp_path, command, validity):
     sync = f"\nfrom fcntl import *\ndef sync(file): fcntl(file, {command})\n"
     source = (HERE / "stored_set.py").read_text().replace("os.fsync", "sync") + sync

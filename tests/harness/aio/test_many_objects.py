@@ -3,6 +3,7 @@
 import pytest
 
 from harness.explain.render import failing_anomalies
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program, run_alone
 
 SLOW = """
@@ -22,7 +23,7 @@ class Slow:
 """
 
 
-@pytest.mark.parametrize(("apart_s", "is_late"), [(0, False), (0.5, False), (1.5, True)])
+@pytest.mark.parametrize(("apart_s", "is_late"), [*nightly((0, False)), (0.5, False), (1.5, True)])
 def test_only_nodes_that_differ_after_the_deadline_are_late(tmp_path, apart_s, is_late):
     subject = a_program(tmp_path, SLOW, toml=f"options.apart_s = {apart_s}")
     workloads = [{"type": "gset", "objects": 60}]

@@ -3,6 +3,7 @@
 import pytest
 
 import knhk
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import ACTIONS, a_program
 
 OWN = "STARTS = []\nclass Message:\n    pass\n"
@@ -26,7 +27,7 @@ async def start(node):
 
 
 @pytest.mark.parametrize(
-    "module", ["faults", "checkers", "harness", "faults.planned", "checkers.history", "harness.run"]
+    "module", ["faults", "harness.run", *nightly("checkers", "harness", "faults.planned", "checkers.history")]
 )
 def test_each_life_gets_the_programs_own_module(tmp_path, module):
     file = tmp_path / f"{module.replace('.', '/')}.py"

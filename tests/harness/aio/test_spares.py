@@ -7,6 +7,7 @@ from harness.backends.simulator.aio import launcher
 from harness.fit.fit import Where, plan_for
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program
 
 ADAPTER = """
@@ -99,11 +100,12 @@ def has_spares():
     return launcher._latest.spares_are_checked and launcher._latest.may_use_spares()
 
 
-def test_a_seed_has_the_same_trace_as_the_first_run_of_a_process_and_as_its_hundredth(program):
+@pytest.mark.parametrize("earlier_runs", [5, *nightly(99)])
+def test_a_seed_has_the_same_trace_as_the_first_run_of_a_process_and_as_a_later_one(program, earlier_runs):
     subject = program("ID, DICE = uuid.uuid4(), random.Random()", "ID, DICE.random(), random.random()")
     first = first_run(subject, 7)
     end_process()
-    for seed in range(8, 107):
+    for seed in range(8, 8 + earlier_runs):
         run(subject, seed, SHORT)
     assert run(subject, 7) == first
     assert has_spares()
@@ -123,18 +125,20 @@ def test_with_spares_a_life_does_not_run_the_module_but_has_its_own_id_and_its_o
     "at_import",
     [
         "VALUE = os.environ['NODE']",
-        "VALUE = dict(os.environ)['NODE']",
         "VALUE = time.monotonic()",
         "VALUE = random.uniform(0, 1)",
-        "VALUE = random.Random().random()",
-        "VALUE = os.getpid(), socket.gethostname()",
-        "VALUE = os.path.exists('started')",
-        "VALUE = os.getcwd().split('/')[-2]",
         "VALUE = open('journal', 'a').write('x')",
         "SOCKET = socket.create_server(('', 80)); VALUE = SOCKET.getsockname()",
         "VALUE = []; threading.Thread(target=time.sleep, args=(9,)).start()",
-        "LOOP = asyncio.get_event_loop(); VALUE = 1",
-        "VALUE = print('imported')",
+        *nightly(
+            "VALUE = dict(os.environ)['NODE']",
+            "VALUE = random.Random().random()",
+            "VALUE = os.getpid(), socket.gethostname()",
+            "VALUE = os.path.exists('started')",
+            "VALUE = os.getcwd().split('/')[-2]",
+            "LOOP = asyncio.get_event_loop(); VALUE = 1",
+            "VALUE = print('imported')",
+        ),
     ],
 )
 def test_a_package_with_an_effect_is_imported_in_each_run(program, at_import):

@@ -96,7 +96,7 @@ def sets(directory, method, *, in_thread=False):
 
 def run_again(plan, subject):
     where = where_to("sim", subject)
-    return execute(plan, backend=where.backend, subject=where.subject)
+    return execute(plan, backend=where.backend, subject=where.subject, repeat=False)
 
 
 @pytest.mark.parametrize("in_thread", [False, True])
@@ -139,7 +139,8 @@ def test_a_late_wakeup_does_not_depend_on_earlier_ones():
 @pytest.mark.parametrize("method", ["racing", "forgetful"])
 def test_a_smallest_schedule_names_late_wakeups_only_if_it_needs_them(tmp_path, method):
     subject = sets(tmp_path, method)
-    shrinker = Shrinker(run_alone(subject, **LOAD).plan, LOST, where=where_to("sim", subject))
+    short = LOAD | {"load": {"duration_s": 0.2}}
+    shrinker = Shrinker(run_alone(subject, **short).plan, LOST, where=where_to("sim", subject))
     list(shrinker.steps())
     smallest = shrinker.plan
     assert size(smallest) == 2

@@ -12,6 +12,7 @@ from harness.backends.damage import damage
 from harness.plan.plan import Damage
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput, Unsupported
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program
 
 CONTENT = b"0123456789" + bytes(3 << 20)
@@ -71,7 +72,7 @@ def anomalies(result):
     return {anomaly.name for check in result.verdict.results for anomaly in check.anomalies}
 
 
-@pytest.mark.parametrize("how", DAMAGES)
+@pytest.mark.parametrize("how", ["bit-flip", *nightly(*(how for how in DAMAGES if how != "bit-flip"))])
 def test_a_node_that_fetches_what_it_has_lost_is_valid(tmp_path, how):
     result = run(subject(tmp_path, "skip"), how)
     assert result.verdict.validity == "valid", result.verdict

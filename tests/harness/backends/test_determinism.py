@@ -13,6 +13,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import encode_plan
 from harness.run.execution import execute
+from tests.further_cases import nightly
 
 ROOT = Path(__file__).parents[3]
 PRINT_HASH = """
@@ -89,7 +90,7 @@ type = "gset"
 """
 
 
-@pytest.fixture(params=[FAULTY, REGIONS], ids=["faulty", "regions"])
+@pytest.fixture(params=[FAULTY, *nightly(REGIONS)], ids=["faulty", "regions"])
 def small(request, tmp_path):
     """The file of a short campaign."""
     path = tmp_path / "small.toml"

@@ -24,6 +24,7 @@ from harness.backends.simulator.host import WALL_START_NS, Host
 from harness.cli import commands
 from harness.cli.parser import main
 from harness.run.execution import execute
+from tests.further_cases import nightly
 from tests.harness.backends.test_long_life import PAIRED
 from tests.harness.backends.test_simulated_twins import TWINS
 from tests.harness.backends.test_simulator import evidence, plan_with
@@ -44,6 +45,9 @@ FAULTS = {
     "byzantine": Byzantine(nodes=(0,), strategy="silent"),
 }
 REFUSED = ({"kill"}, {"restart"}, {"kill", "restart"}, {"kill", "byzantine"}, {"restart", "byzantine"})
+PAIRS = [pair for pair in product(FAULTS, FAULTS) if set(pair) not in REFUSED]
+USUAL_PAIRS = [(first, second) for first, second in PAIRS if first in (second, "skew") or second == "kill"]
+"""Each fault with itself, under a skew, and before a kill."""
 
 
 def test_every_kind_is_paired():
@@ -55,7 +59,9 @@ def test_every_kind_is_paired():
     assert paired == {kind.__struct_config__.tag for kind in HANDLERS}
 
 
-@pytest.mark.parametrize(("first", "second"), [pair for pair in product(FAULTS, FAULTS) if set(pair) not in REFUSED])
+@pytest.mark.parametrize(
+    ("first", "second"), [*USUAL_PAIRS, *nightly(*(pair for pair in PAIRS if pair not in USUAL_PAIRS))]
+)
 def test_two_overlapping_faults_both_hold_in_the_simulator(monkeypatch, first, second):
     spans = [(first, 201 * MS, 701 * MS), (second, 501 * MS, 1101 * MS)]
     calls, arrivals = [], []

@@ -1,7 +1,6 @@
 """Joins, leaves, restores, upgrades, disk errors, strangers and small frames in the simulator."""
 
 import shutil
-from itertools import permutations
 from pathlib import Path
 
 import pytest
@@ -12,6 +11,7 @@ from harness.explain.render import failing_anomalies
 from harness.fit.fit import plan_for
 from harness.run.execution import execute
 from harness.run.where import where_to
+from tests.further_cases import nightly
 
 CAMPAIGNS = ["late-join", "leaves", "restores", "rolling-upgrade", "disk-errors", "strangers", "small-frames"]
 CLAIMS = 'previous = "long_lived:Correct"\ntolerates = ["strangers", "small-frames"]'
@@ -87,9 +87,10 @@ def test_an_own_campaign_needs_no_claim_and_shrinks_to_its_fault(on):
 
 
 @pytest.mark.parametrize("name", ["Correct", "RestartsOnDiskErrors"])
-def test_any_two_faults_may_overlap_on_a_node(on, name):
+@pytest.mark.parametrize("distance", [1, *nightly(*range(2, len(PAIRED)))])
+def test_any_two_faults_may_overlap_on_a_node(on, name, distance):
     where = where_to("sim", on(name)["subject"])
-    for pair in permutations(PAIRED, 2):
+    for pair in zip(PAIRED, PAIRED[distance:] + PAIRED[:distance], strict=True):
         faults = [
             kind if kind is SMALL_FRAMES else {**kind, "nodes": [0], "start_s": 0.4 * at, "required": False}
             for at, kind in enumerate(pair, 1)

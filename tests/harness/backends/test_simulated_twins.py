@@ -10,6 +10,7 @@ from harness.explain.render import failing_anomalies
 from harness.plan.campaign import Expect
 from harness.run.execution import execute, meets
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 
 GOSSIP_LOG = Path(__file__).parents[3] / "docs" / "examples" / "gossip-log"
 TWINS = {"fault": "twins", "nodes": [0], "side": [1], "start_s": 0.4, "duration_s": 0.8}
@@ -81,7 +82,7 @@ def test_four_validators_agree_with_one_twin_and_fork_with_two(nodes, validity):
     assert all(name.endswith("/fork") for name in failing_anomalies(result.verdict))
 
 
-@pytest.mark.parametrize("start_s", [0.2, 0.9])
+@pytest.mark.parametrize("start_s", [0.9, *nightly(0.2)])
 @pytest.mark.parametrize("other", BESIDE, ids=lambda other: other["fault"])
 def test_another_fault_may_overlap_the_start_or_the_end(other, start_s):
     result = run(TWINS, {**other, "start_s": start_s, "duration_s": 0.5, "required": False}, cluster={"roster": True})

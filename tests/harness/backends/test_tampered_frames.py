@@ -10,6 +10,7 @@ from harness.fit.fit import Where
 from harness.fit.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
+from tests.further_cases import nightly
 from tests.harness.backends.test_long_life import PAIRED, SMALL_FRAMES, with_faults
 
 CAMPAIGNS = ["replayed-frames", "altered-frames"]
@@ -136,8 +137,15 @@ OTHERS = [
 ]
 
 
-@pytest.mark.parametrize("field", ["replay", "alter"])
-@pytest.mark.parametrize("other", OTHERS, ids=lambda other: other["fault"])
+@pytest.mark.parametrize(
+    ("field", "other"),
+    [
+        *(("alter", other) for other in OTHERS),
+        *(("replay", other) for other in OTHERS if other["fault"] == "kill"),
+        *nightly(*(("replay", other) for other in OTHERS if other["fault"] != "kill")),
+    ],
+    ids=lambda value: value if isinstance(value, str) else value["fault"],
+)
 def test_another_fault_may_overlap(on, field, other):
     pair = with_faults({"fault": "link", field: 0.4}, {**other, "required": False})
     assert knhk.run(pair, **on("Sealed")).verdict.validity == "valid"

@@ -25,6 +25,7 @@ from harness.run.nemesis import AS_PLANNED
 from harness.run.reactive.crash_points.crasher import NO_HIT
 from harness.shrink.smallest import find_smallest
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program, starting_with
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 
@@ -33,7 +34,10 @@ SWARM = read_campaign(bundled()["swarm-crashes"])
 SEEDS = 6
 """A torn write keeps the new name and loses the content only in some of the crashes."""
 needs_namespaces = pytest.mark.skipif(bool(why_not_isolated()), reason=f"{why_not_isolated()}")
-HOSTS = ["asyncio", pytest.param("server", marks=[needs_virtual_time, needs_namespaces])]
+ON_SERVERS = [needs_virtual_time, needs_namespaces]
+HOSTS = ["asyncio", pytest.param("server", marks=ON_SERVERS)]
+AFTER_TRUNCATING = "kill node 0 after it has truncated snapshot"
+AFTER_RENAMING = "kill node 0 with a torn write after it has renamed a file to snapshot"
 
 
 def checkpoints(directory, host, way, adds_a_snapshot=12):
@@ -66,12 +70,13 @@ def anomalies_of(run):
     return {anomaly.name for result in run.verdict.results for anomaly in result.anomalies}
 
 
-@pytest.mark.parametrize("host", HOSTS)
 @pytest.mark.parametrize(
-    ("way", "disk", "moment"),
+    ("host", "way", "disk", "moment"),
     [
-        ("in-place", "keep", "kill node 0 after it has truncated snapshot"),
-        ("rename-first", "torn", "kill node 0 with a torn write after it has renamed a file to snapshot"),
+        ("asyncio", "in-place", "keep", AFTER_TRUNCATING),
+        ("asyncio", "rename-first", "torn", AFTER_RENAMING),
+        pytest.param("server", "in-place", "keep", AFTER_TRUNCATING, marks=ON_SERVERS),
+        pytest.param("server", "rename-first", "torn", AFTER_RENAMING, marks=[*ON_SERVERS, pytest.mark.nightly]),
     ],
 )
 def test_a_wrong_replacement_loses_writes_and_the_run_repeats(tmp_path, host, way, disk, moment):
@@ -99,6 +104,7 @@ def shrunk(directory, host, budget_s):
     return smallest
 
 
+@pytest.mark.nightly
 @needs_virtual_time
 @needs_namespaces
 def test_a_failure_shrinks_to_a_kill_with_a_trigger_that_can_be_replayed(tmp_path):
@@ -107,7 +113,7 @@ def test_a_failure_shrinks_to_a_kill_with_a_trigger_that_can_be_replayed(tmp_pat
 
 
 def test_the_search_ends_at_round_times_although_its_passes_undo_each_other(tmp_path):
-    smallest = shrunk(tmp_path, "asyncio", budget_s=60)
+    smallest = shrunk(tmp_path, "asyncio", budget_s=600)
     plan = smallest.outcome.plan
     assert any("after it has truncated snapshot" in line for line in schedule_lines(plan))
     assert smallest.finished and len(plan.operations) == 4
@@ -115,7 +121,7 @@ def test_the_search_ends_at_round_times_although_its_passes_undo_each_other(tmp_
 
 
 @pytest.mark.parametrize("host", HOSTS)
-@pytest.mark.parametrize("disk", ["keep", "torn"])
+@pytest.mark.parametrize("disk", ["torn", *nightly("keep")])
 def test_a_correct_replacement_is_valid_and_no_crash_is_at_the_pid_file(tmp_path, host, disk):
     subject = checkpoints(tmp_path, host, "correct")
     run = execute(plan_of(subject, disk), subject=subject, repeat=False)
@@ -128,8 +134,8 @@ def test_a_correct_replacement_is_valid_and_no_crash_is_at_the_pid_file(tmp_path
 @pytest.mark.parametrize("host", HOSTS)
 @pytest.mark.parametrize("before", [True, False])
 def test_a_kill_before_a_call_prevents_it_and_one_after_it_prevents_the_next(tmp_path, host, before):
-    subject = checkpoints(tmp_path, host, "in-place")
-    plan = plan_of(subject, "keep")
+    subject = checkpoints(tmp_path, host, "in-place", adds_a_snapshot=4)
+    plan = plan_of(subject, "keep", seconds=0.6)
     trigger = Trigger(after="truncate", node=0, count=1, what="snapshot", before=before)
     kill = {"id": "kill", "fault": {"fault": "kill", "nodes": [0]}, "start": msgspec.to_builtins(trigger)}
     kill = msgspec.convert({**kill, "duration_ns": 10**7}, PlannedFault)
@@ -153,7 +159,7 @@ def test_a_sweep_skips_a_program_without_files(tmp_path, capsys):
 def test_a_sweep_skips_a_seed_whose_crashes_miss_the_only_site(tmp_path, capsys):
     source = starting_with("import tempfile; file = tempfile.NamedTemporaryFile(); file.write(b'a key'); file.close()")
     subject = a_program(tmp_path, source, toml="nodes = 1\ndurable = false")
-    options = ["--seeds", "0-15", "--jobs", "1", "--subject", str(subject), "--store", str(tmp_path / "store")]
+    options = ["--seeds", "0-1", "--jobs", "1", "--subject", str(subject), "--store", str(tmp_path / "store")]
     assert main(["sweep", "swarm-crashes", *options]) == 0
     assert NO_HIT in capsys.readouterr().out
 

@@ -60,17 +60,17 @@ def tree_of(root):
     return {name: content(root / name, status) for name, status in confined.entries(root).items()}
 
 
-def of_server(way):
-    return pytest.param("server", way, marks=needs_servers)
+def of_server(way, *marks):
+    return pytest.param("server", way, marks=[*needs_servers, *marks])
 
 
 @pytest.mark.parametrize(
     ("kind", "way"),
     [
         of_server("map_without_a_sync"),
-        of_server("new_names_without_a_sync"),
-        of_server("replace_without_a_sync_of_the_directory"),
-        of_server("rwf_dsync_of_another_page"),
+        of_server("new_names_without_a_sync", pytest.mark.nightly),
+        of_server("replace_without_a_sync_of_the_directory", pytest.mark.nightly),
+        of_server("rwf_dsync_of_another_page", pytest.mark.nightly),
         ("program", "rewrite_in_place"),
     ],
 )

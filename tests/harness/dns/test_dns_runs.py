@@ -60,7 +60,8 @@ def test_a_caller_that_looks_up_again_passes(tmp_path, adapter, backend):
 
 @everywhere
 def test_a_caller_that_keeps_the_address_is_found(tmp_path, no_caches, adapter, backend):
-    outcome = run(subject_of(tmp_path, "keeps-address", adapter), MOVE, nodes=2, deadline_s=2, backend=backend)
+    subject = subject_of(tmp_path, "keeps-address", adapter)
+    outcome = run(subject, MOVE, nodes=2, deadline_s=2, backend=backend, repeat=False)
     assert "not-recovered" in anomalies(outcome)
 
 

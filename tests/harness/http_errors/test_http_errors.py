@@ -19,12 +19,14 @@ from harness.shrink.shrink import Shrinker
 from harness.subjects.claims import claims_of
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 from tests.harness.namespaces.servers_here import needs_namespaces, run
 from tests.harness.resets.test_resets import anomalies
 
 HERE = Path(__file__).parent
 EACH_ERROR = '{ fault = "http-error", start_s = 0.2 }'
+TWO_ERRORS = '{ fault = "http-error", errors = ["429", "503-after"], calls = 2, route = "POST /charge/*" }'
 WORD = 'tolerates = ["http-errors"]'
 needs_isolation = pytest.mark.skipif(bool(why_not_isolated()), reason=f"{why_not_isolated()}")
 each_backend = pytest.mark.parametrize(
@@ -44,7 +46,7 @@ def subject_of(directory, bug="", *, adapter="charges_program.py", padding=0, mo
 
 
 def run_with(subject, faults, backend="sim", seconds=1):
-    return run(subject, faults, nodes=2, seconds=seconds, deadline_s=2, backend=backend)
+    return run(subject, faults, nodes=2, seconds=seconds, deadline_s=2, backend=backend, repeat=False)
 
 
 def hits_of(outcome):
@@ -72,9 +74,9 @@ def test_an_ignored_status_loses_a_write_that_is_larger_than_the_window(tmp_path
     ("bug", "error", "expected"),
     [
         ("new-id", "504-after", {"duplicate"}),
-        ("new-id", "cut-body", {"duplicate"}),
+        *nightly(("new-id", "cut-body", {"duplicate"})),
         ("new-id", "429", set()),
-        ("status-ignored", "500-after", set()),
+        *nightly(("status-ignored", "500-after", set())),
     ],
 )
 def test_only_the_later_errors_let_the_server_act_even_on_a_bad_link(tmp_path, bug, error, expected):
@@ -83,11 +85,16 @@ def test_only_the_later_errors_let_the_server_act_even_on_a_bad_link(tmp_path, b
     assert anomalies(run_with(subject_of(tmp_path, bug), f"{errors}, {link}")) == expected
 
 
-def test_the_hits_replay_as_steps_and_shrink_to_one(tmp_path):
+def test_the_hits_replay_as_steps(tmp_path):
     subject = subject_of(tmp_path, "new-id")
-    errors = '{ fault = "http-error", errors = ["429", "503-after"], calls = 2, route = "POST /charge/*" }'
-    outcome = run_with(subject, errors, seconds=0.5)
+    outcome = run_with(subject, TWO_ERRORS, seconds=0.5)
     assert hits_of(execute(frozen(outcome.plan, outcome.history), subject=subject)) == hits_of(outcome)
+
+
+@pytest.mark.nightly
+def test_the_hits_shrink_to_one(tmp_path):
+    subject = subject_of(tmp_path, "new-id")
+    outcome = run_with(subject, TWO_ERRORS, seconds=0.3)
     shrinker = Shrinker(outcome.plan, "set_full/duplicate", where=Where("sim", subject), budget_s=600, stored=outcome)
     smallest = ["node 1 gets 503 for POST /charge/*, after node 0 has acted"]
     assert any([planned.what for planned in shrinker.plan.faults] == smallest for _ in shrinker.steps())

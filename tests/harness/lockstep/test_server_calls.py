@@ -21,6 +21,7 @@ from harness.backends.simulator.lockstep.servers import program
 from harness.backends.simulator.lockstep.servers.disk import Directory
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.tcpip.stack import Lan
+from harness.run import failed_start
 from harness.subjects.adapter.cluster import cluster_of
 from tests.harness.lockstep.odd_subject import needs_virtual_time, odd_campaign
 
@@ -76,7 +77,8 @@ def test_each_ioctl_that_a_socket_can_do_gets_through_to_it():
         ("os._exit(3)", "does not start: exit code 3: no AIO"),
     ],
 )
-def test_a_server_that_is_not_ready_is_explained_and_its_log_is_stored(tmp_path, then, words):
+def test_a_server_that_is_not_ready_is_explained_and_its_log_is_stored(tmp_path, monkeypatch, then, words):
+    monkeypatch.setattr(failed_start, "SEEDS_OF_PROGRAMS", 1)
     command = [sys.executable, "-S", "-c", WITHOUT_AIO + then]
     keys = {"name": "late", "types": ["gset"], "adapter": "late.py", "start_s": 2, "options.command": command}
     (tmp_path / "late.py").write_text(ADAPTER)

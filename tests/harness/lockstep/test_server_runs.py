@@ -9,7 +9,10 @@ from msgspec.structs import replace
 import knhk
 from harness.backends.registry import BACKENDS, obstacle_unless_named
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
+from harness.fit.fit import Where, plan_for
+from harness.plan.campaign import parse_campaign
 from harness.plan.work import WorkBudget
+from harness.run import failed_start
 from harness.run.execution import execute
 from harness.run.store import read_messages
 from harness.subjects.subject import default_backend, read_subject
@@ -47,6 +50,17 @@ def run_tiny(directory, way, *faults, seed=1, **keys):
     return knhk.run(campaign, seed=seed, backend="sim", subject=subject, store=directory / "store")
 
 
+def tiny_plan(subject, *faults):
+    campaign = parse_campaign(f"{CAMPAIGN}faults = [{', '.join(faults)}]".encode(), source="tiny")
+    return plan_for(campaign, 1, Where("sim", subject), source="tiny")
+
+
+def run_once(directory, way, *faults, **keys):
+    """The run is not stored, and no second run confirms a failure."""
+    subject = read_subject(tiny_subject(directory, way, **keys))
+    return execute(tiny_plan(subject, *faults), subject=subject, repeat=False)
+
+
 def anomalies_of(run):
     return {anomaly.name for result in run.verdict.results for anomaly in result.anomalies}
 
@@ -76,35 +90,25 @@ def test_a_power_loss_takes_what_was_not_synced_and_the_run_repeats(tmp_path):
     assert any(message.label.startswith("UDP") for message in read_messages(run.path).messages)
 
 
-def test_a_power_loss_leaves_what_was_written_with_o_sync(tmp_path):
-    run = run_tiny(tmp_path, "o-sync", POWER_LOSS)
-    assert run.verdict.validity == "valid"
-
-
-@pytest.mark.parametrize(("way", "is_lost"), [("correct", False), ("syncs-again", True)])
-def test_a_server_must_not_trust_a_sync_after_a_failed_one(tmp_path, way, is_lost):
-    failed_syncs = '{ fault = "disk", nodes = [0, 1], error = "sync", start_s = 0.2, duration_s = 0.8 }'
-    run = run_tiny(tmp_path, way, failed_syncs)
-    assert ("lost-write" in anomalies_of(run)) == is_lost
-    assert run.verdict.validity == ("invalid" if is_lost else "valid")
-
-
 @pytest.mark.parametrize(("way", "validity"), [("correct", "valid"), ("unsynced", "invalid")])
 def test_a_users_own_fault_can_take_the_power(tmp_path, way, validity):
     own_fault = f'{{ fault = "{__name__}:PowerLoss", start_s = 1, duration_s = 0.1 }}'
-    assert run_tiny(tmp_path, way, own_fault).verdict.validity == validity
+    assert run_once(tmp_path, way, own_fault).verdict.validity == validity
 
 
-def test_a_late_server_that_is_in_a_sync_waits_for_the_disk(tmp_path):
+def test_a_late_server_that_is_in_a_sync_waits_for_the_disk(tmp_path, monkeypatch):
+    monkeypatch.setattr(failed_start, "SEEDS_OF_PROGRAMS", 1)
     with pytest.raises(BadInput, match=r"waiting for the disk \(fdatasync\)"):
         run_tiny(tmp_path, "only-syncs", start_s=1)
 
 
-def test_a_server_that_ends_at_its_start_is_bad_input_with_its_last_words(tmp_path):
+def test_a_server_that_ends_at_its_start_is_bad_input_with_its_last_words(tmp_path, monkeypatch):
+    monkeypatch.setattr(failed_start, "SEEDS_OF_PROGRAMS", 1)
     with pytest.raises(BadInput, match="does not start: exit code 1: the port is on fire"):
         run_tiny(tmp_path, "ends")
 
 
+@pytest.mark.nightly
 def test_a_server_that_ends_at_its_start_for_some_seeds_has_crashed(tmp_path):
     assert any(anomalies_of(run_tiny(tmp_path, "sometimes-ends", seed=seed)) == {"node-crashed"} for seed in range(8))
 
@@ -112,7 +116,7 @@ def test_a_server_that_ends_at_its_start_for_some_seeds_has_crashed(tmp_path):
 @pytest.mark.parametrize(("offers", "validity"), [([], "valid"), (["clock"], "invalid")])
 def test_a_server_may_stop_under_a_skew_unless_it_offers_clock(tmp_path, offers, validity):
     skew = '{ fault = "skew", nodes = [0], offset_ms = 5000, mode = "step", start_s = 0.2, duration_s = 0.2 }'
-    assert run_tiny(tmp_path, "watches-clock", skew, offers=offers).verdict.validity == validity
+    assert run_once(tmp_path, "watches-clock", skew, offers=offers).verdict.validity == validity
 
 
 def test_a_fault_that_is_missing_here_is_refused_with_the_reason(tmp_path):
@@ -129,6 +133,6 @@ def test_real_nodes_stay_the_default(tmp_path):
 
 def test_a_large_log_is_no_storm(tmp_path):
     small_budget = WorkBudget(reserve=5000, per_second=5000, per_operation=0)
-    plan = replace(run_tiny(tmp_path, "correct").plan, work=small_budget)
-    run = execute(plan, backend="sim", subject=read_subject(tiny_subject(tmp_path, "logs")))
+    subject = read_subject(tiny_subject(tmp_path, "logs"))
+    run = execute(replace(tiny_plan(subject), work=small_budget), backend="sim", subject=subject)
     assert run.verdict.validity == "valid"

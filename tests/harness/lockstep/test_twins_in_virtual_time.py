@@ -29,6 +29,7 @@ def run_twins(directory, subject, type):
     return run
 
 
+@pytest.mark.nightly
 def test_a_server_has_twins_twice_and_the_run_repeats(tmp_path):
     run = run_twins(tmp_path, tiny_subject(tmp_path, "correct"), "gset")
     answers = {op.complete.error for op in run.evidence.operations if op.node == 0}

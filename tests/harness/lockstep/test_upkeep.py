@@ -10,6 +10,7 @@ from harness.diagnose.check_subject.adapter import check_adapter
 from harness.explain.render import failing_anomalies
 from harness.fit.fit import Where
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 from tests.harness.lockstep.odd_subject import log_of
 from tests.harness.lockstep.test_server_runs import anomalies_of, pytestmark  # noqa: F401
 from tests.harness.scenes.plans import first_failure
@@ -122,7 +123,11 @@ def test_a_restart_runs_the_code_of_a_clean_end(tmp_path, way, validity):
 
 @pytest.mark.parametrize(
     ("action", "exit_code", "said"),
-    [("compact", 0, "1 of 1 calls ok"), ("broken", 64, "never succeeded: OSError"), ("absent", 64, "no such method")],
+    [
+        ("compact", 0, "1 of 1 calls ok"),
+        ("broken", 64, "never succeeded: OSError"),
+        *nightly(("absent", 64, "no such method")),
+    ],
 )
 def test_check_subject_tries_each_action(tmp_path, capsys, action, exit_code, said):
     subject = read_subject(subject_in(tmp_path, "correct", [action]))
@@ -130,11 +135,12 @@ def test_check_subject_tries_each_action(tmp_path, capsys, action, exit_code, sa
     assert said in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("way", ["compacts-badly", "ends-badly"])
+@pytest.mark.parametrize("way", ["compacts-badly", *nightly("ends-badly")])
 def test_drawn_scenes_find_a_bad_action_and_a_bad_end(tmp_path, way):
     failure = first_failure(read_subject(subject_in(tmp_path, way)), range(8))
     assert "durability/lost-write" in failing_anomalies(failure.verdict)
 
 
-def test_drawn_scenes_pass_the_correct_server(tmp_path):
-    assert first_failure(read_subject(subject_in(tmp_path, "correct")), range(2)) is None
+@pytest.mark.parametrize("seed", [0, *nightly(1)])
+def test_drawn_scenes_pass_the_correct_server(tmp_path, seed):
+    assert first_failure(read_subject(subject_in(tmp_path, "correct")), [seed]) is None

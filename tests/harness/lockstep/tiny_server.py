@@ -1,7 +1,7 @@
 """A replicated set.  Clients speak lines over TCP, and nodes repeat all their elements to each other over UDP.
 
 It runs as `tiny_server.py WAY PEER...`.  The way "unsynced" never syncs its journal, and "alone" tells no peer.
-"syncs-again" repeats a sync that has failed, and believes its success.  "watches-clock" ends when its clock jumps.
+"watches-clock" ends when its clock jumps.
 "panics" logs much after a restart, and then ends as a program in Go does.
 """
 
@@ -15,7 +15,7 @@ from pathlib import Path
 
 way, *peers = sys.argv[1:]
 elements = set(Path("journal").read_text().replace("\0", "").splitlines())  # a failed sync can leave zeros
-journal = os.open("journal", os.O_WRONLY | os.O_APPEND | (os.O_SYNC if way == "o-sync" else 0))
+journal = os.open("journal", os.O_WRONLY | os.O_APPEND)
 udp = socket.socket(type=socket.SOCK_DGRAM)
 udp.bind(("", 7001))
 
@@ -24,14 +24,12 @@ def sync():
     try:
         os.fdatasync(journal)
     except OSError:
-        if way != "syncs-again":
-            os._exit(1)
-        sync()
+        os._exit(1)
 
 
 def add(element):
     os.write(journal, f"{element}\n".encode())
-    if way not in ("unsynced", "o-sync"):
+    if way != "unsynced":
         sync()
     if way == "logs":
         print("x" * 2_000_000, file=sys.stderr)

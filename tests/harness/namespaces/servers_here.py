@@ -22,7 +22,7 @@ def a_server(directory, *, toml="", code=""):
     return read_subject(directory / "subject.toml")
 
 
-def run(subject, faults="", *, nodes=3, seconds=1.5, deadline_s=20, backend="local", more=""):
+def run(subject, faults="", *, nodes=3, seconds=1.5, deadline_s=20, backend="local", more="", repeat=True):
     text = f"""
     name = "x"
     shows = "servers"
@@ -34,4 +34,4 @@ def run(subject, faults="", *, nodes=3, seconds=1.5, deadline_s=20, backend="loc
     """
     plan = plan_for(parse_campaign(text.encode(), source="x"), 0, Where(backend, subject), source="x")
     assert plan_obstacles(plan, backend, subject) == skipped_faults(plan, backend, subject) == []
-    return execute(plan, backend=backend, subject=subject)
+    return execute(plan, backend=backend, subject=subject, repeat=repeat)

@@ -15,6 +15,7 @@ from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
+from tests.further_cases import nightly
 from tests.harness.backends.test_simulator import plan_with
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 from tests.harness.namespaces.servers_here import needs_namespaces, run
@@ -38,7 +39,8 @@ def subject_of(directory, adapter, retry, *, roles=False):
 
 
 def run_with(directory, adapter, retry, fault, backend="sim", seconds=1):
-    return run(subject_of(directory, adapter, retry), fault, nodes=2, seconds=seconds, deadline_s=2, backend=backend)
+    subject = subject_of(directory, adapter, retry)
+    return run(subject, fault, nodes=2, seconds=seconds, deadline_s=2, backend=backend, repeat=False)
 
 
 def anomalies(outcome):
@@ -55,7 +57,7 @@ def test_a_program_that_retries(tmp_path, fault, retry, expected):
 
 @needs_virtual_time
 @pytest.mark.skipif(bool(why_not_isolated()), reason=f"{why_not_isolated()}")
-@both_faults
+@pytest.mark.parametrize("fault", [RESET, *nightly(LOST_REPLY)], ids=["reset", "lost-reply"])
 @both_retries
 def test_a_client_of_a_simulated_server_that_retries(tmp_path, fault, retry, expected):
     assert anomalies(run_with(tmp_path, "server", retry, fault)) == expected
@@ -111,6 +113,6 @@ def test_the_swarm_draws_both_kinds(tmp_path, retry, expected):
         found = set()
         for plan in plans:
             kinds = {type(planned.fault) for planned in plan.faults}
-            if kind in kinds and other not in kinds:
+            if kind in kinds and other not in kinds and not found:
                 found |= anomalies(execute(plan, subject=subject, repeat=False))
         assert found == expected

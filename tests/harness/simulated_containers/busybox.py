@@ -1,6 +1,7 @@
 """Projects whose image is this machine's BusyBox.  They need neither an engine nor Compose."""
 
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -10,8 +11,12 @@ from pathlib import Path
 import pytest
 
 import knhk
+from harness.backends.simulator.forked.origin import origin_environment
+from harness.backends.simulator.lockstep import proxy
 from harness.backends.simulator.lockstep.kernel.isolation import why_no_overlay
 from harness.backends.simulator.lockstep.kernel.probe import why_impossible
+from harness.subjects.compose.config import HANDED_IN
+from harness.subjects.images.archives import VARIABLE as ARCHIVES
 from tests.harness.subjects.compose.projects import hand_in
 from tests.harness.subjects.images.archives import as_tar, file, folder, image, link, offer, saved, tar
 
@@ -96,6 +101,13 @@ def after(service, condition):
     return {service: {"condition": f"service_{condition}"}}
 
 
+def shared_environment():
+    """Without the paths of one test, which only the harness reads, all tests share one start of the simulator."""
+    own = {"DOCKER_HOST", ARCHIVES, HANDED_IN}
+    kept = {name: value for name, value in origin_environment().items() if name not in own}
+    return kept | {"XDG_CACHE_HOME": os.devnull}
+
+
 class Project:
     """Its service `store` takes the load.  A service `probe` is a job, whose failure fails the start."""
 
@@ -104,6 +116,7 @@ class Project:
         self.directory, self._monkeypatch = directory, monkeypatch
         self.subject = directory / "subject.toml"
         self.offer_image()
+        monkeypatch.setattr(proxy, "origin_environment", shared_environment)
 
     def offer_image(self, *entries, **keys):
         built = image(programs(), tar(*entries), config={"Env": ["PATH=/bin"]}, **keys)

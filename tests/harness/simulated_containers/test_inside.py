@@ -3,6 +3,7 @@
 import pytest
 
 import knhk
+from tests.further_cases import nightly
 from tests.harness.simulated_containers.busybox import after, check, needs_busybox, script
 from tests.harness.subjects.images.archives import file
 
@@ -75,7 +76,7 @@ def test_a_volume_gets_the_files_of_the_image_and_no_bind_is_written(project):
     "text",
     [
         "cat /tmp/pipe >/tmp/seen & sleep 0.1; echo line >/tmp/pipe; wait",
-        "echo line >/tmp/pipe & sleep 0.1; cat /tmp/pipe >/tmp/seen; wait",
+        *nightly("echo line >/tmp/pipe & sleep 0.1; cat /tmp/pipe >/tmp/seen; wait"),
         "timeout 1 cat /tmp/pipe || echo line >/tmp/seen",
     ],
     ids=["reader-first", "writer-first", "no-writer"],

@@ -52,7 +52,7 @@ def a_subject(directory, kind, toml, code=""):
     ("kind", "backend"),
     [
         ("asyncio", "sim"),
-        pytest.param("server", "sim", marks=SUPERVISED),
+        pytest.param("server", "sim", marks=[*SUPERVISED, pytest.mark.nightly]),
         pytest.param("asyncio", "local", marks=needs_namespaces),
         pytest.param("server", "local", marks=needs_namespaces),
     ],

@@ -10,6 +10,7 @@ import pytest
 
 from harness.backends.simulator.lockstep.kernel.spins.operands import decode
 from harness.backends.simulator.lockstep.kernel.spins.tracee import Registers
+from tests.further_cases import nightly
 
 pytestmark = pytest.mark.skipif(
     platform.system() != "Linux" or platform.machine() != "x86_64" or not shutil.which("objdump"),
@@ -41,8 +42,9 @@ def address_of(expression, segment, length):
     return address % (1 << 64)
 
 
-def test_no_memory_of_an_instruction_is_missed(instructions):
-    for code, text in instructions.items():
+@pytest.mark.parametrize("step", [10, *nightly(1)])
+def test_no_memory_of_an_instruction_is_missed(instructions, step):
+    for code, text in list(instructions.items())[::step]:
         instruction = decode(code)
         if instruction is None or re.search(r"nop|prefetch|fwait|\[e|r\d+d[\]+*]", text) or code[0] == 0x9B:
             continue

@@ -185,16 +185,17 @@ def test_only_a_stall_at_the_clock_shows_a_lost_update_without_a_system_call(cou
 
 
 def test_the_sweeper_of_go_does_not_spin_beside_a_held_thread(count_in_go, monkeypatch):
-    def count_with_each_seed():
-        return {count_in_go("collecting", seed, clock_stall_share=0.05, go_processors=4) for seed in range(3)}
+    def count(seed):
+        return count_in_go("collecting", seed, clock_stall_share=0.05, go_processors=4)
 
-    assert count_with_each_seed() == {400}
-    monkeypatch.setattr(go_code, "_places_by_file", {})
-    monkeypatch.setattr(go_code, "_sweepers_patch", lambda code: {0: code[:1]})  # a patch that changes nothing
-    monkeypatch.setattr(stuck, "COMPUTING_MAX_S", 0.5)
-    monkeypatch.setattr(Parking, "park_if_spinning", lambda *_: False)  # that would also end the spin, but slowly
-    with pytest.raises(stuck.Stuck, match="has computed"):
-        count_with_each_seed()
+    with monkeypatch.context() as patch, pytest.raises(stuck.Stuck, match="has computed"):
+        patch.setattr(go_code, "_places_by_file", {})
+        patch.setattr(go_code, "_sweepers_patch", lambda code: {0: code[:1]})  # a patch that changes nothing
+        patch.setattr(stuck, "COMPUTING_MAX_S", 0.5)
+        patch.setattr(Parking, "park_if_spinning", lambda *_: False)  # that would also end the spin, but slowly
+        for seed in range(3):
+            count(seed)
+    assert count(seed) == 400
 
 
 def test_an_unknown_runtime_of_go_keeps_one_processor_unless_the_user_asks_for_more(count_in_go, monkeypatch):

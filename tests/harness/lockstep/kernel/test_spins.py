@@ -10,6 +10,7 @@ from harness.backends.processors import PROCESSOR
 from harness.backends.simulator.lockstep.kernel import spin_waits, stuck, watchdog
 from harness.backends.simulator.lockstep.kernel.program import Stuck
 from harness.backends.simulator.lockstep.kernel.spins import parking
+from tests.further_cases import nightly
 from tests.harness.lockstep.kernel.supervised import Supervised, needs_virtual_time, output_of
 
 pytestmark = [needs_virtual_time, pytest.mark.skipif(PROCESSOR.parking_call_at is None, reason="it is only for x86-64")]
@@ -109,7 +110,7 @@ def test_a_spin_ends_when_its_memory_changes_and_repeats_exactly(in_c, way, monk
     assert FINISHED_AFTER_US <= ended_us < FINISHED_AFTER_US + 1000
 
 
-@pytest.mark.parametrize("way", ["computes_in_memory", "compares_in_memory", "computes_in_vector_registers"])
+@pytest.mark.parametrize("way", ["computes_in_memory", "computes_in_vector_registers", *nightly("compares_in_memory")])
 def test_a_computation_is_searched_but_never_parked(in_c, way, monkeypatch):
     searches, search = [], parking.Parking.park_if_spinning
     monkeypatch.setattr(parking.Parking, "park_if_spinning", lambda *given: searches.append(search(*given)))
@@ -151,11 +152,14 @@ def test_a_goroutine_that_counts_is_named(in_go, monkeypatch):
     assert "main.await (spins.go:9) < main.main" in refusal_of([in_go, "counts"], monkeypatch)
 
 
-@pytest.mark.parametrize("flag", ["-XX:+TieredCompilation", "-XX:TieredStopAtLevel=1", "-XX:TieredStopAtLevel=3"])
+@pytest.mark.parametrize(
+    "flag", ["-XX:+TieredCompilation", *nightly("-XX:TieredStopAtLevel=1", "-XX:TieredStopAtLevel=3")]
+)
 def test_java_spins_although_the_jvm_counts_the_rounds(in_java, flag, monkeypatch):
     assert len(repeated_output_of([*in_java, flag, "Spin", "waits"], monkeypatch)) == 3
 
 
+@pytest.mark.nightly
 def test_a_java_thread_that_counts_is_named(in_java, monkeypatch):
     message = refusal_of([*in_java, "Spin", "counts"], monkeypatch, computing_s=1)
     assert message.startswith('the thread "main" of java ')

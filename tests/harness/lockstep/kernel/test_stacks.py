@@ -8,6 +8,7 @@ import pytest
 from harness.backends.simulator.lockstep.kernel.stack_texts import with_python_places
 from harness.backends.simulator.lockstep.kernel.stalls import ThreadStop
 from harness.backends.simulator.view import Waiter
+from tests.further_cases import nightly
 from tests.harness.lockstep.kernel.supervised import SECOND, Supervised, needs_virtual_time, python
 
 pytestmark = needs_virtual_time
@@ -123,7 +124,7 @@ def test_go_shows_a_wait_for_a_mutex_and_the_goroutine_of_a_stopped_thread(tmp_p
 
 
 @pytest.mark.skipif(not shutil.which("javac"), reason="needs Java")
-@pytest.mark.parametrize("has_stopped_thread", [False, True])
+@pytest.mark.parametrize("has_stopped_thread", [True, *nightly(False)])
 def test_the_jvm_shows_who_holds_a_monitor(tmp_path, has_stopped_thread):
     (tmp_path / "Stuck.java").write_text(JAVA)
     subprocess.run(["javac", "Stuck.java"], cwd=tmp_path, check=True)

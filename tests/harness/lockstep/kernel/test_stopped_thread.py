@@ -9,6 +9,7 @@ import pytest
 from harness.backends.simulator.lockstep.kernel import stuck
 from harness.backends.simulator.lockstep.kernel.stalls import ThreadStop
 from harness.plan.scheduling import Scheduling
+from tests.further_cases import nightly
 from tests.harness.lockstep.kernel.supervised import Supervised, needs_virtual_time, python
 
 pytestmark = needs_virtual_time
@@ -115,10 +116,11 @@ func main() {
 
 
 @pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
-def test_the_runtime_of_go_waits_for_a_stopped_thread_and_is_not_refused(tmp_path):
+@pytest.mark.parametrize("seeds", [range(2), *nightly(range(2, 6))])
+def test_the_runtime_of_go_waits_for_a_stopped_thread_and_is_not_refused(tmp_path, seeds):
     (tmp_path / "collecting.go").write_text(COLLECTING_IN_GO)
     subprocess.run(["go", "build", "collecting.go"], cwd=tmp_path, check=True)
-    for seed in range(6):
+    for seed in seeds:
         environment = {"GOMAXPROCS": "4" if seed % 2 else "1"}
         with Supervised([str(tmp_path / "collecting")], seed=seed, environment=environment) as supervised:
             stop = stop_between(supervised, 0.1, 2.6, readings=50)
