@@ -13,6 +13,7 @@ import pytest
 
 from harness.backends.docker.engine import FREEZE_TRIES
 from harness.backends.local.ports import free_ports
+from tests.further_cases import nightly
 from tests.harness.backends.docker_here import needs_docker
 from tests.waiting import PATIENCE_S, wait_for
 
@@ -107,7 +108,7 @@ class Mesh:
 
 @needs_docker
 @needs_compose
-@pytest.mark.parametrize("transport", ["quic", "tcp"])
+@pytest.mark.parametrize("transport", ["quic", *nightly("tcp")])
 def test_a_mesh_by_hand(transport: str) -> None:
     mesh = Mesh(transport)
     try:

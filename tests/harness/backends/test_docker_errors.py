@@ -24,6 +24,7 @@ from harness.backends.docker.engine import (
 from harness.backends.docker.sources import digest_of_sources
 from harness.cli.parser import main
 from harness.support.errors import HostError
+from tests.further_cases import nightly
 from tests.harness.backends.docker_here import needs_docker
 from tests.harness.backends.test_docker_leftovers import of_owner
 
@@ -146,9 +147,9 @@ def test_without_a_daemon_it_is_a_skip_that_says_so(tmp_path: Path) -> None:
     ("subject", "code", "said"),
     [
         ('image = "knhk-no-such-image"\n', 64, "no image knhk-no-such-image: build it"),
-        ('image = "Bad Name!!"\n', 64, "Bad Name!!"),
+        *nightly(('image = "Bad Name!!"\n', 64, "Bad Name!!")),
         ('image = "knhk-node"\ncommand = ["sh", "-c", "echo dog ate it; exit 3", "{config}"]\n', 64, "dog ate it"),
-        ('image = "knhk-node"\ncommand = ["/no/such/program", "{config}"]\n', 64, "stat /no/such/program"),
+        *nightly(('image = "knhk-node"\ncommand = ["/no/such/program", "{config}"]\n', 64, "stat /no/such/program")),
         ("", 2, "names no image"),
     ],
 )  # fmt: skip

@@ -9,6 +9,7 @@ import pytest
 
 from harness.backends.docker.engine import NODE_IMAGE, connect
 from harness.backends.docker.leftovers import OWNER, remove_leftovers
+from tests.further_cases import nightly
 from tests.harness.backends.docker_here import needs_docker
 from tests.waiting import PATIENCE_S, wait_for
 
@@ -92,15 +93,22 @@ def running(tmp_path: Path):
         remove_leftovers()
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize("number", [signal.SIGTERM, *nightly(signal.SIGINT)])
 def test_a_harness_that_is_asked_to_end_ends_everything(running: subprocess.Popen, number: signal.Signals) -> None:
     running.send_signal(number)
     assert running.wait(PATIENCE_S) == 130
     assert of_owner(running.pid) == []
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.parametrize("made", [0, 1, 3, 7, 14])
+@pytest.mark.parametrize(
+    ("made", "number"),
+    [
+        (1, signal.SIGTERM),
+        (7, signal.SIGINT),
+        *nightly(*((made, signal.SIGTERM) for made in (0, 3, 7, 14))),
+        *nightly(*((made, signal.SIGINT) for made in (0, 1, 3, 14))),
+    ],
+)
 def test_a_harness_that_is_interrupted_while_it_starts_ends_and_leaves_nothing(
     made: int, number: signal.Signals, tmp_path: Path
 ) -> None:

@@ -12,6 +12,7 @@ from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan, encode_plan
 from harness.run.execution import execute, until_decided
+from tests.further_cases import nightly
 from tests.harness.backends.docker_here import needs_docker
 
 BUGS = Path(__file__).resolve().parents[2] / "planted_bugs"
@@ -50,7 +51,7 @@ start_s = 0.1
 name = "availability"
 options = { ok_min = 0.5 }
 """
-BUGGY = ("reads_of_yesterday", "reads_from_a_cache", "wall_clock_decides", "slot_reused_after_restart")
+BUGGY = ("slot_reused_after_restart", *nightly("reads_of_yesterday", "reads_from_a_cache", "wall_clock_decides"))
 RUNS = 3
 BUSY_RUNS_MAX = 10
 

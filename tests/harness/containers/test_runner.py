@@ -19,6 +19,7 @@ from harness.backends.docker.leftovers import RUNNER
 from harness.cli.in_runner import where_of, written_by
 from harness.cli.parser import build_parser, main
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 from tests.harness.namespaces.servers_here import a_server
 from tests.harness.namespaces.test_rootless import AS_USER
 
@@ -60,7 +61,7 @@ except KeyboardInterrupt:
 
 @with_engine
 @as_root
-@pytest.mark.parametrize("end", ["Ctrl-C", "runner killed", "both killed"])
+@pytest.mark.parametrize("end", ["Ctrl-C", "both killed", *nightly("runner killed")])
 def test_the_user_owns_the_store_and_nothing_is_left(tmp_path, monkeypatch, end):
     temporary, project = tmp_path / "tmp", tmp_path / "project"
     temporary.mkdir()

@@ -5,6 +5,7 @@ import sys
 
 import pytest
 
+from tests.further_cases import nightly
 from tests.harness.disks import ways_to_write
 from tests.harness.disks.nodes import an_image, needs_images, needs_servers
 from tests.harness.disks.ways_to_write import WAYS
@@ -12,6 +13,7 @@ from tests.harness.disks.ways_to_write import WAYS
 TRIES_MAX = 40
 ON_LINUX_6_18 = {"punch_a_hole_while_another_file_is_synced": "a=o_hree"}
 """What the ext4 of this version leaves instead.  The simulated disks follow the earlier versions."""
+SOME_WAYS = list(WAYS)[::6]
 ON_SIMULATED_DISKS = [
     *(pytest.param("server", name, marks=needs_servers) for name in WAYS),
     *(pytest.param("program", name) for name, way in WAYS.items() if not way.is_native),
@@ -25,7 +27,7 @@ def image():
 
 
 @needs_images
-@pytest.mark.parametrize("name", WAYS)
+@pytest.mark.parametrize("name", [*SOME_WAYS, *nightly(*(name for name in WAYS if name not in SOME_WAYS))])
 def test_ext4_leaves_what_the_suite_says(image, name):
     command = [sys.executable, "-S", ways_to_write.__file__, name]
     before = subprocess.run(command, cwd=image.data, capture_output=True, text=True, check=True, timeout=60).stdout

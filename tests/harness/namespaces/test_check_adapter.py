@@ -30,7 +30,9 @@ class Client(Client):
     [
         pytest.param("", 0, "the adapter works\n", id="right"),
         pytest.param(STRINGS, 64, "even for one client on one node", id="strings"),
-        pytest.param(CLIENT + "leader(self): return boss", 64, "never succeeded: NameError", id="typo"),
+        pytest.param(
+            CLIENT + "leader(self): return boss", 64, "never succeeded: NameError", id="typo", marks=pytest.mark.nightly
+        ),
         pytest.param(INVENTS, 1, "the system fails even without faults", id="system"),
     ],
 )

@@ -5,6 +5,7 @@ from contextlib import closing, suppress
 import pytest
 
 import knhk
+from tests.further_cases import nightly
 from tests.harness.backends.test_disk_images import needs_images
 from tests.harness.backends.test_real_churn import anomalies, proofs
 from tests.harness.namespaces.servers_here import a_server, needs_namespaces, run
@@ -53,7 +54,7 @@ def test_a_disk_loses_power_while_a_twin_runs(tmp_path):
     ("error", "reserved", "logged"),
     [
         pytest.param("full", False, "No space left", marks=needs_images),
-        ("full", True, "File too large"),
+        *nightly(("full", True, "File too large")),
         ("io", False, "File too large"),
     ],
 )

@@ -16,6 +16,7 @@ from harness.run.store import read_verdict
 from harness.run.where import where_to
 from harness.search.corpus import Entry, relapse
 from harness.support.errors import BadInput
+from tests.further_cases import nightly
 from tests.harness.backends.test_real_churn import anomalies, proofs
 from tests.harness.namespaces.servers_here import a_server, needs_namespaces, run
 
@@ -93,13 +94,15 @@ def test_a_node_that_does_not_start_shows_the_end_of_its_log(tmp_path):
     ("code", "said"),
     [
         ("import not_there", r"adapter.py cannot be imported: ModuleNotFoundError.*\(adapter.py:2\)"),
-        ("del Client", "needs a class Client"),
         ("command = lambda node: 'no-such-server -v'", "the program no-such-server is not on PATH"),
-        ("command = lambda node: None", "command returned None"),
         ("files = lambda node: {'../x': ''}", "must lie in node.data"),
         ("class Client(Client):\n def read(self): ...", r"Client.read\('gset0'\) cannot be called: too many"),
         ("class Client(Client):\n def read(self, key): return [b'1']", "the result of read is not JSON: b'1'"),
-        ("class Client(Client):\n def read(self, key): return 5", "read returned 5, but a set is a list"),
+        *nightly(
+            ("del Client", "needs a class Client"),
+            ("command = lambda node: None", "command returned None"),
+            ("class Client(Client):\n def read(self, key): return 5", "read returned 5, but a set is a list"),
+        ),
     ],
 )
 def test_a_wrong_adapter_gets_one_line_and_no_verdict(tmp_path, code, said):

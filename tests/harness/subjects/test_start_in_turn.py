@@ -53,7 +53,7 @@ def a_subject(directory, kind, toml, code=""):
     [
         ("asyncio", "sim"),
         pytest.param("server", "sim", marks=[*SUPERVISED, pytest.mark.nightly]),
-        pytest.param("asyncio", "local", marks=needs_namespaces),
+        pytest.param("asyncio", "local", marks=[needs_namespaces, pytest.mark.nightly]),
         pytest.param("server", "local", marks=needs_namespaces),
     ],
 )
