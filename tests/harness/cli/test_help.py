@@ -14,5 +14,5 @@ def test_the_help_lists_each_command_once(checkout, hidden, monkeypatch, capsys)
     text = capsys.readouterr().out
     listed = re.findall(r"^  ([\w-]+)  +\w", text, re.M)
     assert sorted(listed) == sorted(build_parser()._commands.choices.keys() - hidden)
-    assert "find failures:\n  run " in text and not any(name in text for name in hidden)
+    assert listed[:3] == ["init", "check-subject", "sweep"] and not any(name in text for name in hidden)
     assert build_parser().parse_args(["bench", "relay"]).names == ["relay"]
