@@ -106,7 +106,7 @@ def test_commands_use_the_settings_from_a_subdirectory(mesh, knhk, monkeypatch):
     assert [run.subject.identity for run in read_lines(Path("../store", COUNTED), Counted)] == [
         ("my-mesh", "subject.toml")
     ] * 2
-    assert knhk("list")[1].startswith("small ")
+    assert "your campaigns:\nsmall " in knhk("list")[1]
     assert "tested: my-mesh, 1 campaign in 1 run on sim\n" in knhk("campaigns", "small")[1]
     assert knhk("campaigns", "forgers")[0] == 2
 
