@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import sys
-from pathlib import Path
 
 from checkers.client_errors import NOT_STARTED
 from harness.backends.adapter_calls import ATTEMPT_SECONDS, HARNESS
@@ -14,6 +12,7 @@ from harness.backends.namespaces.client import ClientProcess
 from harness.backends.namespaces.control import AdapterControl
 from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.real.configuration import DATA
+from harness.subjects.adapter.adapter import import_path_for
 from harness.subjects.adapter.node import LAST_REPORTS
 from harness.subjects.subject import Subject
 
@@ -50,7 +49,7 @@ class AsyncioControl(AdapterControl):
         )
         self._machines.run(instance, client.process)
         await client.connect()
-        path, host = [str(Path(entry).absolute()) for entry in sys.path], self._host(instance)
+        path, host = import_path_for(subject.adapter_file), self._host(instance)
         await client.exchange(subject.start_s, subject.adapter_file, host, path, subject.expected_exceptions)
         start = self._starts[instance] = asyncio.ensure_future(client.exchange(None))
         start.add_done_callback(lambda _: start.cancelled() or start.exception())  # one node's error ends the run

@@ -137,6 +137,19 @@ def _search_in(*directories: Path) -> None:
             del sys.modules[path.stem]
 
 
+def import_path_for(file: Path) -> list[str]:
+    """Return `sys.path` for another process that will load this adapter.
+
+    That process cannot know which entries other adapters have added here.  So they must come after the adapter's own.
+    """
+    own = [str(file.parent), str(root_of(file.parent))]
+    others = [entry for entry in _searched if entry not in own and entry in sys.path]
+    path = [entry for entry in sys.path if entry not in others]
+    if others:
+        path = list(dict.fromkeys([*path, *own, *others]))
+    return [str(Path(entry).absolute()) for entry in path]
+
+
 def run_as_module(file: Path, code: Callable[[], CodeType]) -> ModuleType:
     _search_in(file.parent, root_of(file.parent))
     spec = importlib.util.spec_from_file_location(f"knhk_adapter_{file.stem}", file)

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import os
 import socket
-import sys
 import weakref
 from collections import deque
 from collections.abc import Sequence
 from multiprocessing.connection import Connection, wait
-from pathlib import Path
 
 from harness.backends.simulator.forked.channel import HarnessEnd
 from harness.backends.simulator.forked.origin import Origin, hang_up, origin_environment
 from harness.plan.plan import Plan
+from harness.subjects.adapter.adapter import import_path_for
 from harness.subjects.subject import Subject
 
 WITH_SPARES = "+spares"
@@ -36,7 +35,7 @@ class Launcher:
             _hand_over(origin.socket, b"f", [theirs.fileno(), 2])
         weakref.finalize(self, hang_up, self._socket, os.getpid())
         with Connection(os.dup(self._socket.fileno())) as connection:
-            connection.send(([str(Path(entry).absolute()) for entry in sys.path], subject, plan))
+            connection.send((import_path_for(subject.adapter_file), subject, plan))
 
     def has_ended(self) -> bool:
         return self.is_retired or bool(wait([self._socket], 0))  # `new_run` has read all that the process sends
