@@ -182,6 +182,7 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
 
     def merge(self, other: ClaimEvidence) -> None:
         self.held += other.held
+        self.caveat = self.caveat or other.caveat
         self.held_in_part += other.held_in_part
         for size, nodes in other.nodes_away.items():
             for node in nodes:

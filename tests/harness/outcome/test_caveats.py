@@ -22,7 +22,8 @@ def tick_run(factor):
 
 @pytest.mark.parametrize(("factors", "misses"), [((0.9, 1.0), False), ((436.0, 0.9), True)])
 def test_held_tick_budgets_say_if_a_run_has_missed_the_specification(factors, misses):
-    ledger = ledger_with(*map(tick_run, factors), claims={TICK_BUDGETS: ExpectedClaim(says="each phase is quick")})
+    ledger = ledger_with(claims={TICK_BUDGETS: ExpectedClaim(says="each phase is quick")})
+    ledger.merge(ledger_with(*map(tick_run, factors)))  # as a nightly run joins its parts
     (row,) = conclude(ledger).claims
     assert row.state == "held"
     assert ("not the specification's" in evidence_words(row)) == misses
