@@ -9,7 +9,7 @@ from tests.without_shrinking import MAIN
 
 HERE = Path(__file__).parent
 FIRST, SECOND, THIRD = "678abb5", "5ee419d", "3c86468"
-V0_3, V0_4, V0_5, V0_6 = "249b50c", "ee9ba8b9", "1f8d9a95", "9135ed99"
+V0_3, V0_4, V0_5, V0_6, V0_7 = "249b50c", "ee9ba8b9", "1f8d9a95", "9135ed99", "b4aebda4"
 
 
 def unpack(release: str, directory: Path) -> None:

@@ -3,7 +3,8 @@
 PYTHONPATH=.:api python tests/released/surface.py > tests/released/RELEASE/surface.txt
 
 Each line has a place and its words.  A later checkout must list each word at the same place.  Only what the manual
-calls public is listed (docs/commands.md), and the path of each module.  The surfaces of 0.1.0 also have internal names.
+calls public is listed (docs/reference/commands.md), and the path of each module.  The surfaces of 0.1.0 also have
+internal names.
 """
 
 from __future__ import annotations
@@ -151,7 +152,7 @@ def by_place(*found: tuple[str, list[str]]) -> dict[str, set[str]]:
 
 
 if __name__ == "__main__":
-    text = "".join(page.read_text() for page in (Path("README.md"), *Path("docs").glob("*.md")))
+    text = "".join(page.read_text() for page in (Path("README.md"), *Path("docs").rglob("*.md")))
     public = calls(lambda pattern: re.search(pattern, text) is not None)
     places = by_place(*commands(Path()), *tables(), *public, *imports(text), *module_paths(Path()))
     for place, offered in sorted(places.items()):

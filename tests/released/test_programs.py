@@ -19,7 +19,8 @@ from tests.compose.test_compose import needs_compose
 from tests.further_cases import nightly
 from tests.harness.disks.nodes import needs_servers
 from tests.harness.lockstep.odd_subject import needs_virtual_time
-from tests.released.stored_files import V0_3, V0_4, V0_5, V0_6, harness_without_shrinking, program, unpack
+from tests.harness.namespaces.servers_here import needs_namespaces
+from tests.released.stored_files import V0_3, V0_4, V0_5, V0_6, V0_7, harness_without_shrinking, program, unpack
 
 MADE_IN = Path("/srv/project")
 BASE_IMAGE = os.environ.get("BASE_IMAGE") or "knhk-base"  # as for `make images`
@@ -104,6 +105,16 @@ def further(*values, marks=()):
         further(
             V0_6, "latency", "replay store-bug/burst/latest", "latency/slow-recovery", on_python_3_11("0231a0cc7745")
         ),
+        further(V0_7, "jobs", "replay store/jobs/latest", None, on_python_3_11("e90a5100866d")),
+        further(V0_7, "jobs", "run jobs.toml --subject subject.toml"),
+        case(V0_7, "jobs", "replay store-bug/jobs/latest", "job-queue/repeated-job", on_python_3_11("523747d7c573")),
+        case(V0_7, "known", "replay store/power/latest", LOST_WRITE, on_python_3_11("998254bf8725")),
+        further(V0_7, "web", "replay store/http/latest", None, on_python_3_11("9b811055ba58")),
+        case(V0_7, "web", "replay store/names/latest", None, on_python_3_11("ec371eb580c2")),
+        further(V0_7, "web", "replay store-bug/http/latest", LOST_WRITE, on_python_3_11("08758c4685d2")),
+        further(V0_7, "web", "replay store-bug/names/latest", "recovery/not-recovered", on_python_3_11("f6786cbcaadd")),
+        case(V0_7, "packed", "replay .", LOST_WRITE),
+        further(V0_7, "script", "replay store/test_tickets/latest", marks=[needs_namespaces]),
     ],
 )
 def test_a_run_keeps_its_verdict_and_trace_hash(project, command, anomaly, trace_hash):
@@ -116,7 +127,7 @@ def test_a_run_keeps_its_verdict_and_trace_hash(project, command, anomaly, trace
         assert record["trace_hash"].startswith(trace_hash)
 
 
-@pytest.mark.parametrize(("release", "folder"), [(V0_3, "."), (V0_4, "."), (V0_5, "."), (V0_6, ".")])
+@pytest.mark.parametrize(("release", "folder"), [(V0_3, "."), (V0_4, "."), (V0_5, "."), (V0_6, "."), (V0_7, ".")])
 def test_each_stored_plan_and_subject_is_read(project):
     """This includes the files of the runs that replay only at night."""
     assert [read_plan(file) for file in project.rglob("plan.json")]
@@ -166,6 +177,13 @@ def test_stored_files_are_read(project, command, exit_code):
         *nightly((V0_3, "roles", "harness list --subject subject.toml", 0, "redis-lock")),
         (V0_4, "night", "pytest corpus", 1, "writes-follow-reads"),
         (V0_5, "night", "pytest corpus", 1, "lost-write"),
+        (V0_7, "known", "pytest corpus", 1, "1 failed, 1 xfailed"),
+        (V0_7, "model", "harness check went-back.jsonl --model lossy:COUNTER", 1, "invalid"),
+        *nightly(
+            (V0_7, "model", "harness check dropped.jsonl --model lossy:COUNTER", 0, "valid"),
+            (V0_7, "known", "harness sweep restart --seeds 0", 0, "accepted"),
+        ),
+        pytest.param(V0_7, "script", "pytest", 0, "1 passed", marks=[pytest.mark.nightly, needs_namespaces]),
     ],
 )
 def test_tests_and_subjects_give_their_results(project, command, exit_code, expected):
@@ -189,12 +207,14 @@ def test_a_sweep_writes_its_campaign_as_a_junit_case(project):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize(("release", "folder"), [(V0_6, "laws")])
-def test_the_laws_fail_only_the_wrong_program(project):
+@pytest.mark.parametrize(
+    ("release", "folder", "totals"), [(V0_6, "laws", "1 failed, 2 passed"), (V0_7, "laws", "2 failed, 3 passed")]
+)
+def test_the_laws_fail_only_the_wrong_program(project, totals):
     code, output = program(project, "pytest", "--junitxml=junit.xml")
-    assert code == 1 and "1 failed, 2 passed" in output, output
-    failure = ElementTree.parse(project / "junit.xml").find(".//testcase[@name='test_wrong']/failure")
-    assert "LawBroken" in failure.get("message")
+    assert code == 1 and totals in output, output
+    for failed in ElementTree.parse(project / "junit.xml").findall(".//testcase[failure]"):
+        assert failed.get("name").startswith("test_wrong") and "LawBroken" in failed.find("failure").get("message")
 
 
 @pytest.mark.parametrize(
@@ -221,7 +241,11 @@ def is_free(port):
 @pytest.mark.real_nodes
 @pytest.mark.parametrize(
     ("release", "folder", "ports", "node_id"),
-    [(V0_5, "mesh", (17301, 17302, 17303), "dae5d5b0be63"), (V0_6, "mesh", (17311, 17312, 17313), "4bc2bbb9de72")],
+    [
+        (V0_5, "mesh", (17301, 17302, 17303), "dae5d5b0be63"),
+        (V0_6, "mesh", (17311, 17312, 17313), "4bc2bbb9de72"),
+        (V0_7, "mesh", (17321, 17322, 17323), "11f6a650fcf6"),
+    ],
 )
 def test_a_program_that_embeds_the_mesh_has_its_data(project, ports, node_id):
     """The ports are fixed, because the nodes have stored each other's addresses."""

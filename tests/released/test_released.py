@@ -27,6 +27,7 @@ from tests.released.stored_files import (
     V0_4,
     V0_5,
     V0_6,
+    V0_7,
     harness_without_shrinking,
     program,
     unpack,
@@ -37,8 +38,14 @@ from tests.test_repository import plant
 RELEASES = sorted(surface.parent.name for surface in HERE.glob("*/surface.txt"))
 OPTIONAL_LIBRARIES = ("fastapi",)  # only a benchmark needs it
 ADDRESS = r"(?<=127\.0\.0\.1:)\d+"
-SHORT_CUT_HASHES = {V0_3: "af6af8974e60", V0_4: "af6af8974e60", V0_5: "7bec0da46423", V0_6: "7bec0da46423"}
-each_release_with_files = pytest.mark.parametrize("release", [FIRST, SECOND, THIRD, V0_3, V0_4, V0_5, V0_6])
+SHORT_CUT_HASHES = {
+    V0_3: "af6af8974e60",
+    V0_4: "af6af8974e60",
+    V0_5: "7bec0da46423",
+    V0_6: "7bec0da46423",
+    V0_7: "a99411a4664f",
+}
+each_release_with_files = pytest.mark.parametrize("release", [FIRST, SECOND, THIRD, V0_3, V0_4, V0_5, V0_6, V0_7])
 
 
 def pinned(release):
@@ -135,7 +142,7 @@ def test_stored_runs_keep_their_verdicts(files, release, capsys):
 
 
 @pytest.mark.parametrize("backend", ["local"])
-@pytest.mark.parametrize("release", [V0_3, *nightly(V0_4, V0_5, V0_6)])
+@pytest.mark.parametrize("release", [V0_3, *nightly(V0_4, V0_5, V0_6, V0_7)])
 def test_a_run_on_processes_replays_on_processes(files, backend):
     (run,) = files.glob("store/short-cut/*-1")
     assert main(["replay", str(run), "--backend", backend]) == 0
