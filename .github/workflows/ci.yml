@@ -1,12 +1,13 @@
 # The stages of .ci/run, side by side. CONTRIBUTING.md says what each stage does.
+# The time limits allow for a runner with two cores, as a private repository gets.
 name: ci
 on: [push, pull_request]
 
 jobs:
   # Root can mount the disk images for power loss, and connect containers.
   root:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
     strategy:
       fail-fast: false
       matrix:
@@ -29,8 +30,8 @@ jobs:
           if-no-files-found: ignore
 
   without-root:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
     strategy:
       fail-fast: false
       matrix: { python: ["3.11", "3.12", "3.13", "3.14", "3.15"] }
@@ -41,8 +42,8 @@ jobs:
       - run: .ci/run test slow-tests real-tests
 
   lowest:
-    runs-on: ubuntu-latest
-    timeout-minutes: 40
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
       - uses: ./.github/actions/machine
@@ -51,7 +52,7 @@ jobs:
 
   arm64:
     runs-on: ubuntu-24.04-arm
-    timeout-minutes: 45
+    timeout-minutes: 75
     strategy:
       fail-fast: false
       matrix:
@@ -64,7 +65,7 @@ jobs:
       - run: sudo --preserve-env=PYTHON,BASE_IMAGE env "PATH=$PATH" .ci/run ${{ matrix.stages }}
 
   macos:
-    runs-on: macos-latest
+    runs-on: macos-15
     timeout-minutes: 45
     env: { PYTHON: python3.13 }
     steps:

@@ -10,7 +10,7 @@ concurrency: nightly
 jobs:
   # The stages that `.ci/run all` adds to those of each change. One example needs Python 3.13.
   stages:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 120
     strategy:
       fail-fast: false
@@ -31,7 +31,7 @@ jobs:
 
   # Other kernels, arm64 and other container engines. The guests have Python 3.11, so their files are built with it.
   machines:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v7
@@ -47,7 +47,7 @@ jobs:
           if-no-files-found: ignore
 
   scoreboard:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v7
@@ -62,7 +62,7 @@ jobs:
           if-no-files-found: ignore
 
   night:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v7
@@ -70,7 +70,7 @@ jobs:
       - uses: actions/cache/restore@v6
         with:
           path: store/nights
-          key: nights-${{ github.run_id }}
+          key: nights-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: nights-
       # If the set-up fails, the last steps must not publish the report of the night before.
       - run: rm -rf store/nights/latest
@@ -82,7 +82,7 @@ jobs:
         uses: actions/cache/save@v6
         with:
           path: store/nights
-          key: nights-${{ github.run_id }}
+          key: nights-${{ github.run_id }}-${{ github.run_attempt }}
       - if: always()
         uses: actions/upload-pages-artifact@v5
         with: { path: store/nights/latest }
@@ -90,7 +90,7 @@ jobs:
   pages:
     needs: night
     if: always()
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions: { pages: write, id-token: write }
     environment:
