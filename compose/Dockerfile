@@ -37,8 +37,8 @@ COPY --from=build /opt/knhk /opt/knhk
 COPY --from=app /opt/knhk/app /opt/knhk/app
 # All threads share one memory arena. Otherwise glibc keeps megabytes for each of a node's two threads.
 ENV MALLOC_ARENA_MAX=1
-# Nodes trust keys, not certificate authorities. Without this line, aiohttp loads all authorities of the system.
-ENV SSL_CERT_FILE=/dev/null
+# numpy would start a thread for each core of the machine, and these spin at first.
+ENV OPENBLAS_NUM_THREADS=1
 ENV PYTHONPATH=/opt/knhk/app PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1 PATH=/opt/knhk/bin:/usr/bin:/bin
 USER 10001:10001
 WORKDIR /node

@@ -22,7 +22,8 @@ import re
 import secrets
 import sys
 import traceback
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -111,15 +112,12 @@ def run(path: Path, **beside: Any) -> int:
     from knhk_mesh.settings import read_settings
 
     settings = read_settings(path)
-    # aiohttp reads the machine's TLS certificates when it is imported.  This takes 0.1 s, and a node never uses them.
-    os.environ.setdefault("SSL_CERT_FILE", os.devnull)
-    gc.disable()  # modules are no garbage, and a restart should be quick
-    try:
+    with _quick_imports():
         from knhk_mesh.process.log_setup import logging_to_stderr
         from knhk_mesh.process.serve import serve
-    finally:
-        gc.freeze()
-        gc.enable()
+
+        if settings.transport == "quic":
+            import knhk_mesh.transport.quic  # noqa: F401
 
     try:
         with logging_to_stderr():
@@ -138,6 +136,27 @@ def run(path: Path, **beside: Any) -> int:
         cause = f"{type(error).__name__} ({Path(last.filename).name}:{last.lineno} in {last.name})"
         return _say(Exception(f"a bug: this node ended because its state is in doubt: {cause}"), EXIT_BUG)
     return 0
+
+
+@contextmanager
+def _quick_imports() -> Iterator[None]:
+    """Shorten a node's start by leaving out two things that its imports would do.
+
+    The garbage collector would walk the new modules again and again.  aiohttp would take 0.1 s to load the machine's
+    certificate authorities for its client, which a node never uses.  Telemetry over HTTPS needs them afterwards.
+    """
+    authorities = os.environ.get("SSL_CERT_FILE")
+    os.environ["SSL_CERT_FILE"] = os.devnull
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()
+        if authorities is None:
+            del os.environ["SSL_CERT_FILE"]
+        else:
+            os.environ["SSL_CERT_FILE"] = authorities
 
 
 def _keygen(path: Path) -> str:

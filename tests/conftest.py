@@ -152,19 +152,6 @@ def nightly() -> bool:
     return chosen_profile(environment=os.environ) == "nightly"
 
 
-@pytest.fixture(scope="session", autouse=True)
-def machine_environment() -> Iterator[dict[str, str]]:
-    """The environment without the change that this fixture makes.
-
-    aiohttp reads the machine's certificates when it is imported.  This is a quarter of the start of a node, and no
-    process of these tests needs them.
-    """
-    before = dict(os.environ)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("SSL_CERT_FILE", os.devnull)
-        yield before
-
-
 @pytest.fixture(scope="session")
 def registers(tmp_path_factory: pytest.TempPathFactory) -> str:
     """The file of the bundled campaign `registers` with a shorter load, for tests that shrink its runs."""

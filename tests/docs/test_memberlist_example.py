@@ -34,14 +34,14 @@ duration_s = 3.0
 
 
 @pytest.fixture(scope="module")
-def built(tmp_path_factory, machine_environment):
+def built(tmp_path_factory):
     """A copy of the example with its program."""
     if shutil.which("go") is None or find_server() is None:
         pytest.skip("needs Go and a Toxiproxy server")
     folder = tmp_path_factory.mktemp("example") / "memberlist"
     shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns(PROGRAM))
     fetch = ["go", "mod", "download"]
-    fetched = subprocess.run(fetch, cwd=folder, env=machine_environment, capture_output=True, text=True)
+    fetched = subprocess.run(fetch, cwd=folder, capture_output=True, text=True)
     if fetched.returncode:
         pytest.skip(f"Go cannot get the modules: {fetched.stderr.strip()}")
     subprocess.run(["go", "build", "-o", PROGRAM], cwd=folder, check=True)

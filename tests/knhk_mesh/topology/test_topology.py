@@ -206,7 +206,7 @@ HUGE = 3_600_000.0
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
-@pytest.mark.parametrize("lies", [(0.0, 1.0, 40.0, HUGE), *nightly((0.0,), (HUGE,))])
+@pytest.mark.parametrize("lies", [(0.0, 1.0, 40.0, HUGE), *nightly([0.0], [HUGE])])
 @pytest.mark.parametrize(("nodes", "faulty", "k"), [(10, 3, 5), (4, 1, 2)])
 def test_liars_who_choose_their_distance_stay_below_the_bound(strategy, lies, nodes, faulty, k):
     """10,000 selections between rebalances, at each of which the liars have made up their round trips anew."""
