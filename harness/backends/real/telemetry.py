@@ -7,8 +7,10 @@ import io
 import secrets
 import time
 import zlib
+from base64 import b64encode
 from collections import Counter
 from collections.abc import Callable, Iterable
+from math import isfinite
 from typing import Any
 
 from aiohttp import web
@@ -17,6 +19,8 @@ BODY_BYTES_MAX = 4 * 1024 * 1024
 """The limit of an export, both as it is sent and after decompression."""
 EXPORTS_MAX = 100_000
 """The most exports of all nodes together.  Later ones are refused."""
+VALUE_DEPTH_MAX = 8
+"""Lists and maps in an attribute are cut below this depth, because a history limits the depth of its events."""
 LOCALHOST = "127.0.0.1"
 
 Heard = Callable[[str, int, int, dict[str, Any]], None]
@@ -129,8 +133,26 @@ def _value(point: Any) -> Any:
     return getattr(point, point.WhichOneof("value") or "as_int") if hasattr(point, "as_int") else point.count
 
 
-def _values(attributes: Iterable[Any]) -> dict[str, Any]:
-    return {one.key: getattr(one.value, one.value.WhichOneof("value") or "string_value") for one in attributes}
+def _values(attributes: Iterable[Any], depth: int = 0) -> dict[str, Any]:
+    return {one.key: _any_value(one.value, depth) for one in attributes}
+
+
+def _any_value(value: Any, depth: int) -> Any:
+    """Convert an `AnyValue` to what a history can store.  Bytes become base64, as in OTLP's JSON."""
+    kind = value.WhichOneof("value")
+    if kind is None:
+        return ""
+    if depth >= VALUE_DEPTH_MAX:
+        return "..."
+    if kind == "array_value":
+        return [_any_value(element, depth + 1) for element in value.array_value.values]
+    if kind == "kvlist_value":
+        return _values(value.kvlist_value.values, depth + 1)
+    if kind == "bytes_value":
+        return b64encode(value.bytes_value).decode()
+    if kind == "double_value" and not isfinite(value.double_value):
+        return str(value.double_value)
+    return getattr(value, kind)
 
 
 def _names(names: Iterable[str]) -> tuple[str, ...]:
