@@ -29,6 +29,11 @@ _FAULTS = {
 }
 
 
+def for_any_kind(reason: str, kind: str) -> str:
+    """Return a reason against `kind` without the kind's name, so that one line can give it for several kinds."""
+    return reason.replace(f" {kind} faults", " such faults")
+
+
 def _needing(need: Need) -> list[str]:
     return [row.name for row in ROWS.values() if need in row.needs]
 

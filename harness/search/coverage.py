@@ -16,7 +16,7 @@ import msgspec
 from checkers.exposure.snapshots import NO_SNAPSHOT
 from checkers.exposure.spared_files import spared_words
 from checkers.service.assertions import add_sometimes, never_satisfied
-from harness.backends.support import Support
+from harness.backends.support import Support, for_any_kind
 from harness.explain.program_log import first_tracebacks
 from harness.fit.fit import Where
 from harness.fit.obstacles import fault_support
@@ -260,7 +260,8 @@ class Coverage(msgspec.Struct):
     def _background(self) -> list[str]:
         """Return the lines about the faults that no run had, and about fitting.  The short summary omits them."""
         in_runs = self.kinds_planned | self.kinds | self.kinds_in_unknown
-        by_reason = _by_reason({kind: reason or "" for kind, reason in self.impossible.items()}, but=in_runs)
+        reasons = {kind: for_any_kind(reason or "", kind) for kind, reason in self.impossible.items()}
+        by_reason = _by_reason(reasons, but=in_runs)
         lines = []
         if not_drawn := by_reason.pop("", []):
             lines.append(f"faults that no run had: {_fault_words(not_drawn)}")

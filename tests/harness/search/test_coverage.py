@@ -6,13 +6,15 @@ import msgspec
 import pytest
 
 from harness.api.pytest_plugin import summary_lines
-from harness.fit.fit import SIMULATOR
+from harness.fit.fit import SIMULATOR, Where
+from harness.fit.obstacles import fault_support
 from harness.outcome.outcome import Judged
 from harness.plan.campaign import parse_campaign
 from harness.search.coverage import NO_PEER_MESSAGES, Coverage
 from harness.search.seed import SeedResult
 from harness.search.triage import Shrunk
 from harness.search.work import CampaignProgress
+from harness.subjects.subject import REFERENCE
 from tests.harness.search.test_timed_sweep import TINY
 from tests.harness.search.test_triage import triage_in
 
@@ -62,3 +64,12 @@ def test_the_summary_of_pytest_names_impossible_faults_only_if_it_is_verbose():
     reports = [SimpleNamespace(knhk_coverage=msgspec.json.encode(coverage), user_properties=[])]
     assert summary_lines(reports, verbose=False)[2:] == []
     assert f"faults not possible here: {toxic}: no ports" in summary_lines(reports, verbose=True)
+
+
+def test_kinds_of_faults_with_one_reason_share_a_line():
+    coverage = Coverage()
+    coverage.allow("docker", fault_support(Where("docker", REFERENCE)))
+    (of_backend,) = (line for line in coverage.lines() if "the docker backend has no" in line)
+    (of_subject,) = (line for line in coverage.lines() if "need a program with an adapter" in line)
+    assert "ambush" in of_backend and "scenes" in of_backend
+    assert "new address" in of_subject and "reset" in of_subject
