@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from _pytest.runner import runtestprotocol
 
 import knhk_hidden
 from knhk_hidden import our_names
@@ -94,6 +95,7 @@ def pytest_configure(config: pytest.Config) -> None:
             check_options(config)
     if ONLY_TEST not in os.environ and not hasattr(config, "workerinput"):
         config.pluginmanager.register(_Conclusion())
+        config.pluginmanager.register(_FailedSeeds())
     if ONLY_TEST in os.environ:
         with our_names():
             from harness.api.pytest_runner import OneTest
@@ -128,13 +130,27 @@ def _is_our_node(node: pytest.Item | pytest.Collector) -> bool:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
-    """Run a test of ours in the runner container, if it needs that.  None leaves the test to pytest."""
+    """Run a test of ours in the runner container, if it needs that, and a batch of seeds.  None leaves it to pytest."""
     if not _is_our_node(item) and "knhk_cluster" not in getattr(item, "fixturenames", ()):
         return None
     with our_names():
         from harness.api.pytest_runner import run_if_needed
 
-        return run_if_needed(item, nextitem, variable=ONLY_TEST) or None
+        if run_if_needed(item, nextitem, variable=ONLY_TEST):
+            return True
+    if getattr(item, "is_batch", False):
+        _run_batch(item, nextitem)
+        return True
+    return None
+
+
+def _run_batch(item: Any, nextitem: pytest.Item | None) -> None:
+    """Run several seeds, and only then pass the reports on.  Even that of the setup must name the seed that failed."""
+    item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
+    for report in runtestprotocol(item, log=False, nextitem=nextitem):
+        vars(report)["knhk_failed_seed"] = item.failed_seed
+        item.ihook.pytest_runtest_logreport(report=report)
+    item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
 
 
 @pytest.fixture
@@ -163,14 +179,24 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Report a failed batch of seeds under the node id of its first failed seed.  So `--lf` repeats only this seed."""
+    """Add to the report what the item has tested."""
     with _names_for(item):
         report = yield
-    report.nodeid = getattr(item, "failed_seed", None) or report.nodeid
     if report.when == "call" and (coverage := getattr(item, "knhk_coverage", None)):
         vars(report)["knhk_coverage"] = coverage  # pytest-xdist passes further attributes on
         vars(report)["knhk_ledger"] = getattr(item, "knhk_ledger", "")
     return report
+
+
+class _FailedSeeds:
+    """Reports a failed batch under the node id of its first failed seed, so that `--lf` runs only this seed.
+
+    With pytest-xdist, the controller does so.  A worker must report each item under its own id.
+    """
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        report.nodeid = getattr(report, "knhk_failed_seed", None) or report.nodeid
 
 
 class _Conclusion:

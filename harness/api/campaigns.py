@@ -20,6 +20,7 @@ from harness.run.where import read_replay, where_to
 from harness.shrink.shrink import BUDGET_S
 from harness.shrink.smallest import find_smallest
 from harness.support.errors import Unsupported
+from harness.support.frozen_time import keep_real_time
 from harness.support.named import reference_to
 
 PathLike = Path | str
@@ -79,6 +80,7 @@ def replay(
 
 def shrink(run: Result | PathLike, *, seconds: float = BUDGET_S) -> Result | None:
     """Return a run of the smallest schedule that shows an anomaly of `run`; None if no new run shows one."""
+    keep_real_time()
     path = _path(run)
     plan, where, _ = read_replay(path, backend=None, subject=None)
     anomalies = failing_anomalies(read_verdict(path))
@@ -97,6 +99,7 @@ def require_possible(plan: Plan, where: Where) -> None:
 
 
 def _execute(plan: Plan, where: Where, store: PathLike | None) -> Result:
+    keep_real_time()
     require_possible(plan, where)
     directory = RunDirectory.in_store(Path(store or find_project().store), plan.campaign, plan.seed)
     return execute(plan, backend=where.backend, subject=where.subject, directory=directory)

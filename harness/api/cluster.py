@@ -48,6 +48,7 @@ from harness.run.store import RunDirectory
 from harness.run.where import is_replayable
 from harness.shrink.smallest import AT_ONCE_S, knhk, smallest_lines, unshrunk_lines
 from harness.support.errors import HostError, RunBroken, require
+from harness.support.frozen_time import keep_real_time
 from harness.support.output import plain_lines
 
 __tracebackhide__ = True  # pytest shows the line of the test instead
@@ -143,6 +144,7 @@ class Cluster:
         operation_timeout_ms: float = 1000.0,
         **settings: Any,
     ) -> None:
+        keep_real_time()
         self.result: Result | None = None
         self.where = where = where_in_project(subject, backend, transport)
         roles = where.subject.layout

@@ -54,6 +54,7 @@ from harness.search.retest import Retest
 from harness.search.sweep import sweep_campaign
 from harness.shrink.smallest import AT_ONCE_S, unshrunk_lines
 from harness.support.errors import BadInput
+from harness.support.frozen_time import keep_real_time
 from harness.support.output import plain, plain_lines
 
 SEEDS_SIMULATED = 5
@@ -269,6 +270,9 @@ class _Item(pytest.Item):
     knhk_ledger = ""
     """What the item has tested, and its outcomes, as JSON."""
 
+    def setup(self) -> None:
+        keep_real_time()
+
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> Any:
         """Return only the explanation, because a traceback of the harness says nothing about the mesh."""
         if isinstance(excinfo.value, CampaignFailed | BadInput):
@@ -287,6 +291,7 @@ class CampaignItem(_Item):
         super().__init__(**more)
         self._transport = transport
         self._seeds = seeds
+        self.is_batch = len(seeds) > 1
         self.failed_seed: str | None = None
 
     def runtest(self) -> None:

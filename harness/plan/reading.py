@@ -8,7 +8,6 @@ import re
 import sys
 from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Callable
-from datetime import date, datetime, time
 from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any, TypeVar
@@ -61,7 +60,7 @@ def decode(data: Any, shape: type[T], decoder: Callable[..., T], *, source: str,
         text = data.encode() if isinstance(data, str) else data
         if decoder is msgspec.toml.decode:
             tables = pickle.loads(_pickled_tables(text))
-            return msgspec.convert(tables, shape, builtin_types=(datetime, date, time), str_keys=True)
+            return msgspec.convert(tables, shape, str_keys=True)
         if decoder is msgspec.json.decode and is_too_deep(text):
             raise ValueError(TOO_DEEP)
         return decoder(data, type=shape)

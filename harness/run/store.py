@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 import re
+import time
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -152,7 +153,8 @@ class RunDirectory:
 
 def stamp() -> str:
     """Return the time as the name of a run's directory has it.  Such texts sort by time."""
-    return datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%fZ")
+    now = datetime.fromtimestamp(time.time(), UTC)  # freezegun would stop `datetime.now` for us, too
+    return now.strftime("%Y%m%dT%H%M%S.%fZ")
 
 
 def point_latest(run: Path) -> None:

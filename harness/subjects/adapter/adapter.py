@@ -120,6 +120,7 @@ def load_adapter(file: Path) -> ModuleType:
     return run_as_module(file, lambda: _compiled(file, file.read_bytes()))
 
 
+MODULE_PREFIX = "knhk_adapter_"
 _searched: list[str] = []
 """The entries that adapters have added to `sys.path`."""
 
@@ -152,7 +153,7 @@ def import_path_for(file: Path) -> list[str]:
 
 def run_as_module(file: Path, code: Callable[[], CodeType]) -> ModuleType:
     _search_in(file.parent, root_of(file.parent))
-    spec = importlib.util.spec_from_file_location(f"knhk_adapter_{file.stem}", file)
+    spec = importlib.util.spec_from_file_location(MODULE_PREFIX + file.stem, file)
     assert spec is not None
     module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
     try:

@@ -24,6 +24,7 @@ from pathlib import Path
 
 from harness.backends.simulator.aio import (
     ambient,
+    code_coverage,
     fence,
     import_effects,
     logs,
@@ -121,7 +122,9 @@ def install_patches(plan: Plan, subject: Subject, root: Path, spares: Spares) ->
 def main(root: Path, runs: dict[int, Path]) -> None:
     """Be the process of one subject.  `runs` gets the directory of each run by its pid, until the run has ended."""
     harness = socket.socket(fileno=os.dup(0))
-    sys.path[:], subject, plan = Connection(os.dup(0)).recv()
+    sys.path[:], subject, plan, coverage = Connection(os.dup(0)).recv()
+    if coverage is not None:
+        code_coverage.start(coverage)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.chdir(tempfile.mkdtemp(dir=root))
     spares = Spares(root / "imports")

@@ -9,6 +9,7 @@ from collections import deque
 from collections.abc import Sequence
 from multiprocessing.connection import Connection, wait
 
+from harness.backends.simulator.aio import code_coverage
 from harness.backends.simulator.forked.channel import HarnessEnd
 from harness.backends.simulator.forked.origin import Origin, hang_up, origin_environment
 from harness.plan.plan import Plan
@@ -26,6 +27,7 @@ class Launcher:
         self.subject = subject
         self.origin = origin
         self.watches_imports = plan.machines.corrections_0_4
+        self.coverage = code_coverage.current_settings()
         self.finished_runs = 0
         self.is_retired = False
         self.spares_are_checked = False
@@ -35,14 +37,14 @@ class Launcher:
             _hand_over(origin.socket, b"f", [theirs.fileno(), 2])
         weakref.finalize(self, hang_up, self._socket, os.getpid())
         with Connection(os.dup(self._socket.fileno())) as connection:
-            connection.send((import_path_for(subject.adapter_file), subject, plan))
+            connection.send((import_path_for(subject.adapter_file), subject, plan, self.coverage))
 
     def has_ended(self) -> bool:
         return self.is_retired or bool(wait([self._socket], 0))  # `new_run` has read all that the process sends
 
     def suits(self, plan: Plan, subject: Subject) -> bool:
         is_alike = self.subject == subject and self.watches_imports == plan.machines.corrections_0_4
-        return is_alike and not self.has_ended()
+        return is_alike and self.coverage == code_coverage.current_settings() and not self.has_ended()
 
     def may_use_spares(self) -> bool:
         """Spares are learned from a run.  They are checked by the trace, so the subject must be deterministic."""

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NoReturn, cast
 
 from harness.backends.backend import NodeObserver
-from harness.backends.simulator.aio import fence, native, own_errors, running, thread_calls
+from harness.backends.simulator.aio import code_coverage, fence, native, own_errors, running, thread_calls
 from harness.backends.simulator.aio.calls import Calls
 from harness.backends.simulator.aio.host import AsyncioHost, AsyncioMesh, call_apart
 from harness.backends.simulator.aio.net import openssl
@@ -51,6 +51,7 @@ class AsyncioRemote(Remote):
 
     def report(self) -> None:
         self._refuse_native_sockets()
+        code_coverage.save()  # each time, because a script may give up its run without a word
         super().report()
 
     def _refuse_native_sockets(self) -> None:
@@ -70,6 +71,7 @@ class AsyncioRemote(Remote):
         running.node = None
         if line := native.refusal():  # the likely cause of any other error
             error = NotReady(line)
+        code_coverage.save()
         super()._fail(error)
 
     def _call_back(self, call: Callable[..., None], *arguments: object) -> None:

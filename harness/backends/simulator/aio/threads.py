@@ -46,7 +46,7 @@ from random import Random
 from types import FrameType
 from typing import NamedTuple, NoReturn
 
-from harness.backends.simulator.aio import fence, running
+from harness.backends.simulator.aio import code_coverage, fence, running
 from harness.backends.simulator.loop import do_nothing
 from harness.backends.simulator.tcpip.endpoint import Endpoint
 
@@ -287,6 +287,7 @@ class Strand:
     def _carry(self) -> None:
         """Be the real thread, from its start to its end."""
         self.real_ident = get_ident()
+        code_coverage.measure_this_thread()
         if _start_joinable_thread is None:
             sentinel = vars(_thread)["_set_sentinel"]()  # Python releases this lock after the thread's end
             sentinel.acquire()
