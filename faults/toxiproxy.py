@@ -83,6 +83,10 @@ class ToxiproxyError(Exception):
         self.status = status
 
 
+class NoReplyInTime(ToxiproxyError):
+    """The server may still be working on the call."""
+
+
 class ToxiproxyServer:
     """The client of the server at `host:port`.  `token` is needed if the relay requires one.
 
@@ -109,6 +113,8 @@ class ToxiproxyServer:
             reply: requests.Response = getattr(self._consumer, method)(path, **options)
         except (InvalidToxic, NotFound, ProxyExists) as error:
             raise ToxiproxyError(_words(error.args[0]), status=_STATUS[type(error)]) from None
+        except requests.Timeout:
+            raise NoReplyInTime(f"{self.host}:{self.port}: no reply in time") from None
         except requests.RequestException as error:
             raise ToxiproxyError(f"{self.host}:{self.port}: {_reason(error)}") from None
         if not reply.ok:
@@ -139,6 +145,9 @@ class ToxiproxyServer:
         names = [proxy["name"] for proxy in proxies]
         _expect([proxy["name"] for proxy in made] == names, f"asked for proxies {names}, got {made}")
         return made
+
+    def proxy(self, name: str) -> Proxy:
+        return self._object(Proxy, "get", _path(name))
 
     def proxies(self) -> dict[str, Proxy]:
         return self._object(dict[str, Proxy], "get", "/proxies")
@@ -182,6 +191,11 @@ class ToxiproxyServer:
         there = self._all_toxics()
         for proxy, toxic in wanted:
             _as_asked(there.get(proxy, {}), proxy, toxic)
+
+    def set_toxicity(self, proxy: str, name: str, toxicity: float) -> None:
+        """Set the share of the connections on which a toxic acts."""
+        seen = self._object(Toxic, "post", _path(proxy, "toxics", name), {"toxicity": toxicity})
+        _expect(abs(seen.toxicity - toxicity) < 1e-6, f"toxic {name} of {proxy} is not as asked: {seen}")
 
     def remove_toxic(self, proxy: str, name: str) -> None:
         """Remove a toxic, and check that it is gone."""
@@ -259,8 +273,6 @@ def _words(content: bytes) -> str:
 
 
 def _reason(error: requests.RequestException) -> str:
-    if isinstance(error, requests.Timeout):
-        return "no reply in time"
     return "cannot connect" if isinstance(error, requests.ConnectionError) else type(error).__name__
 
 

@@ -14,6 +14,7 @@ from multiprocessing import Pipe
 from multiprocessing.reduction import recv_handle
 from typing import Any, cast
 
+from checkers.exposure.half_closes import HALF_CLOSED, half_close_words
 from checkers.exposure.protocols import USES
 from faults.fault import Proof
 from faults.kinds.cut import Cut
@@ -157,8 +158,21 @@ class SwitchNetwork(Network):
     def broken(self) -> str | None:
         return next(filter(None, map(Proxies.broken, self.proxies.values())), None)
 
+    async def _half_closes(self) -> list[tuple[int, str]]:
+        """Return each node that has lost replies because it half-closes, with the name of the port."""
+        found = []
+        for node, proxies in self.proxies.items():
+            with suppress(HostError):  # the start may have failed before the rules were set
+                found += [(node, port) for port in await proxies.half_closed_ports()]
+        return found
+
+    async def side_effect(self) -> str | None:
+        half_closes = await self._half_closes()
+        return half_close_words(*half_closes[0]) if half_closes else None
+
     async def stop(self) -> None:
         self._names.close()
+        self.counts += [(node, HALF_CLOSED, {"port": port}) for node, port in await self._half_closes()]
         await asyncio.gather(*(self.proxies.pop(node).close() for node in list(self.proxies)), return_exceptions=True)
         if "switch" in self._machines.services:
             with suppress(HostError):

@@ -2,6 +2,9 @@
 
 Each named port has a second number.  One rule turns a connection to a peer's port to the proxy.  The proxy dials the
 peer at the second number, which another rule turns back.  So the peer sees the true source.
+
+Toxiproxy closes both directions of a connection at the first FIN, so a caller that half-closes loses its reply.  Two
+counters show that together: a caller still had its socket after its FIN, and the proxy answered a peer with a reset.
 """
 
 from __future__ import annotations
@@ -10,6 +13,7 @@ import asyncio
 import json
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -62,6 +66,7 @@ class Proxies:
         command = [str(find_server()), "-host", API[0], "-port", str(API[1])]
         self._server = Programs(place._replace(commands=[command], directory="/"), log=log)
         self._client = ClientProcess(place, log)
+        self._calling = asyncio.Lock()
 
     def _name(self, target: int, port: str) -> str:
         if port not in self._ports:
@@ -94,22 +99,37 @@ class Proxies:
                     *_counters(f"{name}_downstream", f"iifname eth0 ip saddr {peer.ip} tcp sport {number}"),
                 ]
         await self._call("populate", proxies)
+        await self._add_rules(rules)
+        with suppress(HostError):  # a kernel may lack the marks of connections, and only a message needs them
+            await self._add_rules(_half_close_rules(self._ports, [peer.ip for peer in host.peers]))
+
+    async def _add_rules(self, rules: list[str]) -> None:
         await asyncio.to_thread(self._nft, "".join(f"add {rule}\n" for rule in rules))
 
+    async def _read_counters(self) -> dict[str, Any]:
+        listed = json.loads(await asyncio.to_thread(self._nft, "list counters table ip knhk\n"))["nftables"]
+        return {entry["counter"]["name"]: entry["counter"] for entry in listed if "counter" in entry}
+
+    async def half_closed_ports(self) -> list[str]:
+        """Return the names of the ports at which this node has lost replies because it half-closes."""
+        seen = {name for name, counter in (await self._read_counters()).items() if counter["packets"]}
+        return [port for port, number in self._ports.items() if {f"half_closed_{number}", f"reset_{number}"} <= seen]
+
     async def _call(self, method: str, *arguments: Any) -> None:
-        if error := (await self._client.call("", method, list(arguments), 3 * TIMEOUT_S, result=False)).error:
-            raise HostError(f"Toxiproxy: {error}")
+        async with self._calling:
+            answer = await self._client.call("", method, list(arguments), 3 * TIMEOUT_S, result=False)
+        if answer.error:
+            raise HostError(f"Toxiproxy: {answer.error}")
 
     async def add(self, name: str, fault: PortToxic, target: int) -> None:
-        await self._call("add_toxic", self._name(target, fault.port), name, fault.type, fault.stream, fault.attributes)
+        await self._call("add", self._name(target, fault.port), name, fault.type, fault.stream, fault.attributes)
 
     async def remove(self, name: str, fault: PortToxic, target: int) -> None:
         await self._call("discard", self._name(target, fault.port), name)
 
     async def entered(self, fault: PortToxic, targets: list[int]) -> dict[int, int]:
         """Return the bytes that have entered each target's proxy in the toxic's direction; for slow_close, the FINs."""
-        listed = json.loads(await asyncio.to_thread(self._nft, "list counters table ip knhk\n"))["nftables"]
-        counters = {entry["counter"]["name"]: entry["counter"] for entry in listed if "counter" in entry}
+        counters = await self._read_counters()
 
         def amount(name: str) -> int:
             if fault.type == "slow_close":
@@ -125,6 +145,24 @@ class Proxies:
 
     async def close(self) -> None:
         await asyncio.gather(asyncio.to_thread(self._server.kill), self._client.close())
+
+
+def _half_close_rules(ports: Mapping[str, int], peers: list[str]) -> list[str]:
+    """A packet has a `skuid` only while a process holds its socket.  The chain sees the addresses after `turn`."""
+    rules = ["chain ip knhk sent { type filter hook output priority 0; }"]
+    for second, number in enumerate(ports.values(), API[1] + 1):
+        to_proxy = f"rule ip knhk sent ip daddr 127.77.0.0/24 tcp dport {second}"
+        rules += [
+            f"counter ip knhk half_closed_{number}",
+            f"counter ip knhk reset_{number}",
+            f"{to_proxy} ct mark 1 meta skuid >= 0 counter name half_closed_{number}",
+            f"{to_proxy} tcp flags fin ct mark set 1",
+        ]
+        for ip in peers:
+            rules.append(
+                f"rule ip knhk sent ip daddr {ip} tcp dport {number} tcp flags rst counter name reset_{number}"
+            )
+    return rules
 
 
 def _counters(name: str, match: str) -> list[str]:

@@ -1,18 +1,62 @@
-"""Toxiproxy's API as an adapter's client, because only a process in the node's namespace can reach it."""
+"""Toxiproxy's API as an adapter's client, because only a process in the node's namespace can reach it.
+
+The toxics of one direction form a chain, in the order in which they were added.  To change the chain, Toxiproxy must
+first push the data that a toxic holds through all later ones.  Meanwhile the proxy answers nothing, and after five
+seconds it drops that data from the middle of the stream, which TCP would never do.  Two rules avoid that:
+
+1. While a toxic is removed, the later ones that hold data back are switched off.  Their backlog arrives at once.
+2. If a change still hangs, as when the receiver does not read, the proxy is replaced.  That closes its connections.
+"""
 
 from __future__ import annotations
 
-from faults.toxiproxy import ToxiproxyServer
+from collections.abc import Callable, Mapping
+from functools import partial
+
+from faults.toxics import Toxic
+from faults.toxiproxy import NoReplyInTime, Proxy, ToxiproxyServer
 from harness.subjects.adapter.adapter import Host
 
 API = ("127.0.0.1", 61000)
 """The proxies have the next ports.  The kernel gives out none of them."""
+CHANGE_SECONDS = 3.0
+HOLD_DATA_BACK = ("latency", "bandwidth", "slicer")
 
 
 class Client(ToxiproxyServer):
-    def __init__(self, node: Host) -> None:
-        super().__init__(*API)
+    """Make one change at a time.  Each is read back from all proxies, so a change that hangs would hold up another."""
+
+    def __init__(self, node: Host, address: tuple[str, int] = API) -> None:
+        super().__init__(*address)
+        self._impatient = ToxiproxyServer(*address, timeout_s=CHANGE_SECONDS)
+
+    def add(self, proxy: str, name: str, type: str, stream: str, attributes: Mapping[str, float]) -> None:
+        before = self.proxy(proxy)
+        toxic = Toxic(name=name, type=type, stream=stream, attributes=dict(attributes))
+        change = partial(self._impatient.add_toxic, proxy, name, type, stream, attributes)
+        self._change_or_replace(change, before, [*before["toxics"], toxic])
 
     def discard(self, proxy: str, name: str) -> None:
-        if name in self.toxics(proxy):
-            self.remove_toxic(proxy, name)
+        before = self.proxy(proxy)
+        others = [toxic for toxic in before["toxics"] if toxic.name != name]
+        if others != before["toxics"]:
+            self._change_or_replace(partial(self._remove, before, name), before, others)
+
+    def _remove(self, proxy: Proxy, name: str) -> None:
+        place = [toxic.name for toxic in proxy["toxics"]].index(name)
+        removed, *later = proxy["toxics"][place:]
+        in_the_way = [toxic for toxic in later if toxic.stream == removed.stream and toxic.type in HOLD_DATA_BACK]
+        # In these orders, each toxic is changed while nothing behind it holds data back.
+        for toxic in reversed(in_the_way):
+            self._impatient.set_toxicity(proxy["name"], toxic.name, 0.0)
+        self._impatient.remove_toxic(proxy["name"], name)
+        for toxic in in_the_way:
+            self._impatient.set_toxicity(proxy["name"], toxic.name, toxic.toxicity)
+
+    def _change_or_replace(self, change: Callable[[], object], proxy: Proxy, wanted: list[Toxic]) -> None:
+        try:
+            change()
+        except NoReplyInTime:
+            self.destroy(proxy["name"])
+            self.create(proxy["name"], proxy["listen"], proxy["upstream"])
+            self.add_toxics([(proxy["name"], toxic) for toxic in wanted])

@@ -21,7 +21,7 @@ from faults.toxiproxy import ToxiproxyError
 from harness.backends.backend import Answer, Op
 from harness.backends.real.machines import Machines
 from harness.subjects.subject import Subject
-from harness.support.errors import HostError
+from harness.support.errors import HostError, NotReady
 
 LIAR = "faults.byzantine"
 """The program that runs as a Byzantine node, whatever the subject is."""
@@ -114,6 +114,10 @@ class Network(ABC):
         """Remove the rules that `drop` has set for `fault`.  Return how many packets they have dropped."""
         raise HostError(NO_NETWORK)
 
+    async def side_effect(self) -> str | None:
+        """Return one line if this network has harmed the nodes without any fault.  That may explain a failed start."""
+        return None
+
     def broken(self) -> str | None:
         return None
 
@@ -197,7 +201,12 @@ class Hosts:
         self.machines.killed.update(range(self._nodes))  # a node counts as dead until it starts
         async with self.machines.starting():
             await self.network.start()
-            await self.control.start()
+            try:
+                await self.control.start()
+            except NotReady as error:
+                if cause := await self.network.side_effect():
+                    error.args = (f"{cause}. So {error}",)
+                raise
 
     async def restart(self, instance: int) -> None:
         await self.network.before_start(instance)

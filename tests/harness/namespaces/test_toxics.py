@@ -1,11 +1,13 @@
 """Toxiproxy's toxics on a named port of an unmodified server."""
 
+import shutil
 from pathlib import Path
 
 import pytest
 
 import knhk
 from harness.backends.namespaces.proxies import missing_tool
+from harness.explain.summary import summary_lines
 from harness.fit.fit import Where
 from harness.fit.obstacles import fault_support
 from harness.subjects.subject import REFERENCE
@@ -50,6 +52,30 @@ def test_toxics_harm_no_correct_server_and_only_traffic_proves_them(tmp_path):
     exposure = next(checked for checked in result.verdict.results if "bites" in checked.figures)
     assert list(exposure.figures["bites"].values()) == [2, 2, 2, 0]
     assert not anomalies(result) and result.verdict.validity == "unknown"
+
+
+def forwarding(directory, half_closes, start_s=60):
+    if reason := missing_tool():
+        pytest.skip(reason)
+    shutil.copy(Path(__file__).with_name("forwarding_set.py"), directory)
+    toml = f'start_s = {start_s}\nports.peer = 701\noptions.half_closes = "{half_closes}"'
+    subject = a_server(directory, toml=toml)
+    (directory / "adapter.py").write_text("from forwarding_set import Client, command")
+    return subject
+
+
+@needs_namespaces
+def test_a_start_that_fails_through_a_half_close_names_this_cause(tmp_path):
+    with pytest.raises(BadInput, match='node 1 half-closes its connections to the port "peer"'):
+        run(forwarding(tmp_path, "read", start_s=8), SLICER, nodes=2)
+
+
+@needs_namespaces
+@pytest.mark.parametrize(("half_closes", "is_named"), [("add", True), ("never", False)])
+def test_a_run_names_half_closes_only_if_they_have_lost_replies(tmp_path, half_closes, is_named):
+    resets = '{ fault = "toxic", port = "peer", type = "reset_peer", start_s = 1 }'
+    result = run(forwarding(tmp_path, half_closes), resets, nodes=2, deadline_s=1)
+    assert any("half-closes" in line for line in summary_lines(result.history, result.verdict)) == is_named
 
 
 @pytest.mark.parametrize("backend", ["sim", "local", "docker"])
