@@ -1,8 +1,9 @@
 """The addresses in the networks of a run.
 
-Each run has two networks.  In `mesh`, the nodes talk to each other, through the relay or directly.  In `control`,
-the harness's gateway reaches the nodes and the relay, and no fault affects it.  Addresses are fixed, so that a new
-container of a node has the old address.
+In the network `mesh`, the nodes talk to each other, through the relay or directly.  In `control`, the harness's gateway
+reaches the nodes and the relay, and no fault affects that.  A second network makes each start of a container about half
+as long again, so both are one network unless a fault needs them apart.  Addresses are fixed, so that a new container of
+a node has the old address.
 """
 
 from __future__ import annotations
@@ -10,6 +11,11 @@ from __future__ import annotations
 import secrets
 from ipaddress import IPv4Address
 from typing import NamedTuple
+
+from faults.kinds.custom import Custom
+from faults.kinds.disconnect import Disconnect
+from faults.kinds.stranger import Stranger
+from harness.plan.plan import Plan
 
 MESH_PORT = 7000
 CONTROL_PORT = 7001
@@ -49,6 +55,11 @@ class Subnet(NamedTuple):
     def node(self, number: int) -> str:
         """Return the address of node `number`."""
         return self.host(10 + number)
+
+
+def needs_control_network(plan: Plan) -> bool:
+    """Return whether a fault may take a node's address in `mesh` away.  Scripts and users' faults may inject any."""
+    return plan.is_open or any(isinstance(planned.fault, Disconnect | Stranger | Custom) for planned in plan.faults)
 
 
 def random_subnet() -> Subnet:

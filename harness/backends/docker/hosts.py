@@ -1,4 +1,4 @@
-"""Runs nodes under the node contract, and their relay if they have one, as containers in two networks of their own."""
+"""Runs nodes under the node contract, and their relay if they have one, as containers in networks of their own."""
 
 from __future__ import annotations
 
@@ -68,6 +68,8 @@ class DockerNetwork(Relay):
         self._filter = PacketFilter(workshop.client, self._mesh, workshop.labels)
         if self._cluster.wiring == "relayed":
             await self._make_proxies(await self._start_relay())
+        else:
+            await asyncio.to_thread(self._machines.open_tunnel)
 
     async def _start_relay(self) -> ToxiproxyServer:
         host = self._machines.workshop.subnets["control"].relay
@@ -80,7 +82,10 @@ class DockerNetwork(Relay):
             else:
                 command = ["toxiproxy-server", "-proxy-metrics", "-host", host, "-port", str(RELAY_API_PORT)]
             files = archive_of(Path(directory))
-        container = await asyncio.to_thread(self._start_relay_container, command, files)
+        container, _ = await asyncio.gather(
+            asyncio.to_thread(self._start_relay_container, command, files),
+            asyncio.to_thread(self._machines.open_tunnel),
+        )
 
         def check(late: bool) -> None:
             container.reload()

@@ -13,8 +13,10 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Any
+from itertools import chain
+from typing import Any, NamedTuple
 
 from docker.errors import APIError, NotFound
 
@@ -29,8 +31,16 @@ RUN = "knhk.run"
 RUNNER = "knhk.runner"
 RUNNER_VARIABLE = "KNHK_RUNNER"
 """In the runner container, this variable has the container's name."""
+REMOVALS_AT_ONCE = 6
 AGAIN_FOR_S = 5.0
 """A network stays in use while another `clean` removes its containers.  So removal is tried again for this long."""
+
+
+class _Labelled(NamedTuple):
+    what: str
+    mark: str
+    """The value of the label."""
+    remove: Callable[[], object]
 
 
 def runner_name() -> str | None:
@@ -53,26 +63,32 @@ def remove_owned(client: Any, label: str, wanted: Callable[[str], bool]) -> Clea
     answer.
     """
     done = Cleaned([], [], [], [])
-    for what, mark, remove in _labelled(client, label):
-        if wanted(mark):
-            _remove(what, remove, done)
+    with ThreadPoolExecutor(REMOVALS_AT_ONCE) as threads:
+        for group in _labelled(client, label):
+            removals = [(what, threads.submit(remove)) for what, mark, remove in group if wanted(mark)]
+            for what, removal in removals:
+                _remove(what, removal.result, done)
     return done
 
 
-def _labelled(client: Any, label: str) -> Iterator[tuple[str, str, Callable[[], object]]]:
-    """Yield (name, value of the label, function that removes the object) for each Docker object with `label`.
+def _labelled(client: Any, label: str) -> Iterator[list[_Labelled]]:
+    """Yield the containers with `label`, and then the networks and volumes.
 
-    Containers come first, because a network or volume cannot be removed while a container uses it.
+    A network or volume cannot be removed while a container uses it.
     """
     filters = {"label": label}
+    containers, others = [], []
     for container in client.containers.list(all=True, filters=filters, ignore_removed=True):
         remove = partial(container.remove, force=True, v=True)
-        yield f"container {container.name}", container.labels.get(label, ""), remove
+        containers.append(_Labelled(f"container {container.name}", container.labels.get(label, ""), remove))
+    yield containers
     for network in client.networks.list(filters=filters):
-        yield f"network {network.name}", (network.attrs.get("Labels") or {}).get(label, ""), network.remove
+        mark = (network.attrs.get("Labels") or {}).get(label, "")
+        others.append(_Labelled(f"network {network.name}", mark, network.remove))
     for volume in client.volumes.list(filters=filters):
         mark = (volume.attrs.get("Labels") or {}).get(label, "")
-        yield f"volume {volume.name}", mark, partial(volume.remove, force=True)
+        others.append(_Labelled(f"volume {volume.name}", mark, partial(volume.remove, force=True)))
+    yield others
 
 
 def _remove(what: str, remove: Callable[[], object], done: Cleaned) -> None:
@@ -126,6 +142,6 @@ def _remove_patiently(client: Any, wanted: Callable[[str], bool]) -> Cleaned:
 
 
 def _elsewhere(client: Any) -> list[str]:
-    unseen = [what for what, mark, _ in _labelled(client, OWNER) if mark and owner_of(mark) == "elsewhere"]
-    of_runners = {what for what, _, _ in _labelled(client, RUNNER)} if unseen else set()
+    unseen = [what for what, mark, _ in chain(*_labelled(client, OWNER)) if mark and owner_of(mark) == "elsewhere"]
+    of_runners = {what for what, _, _ in chain(*_labelled(client, RUNNER))} if unseen else set()
     return [what for what in unseen if what not in of_runners]

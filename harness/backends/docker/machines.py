@@ -6,17 +6,16 @@ import asyncio
 import sys
 import tempfile
 from collections.abc import AsyncIterator, Callable, Iterable
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import IO, Any
 
-from docker.errors import DockerException
-
 from harness.backends.docker import disks
-from harness.backends.docker.addresses import Subnet
+from harness.backends.docker.addresses import Subnet, needs_control_network
 from harness.backends.docker.disks import NODE_VOLUME
 from harness.backends.docker.engine import connect, engine_errors, until_frozen
 from harness.backends.docker.leftovers import remove_leftovers
+from harness.backends.docker.memory import resident_bytes
 from harness.backends.docker.tunnel import Tunnel, start_gateway
 from harness.backends.docker.watcher import ContainerWatcher, Life, life_of
 from harness.backends.docker.workshop import Workshop, archive_of, last_words, own_directory
@@ -68,17 +67,16 @@ class DockerMachines(Machines):
         self._workshop = Workshop(await asyncio.to_thread(connect))
         try:
             self._disk = await asyncio.to_thread(self._find_disk)
-            await asyncio.to_thread(self._workshop.make_networks)
+            await asyncio.to_thread(self._workshop.make_networks, control=needs_control_network(self.plan))
             self._watcher = ContainerWatcher(self._workshop.client, self._workshop.run)
             await asyncio.to_thread(self._watcher.begin)
-            await asyncio.to_thread(self._open_tunnel)
             yield
         except BaseException:  # also after a cancellation, because its threads continue
             self._workshop.close()
             raise
         self._up = True
 
-    def _open_tunnel(self) -> None:
+    def open_tunnel(self) -> None:
         self.tunnel.open(start_gateway(self.workshop))
 
     def _find_disk(self) -> Path | None:
@@ -220,17 +218,9 @@ class DockerMachines(Machines):
         return self.tunnel.processor_ticks if self.tunnel.leads_to_other_machine else None
 
     def memory(self) -> dict[int, int]:
-        """Return the resident bytes of all processes in each node's container.
-
-        The numbers come from the engine's `ps`, because its own statistics take a second for each node.
-        """
-        found = {}
-        for node in self.members(self.container.copy()):
-            container = self.container[node]
-            with suppress(DockerException, OSError):
-                processes = container.top(ps_args="-o pid,rss")["Processes"] or ()  # none if it is just ending
-                found[node] = sum(int(kilobytes) * 1024 for _, kilobytes in processes)
-        return found
+        """Return the resident bytes of all processes in each node's container."""
+        running = [node for node in self.members(self.container.copy()) if node not in self.killed]
+        return resident_bytes({node: self.container[node] for node in running})
 
     async def stop(self) -> dict[int, str]:
         bad: dict[int, str] = {}

@@ -1,4 +1,4 @@
-"""Makes what a run needs in the Docker engine: two networks, and containers with their volumes.
+"""Makes what a run needs in the Docker engine: networks, and containers with their volumes.
 
 Everything has labels, by which it is found and removed.  Containers also have limits.
 
@@ -74,10 +74,15 @@ class Workshop:
         """Return a name for `what` that no other run has."""
         return f"knhk-{self.run}-{what}"
 
-    def make_networks(self) -> None:
-        """Make the networks `mesh` and `control`, each in a free subnet."""
-        for kind in KINDS:
+    def make_networks(self, *, control: bool = True) -> None:
+        """Make the networks `mesh` and `control`, each in a free subnet.  Without `control`, `mesh` serves as both."""
+        for kind in KINDS if control else ("mesh",):
             self.subnets[kind] = self._make_network(kind)
+        self.subnets.setdefault("control", self.subnets["mesh"])
+
+    @property
+    def _has_control_network(self) -> bool:
+        return self.subnets["control"] != self.subnets["mesh"]
 
     def _make_network(self, kind: str) -> Subnet:
         """Make a network in a free subnet, and return the subnet."""
@@ -174,8 +179,9 @@ class Workshop:
             networking_config=api.create_networking_config({self.name("mesh"): endpoint}),
         )
         self.containers.append(made["Id"])
-        control = address(self.subnets["control"])
-        api.connect_container_to_network(made["Id"], self.name("control"), **endpoint_at(control))
+        if self._has_control_network:
+            control = address(self.subnets["control"])
+            api.connect_container_to_network(made["Id"], self.name("control"), **endpoint_at(control))
         container = self.client.containers.get(made["Id"])
         self._keep_if_open(partial(container.remove, force=True, v=True))
         return container
@@ -183,7 +189,7 @@ class Workshop:
     def make_gateway(self, image: str, command: list[str]) -> Any:
         """Make the container for the far end of the tunnel, but do not start it.  Its input ends with the harness."""
         self._check_open()
-        network = self.name("control")
+        network = self.name("control" if self._has_control_network else "mesh")
         endpoint = self.client.api.create_endpoint_config(ipv4_address=self.subnets["control"].tunnel)
         made = self.client.containers.create(
             image,

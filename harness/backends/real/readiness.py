@@ -11,7 +11,8 @@ import aiohttp
 from faults.toxiproxy import ToxiproxyError, ToxiproxyServer
 
 READY_SECONDS = 20.0
-READY_EVERY_S = 0.02
+READY_EVERY_S = 0.08
+"""Each question costs milliseconds of CPU time, which the nodes need for their start."""
 Check = Callable[[bool], None]
 """Raises HostError if the process has ended, or if the argument says that its time is over.  It may block."""
 
