@@ -85,6 +85,7 @@ from harness.fit.promises import (
 from harness.fit.roles import Unfit, in_words, onto_roles
 from harness.fit.scenes import with_fitted_scenes
 from harness.fit.single_node import is_trial, judged_by_data
+from harness.fit.slow_motion import in_slow_motion, slow_motion_factor
 from harness.fit.unclaimed import is_unclaimed, without_unclaimed
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport
 from harness.plan.claim import wiped_by
@@ -95,6 +96,7 @@ from harness.plan.plan import Damage, Plan, byzantine_seats, link_limit, strateg
 from harness.plan.scheduling import drawn_scheduling
 from harness.subjects.subject import REFERENCE, Subject, not_tolerated, subject_obstacles
 from harness.support.errors import BadInput
+from harness.support.system import usable_cores
 
 
 class Where(msgspec.Struct, frozen=True):
@@ -362,6 +364,10 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
     if lighter := with_affordable_load(fitted, where.operation_s):
         fitted = lighter
         notes.append(f"fewer operations, because each has cost {where.operation_s * 1000:.0f} ms of processor time")
+    has_known_cost = campaign.is_bundled and where.subject.kind.budgets and not has_virtual_time(where.backend)
+    if has_known_cost and (factor := slow_motion_factor(fitted, transport, usable_cores())) > 1:
+        fitted = in_slow_motion(fitted, factor)
+        notes.append(f"all times and intervals {factor:g} times as long, so that the nodes do not fill this machine")
     if transport not in drawn.cluster.transports:
         notes.append(f"over {transport} instead of {drawn.cluster.transports[0]}")
     fitted = replace(fitted, cluster=replace(fitted.cluster, transports=transports))

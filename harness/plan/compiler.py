@@ -255,7 +255,7 @@ def _cluster(campaign: Campaign, source: str, transport: Transport | None) -> Pl
     return PlannedCluster(
         nodes=nodes,
         faulty=(nodes - 1) // 3 if asked.faulty is None else asked.faulty,
-        fanout=min(5, max(1, nodes - 1)) if asked.fanout is None else asked.fanout,
+        fanout=fanout_of(asked),
         strategy=asked.strategy,
         gossip_interval_ns=int(asked.gossip_interval_ms * MILLISECOND),
         frame_bytes_max=asked.frame_bytes_max,
@@ -448,6 +448,10 @@ def load_of(
         hot = [(entries[0], spec.nodes or nodes) for spec, entries in workloads if not entries[0].workload]
         batched += plan_large_request(hot, seed=seed, load_ns=working_ns, first_id=len(operations))
     return [*batched, *(operation for operation in operations if operation.object in custom)]
+
+
+def fanout_of(cluster: Cluster) -> int:
+    return min(5, max(1, cluster.nodes - 1)) if cluster.fanout is None else cluster.fanout
 
 
 def checks_of(

@@ -5,6 +5,7 @@ So a module that `check` imports must not import `fcntl` or `resource` at its to
 
 from __future__ import annotations
 
+import os
 import platform
 from importlib.util import find_spec
 
@@ -32,3 +33,8 @@ def has_posix() -> bool:
 def require_posix(source: str) -> None:
     """Raise BadInput if no run is possible on this system."""
     require(has_posix(), source, "", NO_POSIX)
+
+
+def usable_cores() -> int:
+    """Return the number of cores on which this process may run."""
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1

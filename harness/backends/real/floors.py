@@ -9,13 +9,14 @@ pause, throughout the run.
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Callable
 from hashlib import blake2b
 from statistics import median
 from time import perf_counter_ns
 
 from nacl.bindings import crypto_sign, crypto_sign_open, crypto_sign_seed_keypair
+
+from harness.support.system import usable_cores
 
 EVERY_S = 0.05
 MESSAGE = bytes(200)
@@ -50,5 +51,4 @@ class Floors:
 
     def told(self) -> dict[str, int | float]:
         """Return the data of the event `floors`: the number of cores, and the median times so far."""
-        cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-        return {"cores": cores, **{name: median(taken) for name, taken in self._taken.items()}}
+        return {"cores": usable_cores(), **{name: median(taken) for name, taken in self._taken.items()}}
