@@ -26,6 +26,7 @@ from harness.outcome.needed_claims import give_up_lines
 from harness.outcome.testable import claims_to_test
 from harness.outcome.words import reason_lines
 from harness.plan.bundled import campaign_file, large
+from harness.plan.campaign import Transport
 from harness.project import find_project
 from harness.run.store import note_presented, read_verdict
 from harness.search.coverage import fold_by_reason
@@ -365,6 +366,7 @@ def mutants(
     false_alarm_seeds: int,
     jobs: int,
     campaign: Path | None = None,
+    transport: Transport | None = None,
 ) -> int:
     """Run the mesh with each planted bug in `names`, by default all, and then without bugs.
 
@@ -373,7 +375,8 @@ def mutants(
     from harness.dev.mutants import run_mutants, run_real_mutants
 
     found = None if campaign is None else campaign_file(campaign)
-    simulated, real = partial(run_mutants, jobs=jobs, campaign=found), partial(run_real_mutants, backend=backend)
+    simulated = partial(run_mutants, jobs=jobs, campaign=found)
+    real = partial(run_real_mutants, backend=backend, transport=transport)
     run = simulated if has_virtual_time(backend) else real
     return run(bugs, names=names, seeds=seeds, false_alarm_seeds=false_alarm_seeds)
 

@@ -40,6 +40,7 @@ import msgspec
 from harness.dev.launcher import LAUNCHER, Launcher, last_line
 from harness.fit.fit import Where
 from harness.plan.bundled import bundled, large
+from harness.plan.campaign import Transport
 from harness.search.results import SweepResult
 from harness.search.sweep import sweep_campaign
 from harness.subjects.subject import CONFIG, REFERENCE, Subject
@@ -219,7 +220,15 @@ def _conclude(hunts: Sequence[Hunt], alarms: Sequence[str], false_alarm_seeds: i
     return EXIT_INVALID if escaped or alarms else EXIT_VALID
 
 
-def run_real_mutants(directory: Path, *, backend: str, names: Sequence[str], seeds: int, false_alarm_seeds: int) -> int:
+def run_real_mutants(
+    directory: Path,
+    *,
+    backend: str,
+    names: Sequence[str],
+    seeds: int,
+    false_alarm_seeds: int,
+    transport: Transport | None = None,
+) -> int:
     """Run the mesh on real nodes with each planted bug that can show there, and then without bugs.  Print the results.
 
     Return 0 if every bug was caught, and the mesh without bugs gave no false alarm.
@@ -229,22 +238,25 @@ def run_real_mutants(directory: Path, *, backend: str, names: Sequence[str], see
     ]
     if not bugs:
         raise BadInput(str(directory), "", "none of these bugs says SHOWS_LOCAL")
-    hunts = [_hunt_real(directory, bug, backend, seeds) for bug in progress(bugs, total=len(bugs), what="planted bugs")]
+    hunts = [
+        _hunt_real(directory, bug, backend, seeds, transport)
+        for bug in progress(bugs, total=len(bugs), what="planted bugs")
+    ]
     _print_table(hunts)
     alarms = []
     where = sorted({bug.where for bug in bugs}) if false_alarm_seeds else []
     for campaign in progress(where, total=len(where), what="unchanged mesh"):
         nothing = PlantedBug(NOTHING, "", "campaign", campaign)
-        hunt = _hunt_real(directory, nothing, backend, false_alarm_seeds)
+        hunt = _hunt_real(directory, nothing, backend, false_alarm_seeds, transport)
         if hunt.caught_by or hunt.trouble:
             alarms.append(f"{campaign}: {hunt.caught_by or hunt.trouble}")
     return _conclude(hunts, alarms, false_alarm_seeds)
 
 
-def _hunt_real(directory: Path, bug: PlantedBug, backend: str, seeds: int) -> Hunt:
+def _hunt_real(directory: Path, bug: PlantedBug, backend: str, seeds: int, transport: Transport | None) -> Hunt:
     where = campaign_of(directory, bug.where)
     subject = planted(bug.name, directory, backend)
-    result = sweep_campaign(where, seeds=range(seeds), where=Where(backend, subject), until_caught=True)
+    result = sweep_campaign(where, seeds=range(seeds), where=Where(backend, subject, transport), until_caught=True)
     return _judge_sweep(result, bug)
 
 
