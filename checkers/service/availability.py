@@ -3,6 +3,8 @@
     `over-budget`    the share of ok outcomes is too small, or that of info (unknown) outcomes too great
     `unserved-node`  a core node answered no operation, although no fault disturbed it.  Plain operations, stable writes
                      and quorum reads are judged separately
+    `slow-start`     a real node needed more than `start_max_s` for a restart, and the run had no room for that: the
+                     load had to wait, or a budget is missed if all requests count
 
 This checker reports the latency of the answers, but only the checker `latency` judges it.
 
@@ -12,19 +14,24 @@ does not count if it was due less than one time-out before the end of the load.
 Writes that a client sent in one request count as one operation, because the node answers them together.  Writes to a
 node with a twin do not count.  Refusals that `gate_local_writes` demands do not count in `ok_min`.
 
+A real node is down for longer than its kill was planned, because its process must end and start.  Requests that fail
+in this extra time do not count in the shares of ok outcomes, if they went to that node or had no quorum without it.
+A node that is up and refuses always counts.
+
 Unknown: too few operations, or none for a budget; a budget was missed only through operations that were late, and the
-machine had no idle processor for at least half of the load.
+machine had no idle processor for at least half of the load; a start was slow, and the same holds for half of its time.
 
 Cannot see: operations that never began, if the history was stored without its plan or they depend on an earlier read;
 operations without an answer when the history ends.
 
-For maintainers: See `unserved`, `waits`, `gate` and `lateness`.  Complexity: O(1) an event, O(n log n) at the end.
+For maintainers: See `unserved`, `waits`, `gate`, `downtime` and `lateness`.
+Complexity: O(1) an event, O(n log n) at the end.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
@@ -33,10 +40,11 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import Span
 from checkers.history import Level
+from checkers.service.downtime import ExtraDowntime
 from checkers.service.errors import commonest_error
 from checkers.service.gate import demanded_refusals
 from checkers.service.lateness import Lateness
-from checkers.service.requests import Planned, Requests
+from checkers.service.requests import LOAD_WAITED, Planned, Requests
 from checkers.service.unserved import Asked, unserved
 from checkers.service.waits import waits_of
 from checkers.traits import Property, Traits
@@ -54,6 +62,8 @@ class AvailabilityOptions(Options, frozen=True, kw_only=True):
     `stable_ok_min` is for stable writes, and `quorum_ok_min` for quorum reads.
     `calm_ok_min` is for the operations that began while no fault was in force.  Operations that never began count in
     `ok_min`, `stable_ok_min` and `quorum_ok_min`.  With fewer than `operations_min` operations the result is unknown.
+    `start_max_s` limits each restart of a real node, if some share of operations must succeed.  Nodes that start
+    together share the time in which the machine had no idle core.
     """
 
     ok_min: Share = 0.0
@@ -62,6 +72,7 @@ class AvailabilityOptions(Options, frozen=True, kw_only=True):
     stable_ok_min: Share = 0.0
     quorum_ok_min: Share = 0.0
     operations_min: Count = 1
+    start_max_s: Annotated[float, msgspec.Meta(gt=0)] = 5.0
 
     def of_levels(self) -> dict[str, float]:
         """The least share of ok outcomes for each level."""
@@ -72,24 +83,34 @@ class _Outcomes(NamedTuple):
     """The number of operations by outcome: of all that began, by level, and by whether a fault was in force.
 
     Only `levels` includes operations that never began.  `demanded` has the event numbers of demanded refusals.
+    `levels` lacks the operations that failed in extra downtime, and `in_downtime` has their event numbers.
     """
 
     begun: Counter[str]
     levels: dict[str, Counter[str]]
     windows: dict[str, Counter[str]]
     demanded: set[int]
+    in_downtime: set[int]
 
     @property
     def total(self) -> Counter[str]:
-        return sum(self.levels.values(), Counter[str]()) - Counter(fail=len(self.demanded))
+        return sum(self.levels.values(), Counter[str]()) - Counter(fail=len(self.demanded - self.in_downtime))
+
+    def left_out_of(self, budget: str) -> set[int]:
+        """The event numbers of the operations that do not count against this budget."""
+        if budget == "info_max":
+            return set()
+        return self.in_downtime | self.demanded if budget == "ok_min" else self.in_downtime
 
 
 def check(evidence: Evidence, options: AvailabilityOptions) -> CheckResult:
     """Invalid if a budget is missed or a node answered no client.  Unknown with too few operations."""
     asked, flying, never_begun, patience_ns = requests = Requests.of(evidence)
-    outcomes = _count(evidence, asked, never_begun)
+    downtime = ExtraDowntime(evidence)
+    everything = _count(evidence, asked, never_begun)
+    outcomes = _count(evidence, asked, never_begun, downtime) if downtime.restarts else everything
     latencies = [wait.ns for wait in waits_of(evidence, requests) if wait.ending == "ok"]
-    figures = _figures(outcomes, asked) | percentiles_ms("latency", latencies)
+    figures = _figures(everything, asked) | percentiles_ms("latency", latencies)
     count = outcomes.begun.total()
     if count < max(1, options.operations_min):
         few = f"{count} operations, at least {options.operations_min} are needed"
@@ -100,10 +121,15 @@ def check(evidence: Evidence, options: AvailabilityOptions) -> CheckResult:
     heals = [phase.t for _, phase in evidence.phases if phase.phase == "heal"]
     starvation = evidence.starvation(Span(0, heals[-1])) if heals else None
     if starvation:
-        at_best = _over_budget(_if_punctual(evidence, asked, never_begun, lateness), options, evidence, asked)
+        if_punctual = _if_punctual(evidence, asked, never_begun, lateness, downtime)
+        at_best = _over_budget(if_punctual, options, evidence, asked)
         missed = {anomaly.data["budget"] for anomaly in at_best}
         unknown += [starvation.about(anomaly.message) for anomaly in anomalies if anomaly.data["budget"] not in missed]
         anomalies = [anomaly for anomaly in anomalies if anomaly.data["budget"] in missed]
+    if downtime.restarts and _needed_allowance(everything, options, evidence, asked):
+        slow_starts, doubtful_starts = _slow_starts(downtime, options, evidence)
+        anomalies += slow_starts
+        unknown += doubtful_starts
     waiting = [
         Asked(one.level, one.node, one.at_ns, one.at_ns + patience_ns, "never", late=True) for one in never_begun
     ]
@@ -112,15 +138,46 @@ def check(evidence: Evidence, options: AvailabilityOptions) -> CheckResult:
     by_node, doubts, notes = unserved(evidence, [*judged, *waiting], budgets, patience_ns=patience_ns)
     if outcomes.demanded and options.ok_min:
         notes.append(f"ok_min leaves out {len(outcomes.demanded)} refusals of nodes that had no quorum")
+    if outcomes.in_downtime and any(budgets.values()):
+        notes.append(f"the budgets leave out {len(outcomes.in_downtime)} requests that met a node's stop or start")
     return result(NAME, anomalies + by_node, unknown=[*unknown, *doubts], notes=notes, figures=figures)
 
 
-def _count(evidence: Evidence, asked: list[Operation], never_begun: list[Planned]) -> _Outcomes:
+def _needed_allowance(
+    everything: _Outcomes, options: AvailabilityOptions, evidence: Evidence, asked: list[Operation]
+) -> bool:
+    """Whether a budget may have held only because restarts got extra time.  Otherwise it has room for them."""
+    if not any(options.of_levels().values()):
+        return False
+    return any(evidence.told(LOAD_WAITED)) or bool(_over_budget(everything, options, evidence, asked))
+
+
+def _slow_starts(
+    downtime: ExtraDowntime, options: AvailabilityOptions, evidence: Evidence
+) -> tuple[list[Anomaly], list[Doubt]]:
+    anomalies, doubts = [], []
+    for restart in downtime.restarts:
+        if downtime.own_seconds(restart) <= options.start_max_s:
+            continue
+        limit = f"the limit is start_max_s = {options.start_max_s:g}"
+        message = f"node {restart.node} needed {restart.seconds:.1f} s to start again; {limit}"
+        if starvation := evidence.starvation(restart.span):
+            doubts.append(starvation.about(message))
+        else:
+            data = {"node": restart.node, "seconds": restart.seconds}
+            anomalies.append(Anomaly("slow-start", message, [restart.number], data))
+    return anomalies, doubts
+
+
+def _count(
+    evidence: Evidence, asked: list[Operation], never_begun: list[Planned], downtime: ExtraDowntime | None = None
+) -> _Outcomes:
     found = _Outcomes(
         Counter(),
         {level: Counter() for level in _LEVELS},
         {unit: Counter() for unit in _UNITS},
         demanded_refusals(evidence, asked),
+        set(),
     )
     faulted = evidence.disturbed.after
     counted = Counter((one.complete.outcome, one.invoke.level, faulted(one.invoked_at)) for one in asked)
@@ -129,12 +186,18 @@ def _count(evidence: Evidence, asked: list[Operation], never_begun: list[Planned
         found.levels[level][outcome] += count
         found.windows["faulted" if disturbed else "calm"][outcome] += count
     for planned in never_begun:
-        found.levels[planned.level][_NEVER] += 1
+        if not (downtime and downtime.explains(planned.node, planned.level, Span(planned.at_ns, planned.at_ns))):
+            found.levels[planned.level][_NEVER] += 1
+    if downtime is not None:
+        for op in asked:
+            if not op.ok and downtime.explains(op.node, op.invoke.level, Span(op.start_ns, op.end_ns)):
+                found.levels[op.invoke.level] -= Counter([op.outcome])
+                found.in_downtime.add(op.number)
     return found
 
 
 def _if_punctual(
-    evidence: Evidence, asked: list[Operation], never_begun: list[Planned], lateness: Lateness
+    evidence: Evidence, asked: list[Operation], never_begun: list[Planned], lateness: Lateness, downtime: ExtraDowntime
 ) -> _Outcomes:
     """The outcomes if every late operation had succeeded."""
     punctual = [
@@ -143,7 +206,7 @@ def _if_punctual(
         else operation
         for operation in asked
     ]
-    outcomes = _count(evidence, punctual, [])
+    outcomes = _count(evidence, punctual, [], downtime)
     for planned in never_begun:
         outcomes.levels[planned.level]["ok"] += 1
     return outcomes
@@ -186,7 +249,8 @@ def _over_budget(
     for key, share in shares.items():
         limit: float = getattr(options, key)
         if share > limit if key.endswith("max") else share < limit:
-            counted = (op for op in asked if key != "ok_min" or op.number not in outcomes.demanded)
+            left_out = outcomes.left_out_of(key)
+            counted = (op for op in asked if op.number not in left_out)
             against = [op for op in counted if _counts_against(key, op, evidence)]
             error = commonest_error(against)
             data = {"budget": key, "share": share, **({"error": error} if error else {})}
@@ -222,7 +286,7 @@ def _ok(outcomes: Counter[str]) -> float:
 CHECKER = Checker(
     name=NAME,
     check=check,
-    anomalies=("over-budget", "unserved-node"),
+    anomalies=("over-budget", "unserved-node", "slow-start"),
     options=AvailabilityOptions,
     usual=lambda run: bool(run.types),
     traits=Traits(judges=Property.PERFORMANCE, needs_whole_run=True, has_causes=True),

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
@@ -13,6 +14,20 @@ from checkers.history import ENDS_LOAD, Header, Level
 
 MORE_LOAD = "more-load"
 """The event of a run whose load goes on after the plan's `enough_ns`."""
+LOAD_WAITED = "load-waited"
+"""The event after the load has waited for nodes that were still restarting.  Its data is a `LoadWait`."""
+
+
+class LoadWait(NamedTuple):
+    """All that was planned for `at_ns` or later came `for_ns` later."""
+
+    at_ns: int
+    for_ns: int
+
+
+def delayed_by(waits: Iterable[LoadWait], at_ns: int) -> int:
+    """Convert a time of the plan to the time of a run with these waits."""
+    return at_ns + sum(wait.for_ns for wait in waits if wait.at_ns <= at_ns)
 
 
 class Planned(msgspec.Struct, frozen=True, gc=False):
@@ -78,12 +93,22 @@ def planned_load(header: Header) -> PlannedLoad:
 
 def load_as_run(evidence: Evidence) -> PlannedLoad:
     """The planned load, without the part that the run did not need.  Only then does it have an `enough_ns`."""
-    load = planned_load(evidence.header)
+    load = _after_waits(planned_load(evidence.header), evidence)
     end_ns = load.enough_ns
     if end_ns is None or end_ns >= load.load_ns or any(evidence.told(MORE_LOAD)):
         return PlannedLoad(load.load_ns, load.operation_timeout_ns, load.operations)
     operations = [planned for planned in load.operations if planned.at_ns < end_ns]
     return PlannedLoad(end_ns, load.operation_timeout_ns, operations, end_ns)
+
+
+def _after_waits(load: PlannedLoad, evidence: Evidence) -> PlannedLoad:
+    """The load with the times at which its operations really became due."""
+    waits = [LoadWait(event.data["at_ns"], event.data["for_ns"]) for event in evidence.told(LOAD_WAITED)]
+    if not waits:
+        return load
+    operations = [replace(planned, at_ns=delayed_by(waits, planned.at_ns)) for planned in load.operations]
+    enough_ns = load.enough_ns and delayed_by(waits, load.enough_ns)
+    return replace(load, load_ns=delayed_by(waits, load.load_ns), operations=operations, enough_ns=enough_ns)
 
 
 def never_begun(evidence: Evidence, load: PlannedLoad, *, due_by_ns: int) -> list[Planned]:

@@ -29,7 +29,8 @@ from checkers.history import (
 from checkers.names import names_for
 from checkers.queue.job_effects import EFFECTS, SUBMIT, are_effects, queues_of
 from checkers.service.commands import exit_words, templates_of
-from checkers.service.requests import MORE_LOAD
+from checkers.service.downtime import RESTART_TOOK
+from checkers.service.requests import LOAD_WAITED, MORE_LOAD
 from checkers.service.waits import STOOD_STILL
 from checkers.types import TYPES
 from checkers.values.decisions import DECIDED, FAILED, MISSING
@@ -260,6 +261,10 @@ class EventWords:
             return f"may be late: the harness saw no idle processor on its machine for {busy}{cause}"
         if name == MORE_LOAD:
             return "gets more load, as all nodes do: a budget is missed so far, but chance can explain that"
+        if name == RESTART_TOOK:
+            return f"is back, {duration(data['for_ns'] / 1e9)} after its restart began"
+        if name == LOAD_WAITED:
+            return f"gets load again, as all nodes do: it waited {duration(data['for_ns'] / 1e9)} for a restart"
         if name == STOOD_STILL:
             return f"may seem late: the harness itself stood still for {duration(data['for_ns'] / 1e9)}"
         if name == HIT:

@@ -4,6 +4,7 @@
     runner.py      the phases of a run, as one coroutine.  tasks.py runs coroutines on the backend's clock
     clients.py     sends the operations of the plan
     nemesis.py     starts and ends the faults.  reactive/ has the faults that follow what the nodes do
+    timetable.py   the clock of both.  It waits for real nodes that are late with their restart
     recorder.py    writes the history, and store.py the folder of the run
     where.py       chooses the backend and the subject, also for a replay after the subject's file has changed
 

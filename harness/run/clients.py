@@ -37,6 +37,7 @@ from harness.run.chain import Chain
 from harness.run.leader import Following
 from harness.run.recorder import Recorder
 from harness.run.tasks import Future, sleep
+from harness.run.timetable import Timetable
 from harness.run.twin_writes import TwinWrites
 from harness.subjects.adapter import SPARE
 from harness.support.errors import BadInput, OperationFailed
@@ -112,7 +113,9 @@ class Client:
         chain: Chain | None = None,
         acknowledgements: Acknowledgements | None = None,
         answered_late: Callable[[], None] = lambda: None,
+        timetable: Timetable | None = None,
     ) -> None:
+        self._timetable = timetable or Timetable(backend)
         self._answered_late = answered_late
         self._acknowledgements = acknowledgements
         self._following = following
@@ -164,12 +167,12 @@ class Client:
     def _wake_at(self, at_ns: int) -> None:
         if at_ns != self._wakes_at:
             self._wakes_at = at_ns
-            self._backend.call_at(at_ns, self.go_on)
+            self._timetable.call_at(at_ns, self.go_on)
 
     def go_on(self) -> None:
         """Begin the next queued request, unless the client is busy or paused."""
         while self._queue and not self._current and not self._pauses.nodes.get(self._node_for(self._queue[0][0])):
-            if self._paced and (at_ns := self._queue[0][0].at_ns) > self._backend.now():
+            if self._paced and (at_ns := self._queue[0][0].at_ns) > self._timetable.now():
                 self._wake_at(at_ns)
                 return
             self._invoke(self._queue.popleft())
@@ -191,7 +194,7 @@ class Client:
     def close(self) -> int:
         """Begin no more operations.  Return how many queued operations were dropped."""
         self._closed = True
-        now = self._backend.now()
+        now = self._timetable.now()
         abandoned = sum(len(batch) for batch in self._queue if not batch[0].closed and batch[0].at_ns <= now)
         self._queue.clear()
         return abandoned
@@ -222,7 +225,7 @@ class Client:
                     process=process,
                     node=operation.node,
                     t=now,
-                    intended=now if operation.closed else operation.at_ns,
+                    intended=now if operation.closed else self._timetable.became_due(operation.at_ns),
                     object=operation.object,
                     action=operation.action,
                     value=operation.value,
@@ -332,7 +335,15 @@ def _effect(resolved: Sequence[Any] | None, place: int) -> Any:
 class Clients:
     """All clients of a run, by name."""
 
-    def __init__(self, plan: Plan, backend: Connection, recorder: Recorder, following: Following | None = None) -> None:
+    def __init__(
+        self,
+        plan: Plan,
+        backend: Connection,
+        recorder: Recorder,
+        following: Following | None = None,
+        timetable: Timetable | None = None,
+    ) -> None:
+        self.timetable = timetable or Timetable(backend)
         self._following = following
         self._pauses = Pauses()
         self._chain = Chain()
@@ -371,7 +382,7 @@ class Clients:
                 followed.setdefault(batch[0].client, []).append(batch)
             else:
                 self._not_due[batch[0].id] = batch
-                self._backend.call_at(batch[0].at_ns, partial(offer, batch))
+                self.timetable.call_at(batch[0].at_ns, partial(offer, batch))
             if batch[0].leader and self._following:
                 self._following.start()
         for name, requests in followed.items():
@@ -447,6 +458,7 @@ class Clients:
                 following=self._following,
                 pauses=self._pauses,
                 acknowledgements=self._acknowledgements,
+                timetable=self.timetable,
             )
         return self._clients[name]
 

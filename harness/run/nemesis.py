@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from checkers.history import FaultEvent
+from checkers.service.requests import LOAD_WAITED
 from checkers.surrogates import storable
 from faults.fault import Fault, Proof
 from faults.kinds.burst import Burst
@@ -46,6 +47,7 @@ from harness.run.reactive.actor import Actor
 from harness.run.recorder import Recorder, fault_entry
 from harness.run.sent_request import SentRequest
 from harness.run.tasks import Future, sleep, spawn
+from harness.run.timetable import Checkpoint, checkpoints, planned_end
 from harness.support.errors import NotDone as NotDone
 from harness.support.errors import OperationFailed, Unsupported
 from harness.support.named import describe
@@ -75,6 +77,7 @@ class Faults:
             clients,
             obstacles_to,
         )
+        self.timetable = clients.timetable
         self.healed_at: int | None = None
         self.load_is_over: Future[None] = Future()
         self.removed: set[int] = set()
@@ -87,9 +90,24 @@ class Faults:
 
     def schedule(self) -> None:
         """Let each fault of the plan begin at its time."""
+        if self.timetable.may_wait:  # these timers come first, because a fault may be due at a checkpoint
+            for checkpoint in checkpoints(self.plan):
+                self.timetable.call_at(checkpoint.at_ns, partial(self._reach, checkpoint))
         for planned in self.plan.faults:
             if isinstance(planned.start, At):
-                self.backend.call_at(planned.start.at_ns, partial(self._due, planned))
+                self.timetable.call_at(planned.start.at_ns, partial(self._due, planned))
+
+    def _reach(self, checkpoint: Checkpoint) -> None:
+        if (injection := self.injection_of(checkpoint.fault)) is None:
+            return
+        stage = injection.started if checkpoint.stage == "started" else injection.ended
+        if not stage.done:
+            spawn(self._wait_at(checkpoint, stage))
+
+    async def _wait_at(self, checkpoint: Checkpoint, stage: Awaitable[object]) -> None:
+        wait = await self.timetable.wait_for(stage, at_ns=checkpoint.at_ns)
+        now = self.backend.now()
+        self.recorder.node(0, LOAD_WAITED, now, now, 0, {"fault": checkpoint.fault, **wait._asdict()})
 
     def _due(self, planned: PlannedFault) -> None:
         if self.healed_at is None:
@@ -138,7 +156,8 @@ class Injection:
 
     To a reactive fault it is the `ReactiveNemesis`.  The actors know only such protocols, and never import this module.
 
-    `started` gives the problem if the fault could not be put in force, else None.
+    `started` gives the problem if the fault could not be put in force, else None.  `ended` gives the number of its
+    effects.
     """
 
     def __init__(self, planned: PlannedFault, faults: Faults, *, in_plan: bool = True, is_strike: bool = False) -> None:
@@ -151,7 +170,7 @@ class Injection:
         self._in_plan = in_plan
         self._is_strike = is_strike
         self._due: Future[None] = Future()
-        self._hits: Future[int] = Future()
+        self.ended: Future[int] = Future()
         self._children: dict[str, Injection] = {}
         self._calls: list[Coroutine[Any, Any, Any]] = []
         self._sent: dict[str, SentRequest] = {}  # the latest request of each client of `send`
@@ -168,7 +187,7 @@ class Injection:
     def end(self) -> Future[int]:
         """End the fault, if it has not ended.  Return the number of its effects."""
         self._due.set()
-        return self._hits
+        return self.ended
 
     def _actor(self) -> AnyActor:
         """Return the object that starts and stops the fault."""
@@ -201,7 +220,7 @@ class Injection:
     def _skip(self, error: NotDone, **more: Any) -> None:
         self._record("skipped", error.proof, f"could not be put in force: {error}", **more)
         self.started.set(str(error))
-        self._hits.set(0)
+        self.ended.set(0)
 
     async def _live(self, fault: AnyActor) -> None:
         planned, backend = self.planned, self._backend
@@ -222,7 +241,7 @@ class Injection:
         if first:
             self._record("observed", first)
         if planned.duration_ns is not None:
-            backend.call_at(backend.now() + planned.duration_ns, self._due.set)
+            backend.call_at(backend.now() + planned.duration_ns, self._end_on_schedule)
         self.started.set()
         await self._due
         begun, problem = backend.now(), ""
@@ -235,7 +254,15 @@ class Injection:
             last = {"bites": hits, **last}
         # Without the stage "lifted", the verdict is unknown.
         self._record("observed" if problem else "lifted", last, problem, begun=begun)
-        self._hits.set(int(first.get("bites", 0)) + int(last.get("bites", 0)))
+        self.ended.set(int(first.get("bites", 0)) + int(last.get("bites", 0)))
+
+    def _end_on_schedule(self) -> None:
+        """End a fault that has had its duration.  If the timetable has waited meanwhile, the fault lasts longer."""
+        timetable, end_ns = self._faults.timetable, planned_end(self.planned)
+        if timetable.may_wait and self._in_plan and end_ns is not None:
+            timetable.call_at(end_ns - 1, self._due.set)  # a checkpoint at `end_ns` may be waiting for this fault
+        else:
+            self._due.set()
 
     async def _step(self, method: Callable[[Any], Awaitable[int | Proof | None]]) -> Proof:
         """Call `start` or `stop`, and return the proof.  An error in a user's fault becomes NotDone."""

@@ -29,6 +29,7 @@ from harness.run.recorder import Recorder
 from harness.run.recovery import Recovery
 from harness.run.resends import resend_jobs
 from harness.run.tasks import Future, spawn
+from harness.run.timetable import Timetable
 
 
 class Runner:
@@ -49,7 +50,10 @@ class Runner:
         self.plan = plan
         self.backend = backend
         self.recorder = recorder
-        self.clients = Clients(plan, backend, recorder, Following(backend, plan.electable, plan.takers))
+        # A load with a latency budget never waits.  It would omit just the requests that a restart makes slow.
+        self._timetable = Timetable(backend, may_wait=not has_virtual_time(backend.name) and not plan.punctual)
+        following = Following(backend, plan.electable, plan.takers)
+        self.clients = Clients(plan, backend, recorder, following, self._timetable)
         self.faults = Faults(plan, backend, recorder, self.clients, obstacles_to)
         self._decisions = Decisions(plan, backend, recorder)
         self._progress = progress
@@ -118,11 +122,11 @@ class Runner:
         if enough_ns is None or enough_ns >= self.plan.load_ns:
             self._schedule(self.plan.operations)
             self._show_progress()
-            self.backend.call_at(self.plan.load_ns, self.faults.load_is_over.set)
+            self._timetable.call_at(self.plan.load_ns, self.faults.load_is_over.set)
         else:
             self._schedule([op for op in self.plan.operations if op.at_ns < enough_ns])
             self._show_progress()
-            self.backend.call_at(enough_ns, partial(self._end_load_or_go_on, enough_ns))
+            self._timetable.call_at(enough_ns, partial(self._end_load_or_go_on, enough_ns))
         await self.faults.load_is_over
 
     def _schedule(self, operations: Iterable[PlannedOperation]) -> None:
@@ -135,7 +139,7 @@ class Runner:
             return
         self.recorder.node(0, MORE_LOAD, now, now, 0, {})
         self._schedule([op for op in self.plan.operations if op.at_ns >= enough_ns])
-        self.backend.call_at(self.plan.load_ns, self.faults.load_is_over.set)
+        self._timetable.call_at(self.plan.load_ns, self.faults.load_is_over.set)
 
     def _last_events(self) -> Future[None]:
         recorded: Future[None] = Future()
@@ -146,10 +150,10 @@ class Runner:
         self.recorder.phase(phase, self.backend.now(), note)
 
     def _show_progress(self) -> None:
-        now, load_ns = self.backend.now(), self.plan.load_ns
+        now, load_ns = self._timetable.now(), self.plan.load_ns
         if self._progress is not None and now <= load_ns:
             self._progress(now / load_ns)
-            self.backend.call_at(now + SECOND, self._show_progress)
+            self._timetable.call_at(now + SECOND, self._show_progress)
 
     def _record_node_event(self, node: int, name: str, monotonic: int, wall: int, data: dict[str, Any]) -> None:
         if name == DECIDED:  # a simulated class shows all its decisions when its process ends

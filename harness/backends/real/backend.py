@@ -15,6 +15,7 @@ from typing import Any, cast
 
 from checkers import client_errors
 from checkers.evidence.stops import STOPPED
+from checkers.service.downtime import RESTART_TOOK
 from checkers.service.waits import STOOD_STILL
 from faults.fault import Proof
 from faults.kinds.join import Join
@@ -29,6 +30,7 @@ from harness.backends.real.faults import RealFaults
 from harness.backends.real.handler import Run
 from harness.backends.real.handlers import HANDLERS, Handlers
 from harness.backends.real.hosts import ASK_SECONDS, Hosts
+from harness.backends.real.last_requests import LastRequests
 from harness.backends.real.looks import Looks
 from harness.backends.real.own_load import OwnLoad
 from harness.backends.real.starvation import EVERY_S, Starvation, processor_ticks
@@ -104,6 +106,7 @@ class RealBackend:
         self._hearing = EventPoller(
             get=self._get, record=self._record, tell=self._tell, breaks_contract=self._breaks_contract
         )
+        self._last_requests = LastRequests(plan, subject)
         self._triggers: list[tuple[Trigger, Callable[[], None]]] = []
         self._problem: BaseException | None = None
         bundled = [entry for entry in plan.objects if entry.type in WORKLOADS]
@@ -115,6 +118,7 @@ class RealBackend:
             before_kill=self._last_words,
             before_restart=self._starts,
             before_pause=self._hear_before_pause,
+            after_restart=lambda node, took_ns: self._tell(node, RESTART_TOOK, {"for_ns": took_ns}),
             broke=lambda what: self._fail(RunBroken(what)),
             run=self._run,
             handlers=handlers,
@@ -210,8 +214,10 @@ class RealBackend:
             self._loop.call_soon(done, Answer("fail", error=client_errors.TOO_MANY_REQUESTS))
         elif node >= self._plan.cluster.nodes and node not in self._faults.states.twins:
             self._loop.call_soon(done, Answer("fail", error="the twin does not run"))
+        elif node in self._last_requests.closed:
+            self._loop.call_soon(done, Answer("fail", error=client_errors.NOT_RUNNING))
         else:
-            self._spawn(self._invoke(node, ask, done))
+            self._last_requests.track(node, self._spawn(self._invoke(node, ask, done)))
 
     async def _invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         if ask.object:
@@ -229,6 +235,7 @@ class RealBackend:
 
     def _starts(self, node: int) -> None:
         self._crashed.discard(node)
+        self._last_requests.closed.discard(node)
         self._tell(node, "started", {})
 
     async def _restart_ended(self) -> set[int]:
@@ -383,10 +390,11 @@ class RealBackend:
         late = sorted(self._drifts) or [0]
         return Drift(late[len(late) // 2], late[int(len(late) * 0.99)], late[-1])
 
-    def _spawn(self, work: Any) -> None:
+    def _spawn(self, work: Any) -> asyncio.Task[None]:
         task = self._loop.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._ended_task)
+        return task
 
     def _ended_task(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
@@ -454,6 +462,7 @@ class RealBackend:
                 self._tell(node, "work", {"counts": counts, "last": True})
             self._hearing.killed(node)
             return
+        await self._last_requests.finish(node)
         await self._hear_work(node, LAST_WORDS_SECONDS, last=True)
         if "events" in self._subject.offers and not await self._hearing.fetch_all(node, LAST_WORDS_SECONDS):
             self._tell(node, "events-lost", {})

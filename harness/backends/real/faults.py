@@ -42,12 +42,18 @@ class RealFaults:
         before_restart: Callable[[int], None],
         broke: Callable[[str], None],
         before_pause: BeforePause | None = None,
+        after_restart: Callable[[int, int], None] | None = None,
         run: Run | None = None,
         handlers: Handlers = HANDLERS,
     ) -> None:
         plan = run.plan if run else None
         self.states = NodeStates(
-            hosts, before_kill=before_kill, before_restart=before_restart, before_pause=before_pause, plan=plan
+            hosts,
+            before_kill=before_kill,
+            before_restart=before_restart,
+            before_pause=before_pause,
+            after_restart=after_restart,
+            plan=plan,
         )
         means = Means(hosts, self.states, transport, Interference(self.states.stopped), run)
         self._handlers = {kind: handler(means) for kind, handler in handlers.items()}

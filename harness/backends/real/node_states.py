@@ -52,6 +52,7 @@ class NodeStates:
     """Pauses and kills nodes and sets their clocks, and remembers which faults need this.
 
     `before_kill` is called just before a node is killed, and `before_restart` just before it starts again.
+    `after_restart` gets the node and the time that its restart took (ns).
     """
 
     def __init__(
@@ -61,6 +62,7 @@ class NodeStates:
         before_kill: Callable[[int], Any],
         before_restart: Callable[[int], None],
         before_pause: BeforePause | None = None,
+        after_restart: Callable[[int, int], None] | None = None,
         plan: Plan | None = None,
     ) -> None:
         self._hosts, self._machines = hosts, hosts.machines
@@ -68,6 +70,7 @@ class NodeStates:
         self.skew_stops = SkewStops(plan)
         self._before_kill = before_kill
         self._before_restart = before_restart
+        self._after_restart = after_restart
         self._before_pause = before_pause
         self.work_at_pause: dict[int, dict[str, int] | None] = {}
         """What `before_pause` has returned for each node that has not run since."""
@@ -281,6 +284,7 @@ class NodeStates:
 
         If its disk was to be wiped, it must also have been empty.
         """
+        begun = time.monotonic_ns()
         death = self._deaths.get(node)
         if death is None:  # the kill has failed, perhaps before the node was dead
             await self._machines.kill(node, wipe=False)
@@ -291,6 +295,8 @@ class NodeStates:
         self._before_restart(node)
         self._machines.note_start(node)  # its first look-up may come before its start is confirmed
         await self._hosts.restart(node)  # if this fails, the death still counts as observed
+        if self._after_restart is not None:
+            self._after_restart(node, time.monotonic_ns() - begun)
         life = await asyncio.to_thread(self._machines.life, node)
         if death is not None and life == death.life:
             self._seen_dead.pop(node, None)  # an overlapping fault may have taken the entry meanwhile

@@ -2,7 +2,7 @@
 
 A real link leads to one instance.  So a node that is on both sides of a scene talks only with the twins.
 
-Scenes that pass while a twin starts are left out.
+The scenes begin when the twins run.  A scene is left out if its time has passed during the change to an earlier one.
 """
 
 from __future__ import annotations
@@ -35,7 +35,6 @@ class OnTwins(Handler):
         async def start(node: int) -> None:
             self.states.twins.add(await self.hosts.start_twin(node, fault.side))
 
-        begin_ns = time.monotonic_ns()
         # The sides hide other faults' effects on the originals' links, too.  Scenes may do so on any link.
         hidden = groups((fault.side, (*fault.others, *fault.nodes)))
         if fault.scenes:
@@ -43,13 +42,14 @@ class OnTwins(Handler):
         self.means.interference.in_force[name] = Cut(links=hidden)
         await self._set_cut(name, fault.cut())
         await self.states.each(fault.nodes, start)
-        self._tasks[name] = asyncio.create_task(self._play_scenes(name, fault, begin_ns))
+        self._tasks[name] = asyncio.create_task(self._play_scenes(name, fault))
         return {"twins": len(fault.nodes)}
 
-    async def _play_scenes(self, name: str, fault: Twins, begin_ns: int) -> None:
+    async def _play_scenes(self, name: str, fault: Twins) -> None:
+        begin_ns = time.monotonic_ns()
         for scene, following in zip_longest(fault.scenes, fault.scenes[1:]):
             if following is not None and begin_ns + following.at_ns <= time.monotonic_ns():
-                continue  # the start of a real twin may take several scenes
+                continue
             await asyncio.sleep((begin_ns + scene.at_ns - time.monotonic_ns()) / SECOND)
             async with self._changing:
                 await self._enter(name, fault, scene)
