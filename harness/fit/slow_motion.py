@@ -16,8 +16,11 @@ from harness.fit.pace import stretched
 from harness.plan.campaign import Campaign, Transport
 from harness.plan.compiler import fanout_of
 
-FRAMES_PER_CORE_S = {"quic": 400, "tcp": 800}
-"""A 2 GHz core carries so many frames a second, with their share of the relay and the harness, and is not yet full."""
+FRAMES_PER_CORE_S = {"quic": 250, "tcp": 600}
+"""So many frames a second take two thirds of a 2 GHz core, with their share of the relay and the harness.
+
+The rest is for floods, for restarts, and for the varying speed of a virtual machine.
+"""
 FRAMES_PER_PROBE, FRAMES_PER_EXCHANGE, FRAMES_PER_VOTER = 2, 3, 3
 STEP, FACTOR_MAX = 0.25, 5.0
 
