@@ -16,18 +16,24 @@ from harness.fit.pace import stretched
 from harness.plan.campaign import Campaign, Transport
 from harness.plan.compiler import fanout_of
 
-FRAMES_PER_CORE_S = {"quic": 250, "tcp": 600}
+FRAMES_PER_CORE_S = {"quic": 290, "tcp": 600}
 """So many frames a second take two thirds of a 2 GHz core, with their share of the relay and the harness.
 
 The rest is for floods, for restarts, and for the varying speed of a virtual machine.
 """
 FRAMES_PER_PROBE, FRAMES_PER_EXCHANGE, FRAMES_PER_VOTER = 2, 3, 3
+PING_FRAMES_PER_LINK_S = 3
+"""The transport's pings slow down only to two a second.  With its answer, each costs as much as a frame and a half."""
 STEP, FACTOR_MAX = 0.25, 5.0
 
 
 def slow_motion_factor(campaign: Campaign, transport: Transport, cores: int) -> float:
     """Return the factor by which the campaign must be slower; 1 if it fits as it is."""
-    share = _frames_per_s(campaign) / (cores * FRAMES_PER_CORE_S[transport])
+    links = campaign.cluster.nodes * (campaign.cluster.nodes - 1)
+    room = cores * FRAMES_PER_CORE_S[transport] - links * PING_FRAMES_PER_LINK_S
+    if room <= 0:
+        return FACTOR_MAX
+    share = _frames_per_s(campaign) / room
     return min(max(1.0, ceil(share / STEP) * STEP), FACTOR_MAX)
 
 

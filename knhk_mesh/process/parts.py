@@ -4,12 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
+from knhk_mesh.config import NodeConfig
 from knhk_mesh.identity import Signer
 from knhk_mesh.settings import Settings
 from knhk_mesh.transport import Transport, TransportConfig
 
 if TYPE_CHECKING:
     from knhk_mesh.telemetry.export import Exporter
+
+PINGS_PER_TIMEOUT = 3
 
 
 def make_exporter(settings: Settings) -> Exporter | None:
@@ -39,5 +44,16 @@ def make_transport(settings: Settings) -> Transport | None:
         listen=settings.listen,
         peers=peers,
         admission=discovery.admission if discovery is not None else None,
-        config=TransportConfig(frame_bytes_max=settings.config.frame_bytes_max),
+        config=transport_config(settings.config),
     )
+
+
+def transport_config(config: NodeConfig) -> TransportConfig:
+    """The limits and times of a node's transport.
+
+    Pings cost CPU time on every link, so a node with slow rounds pings less often, too.  A connection still gets
+    PINGS_PER_TIMEOUT of them before it counts as silent.
+    """
+    usual = TransportConfig(frame_bytes_max=config.frame_bytes_max)
+    round_ns = max(config.gossip_interval_ns, config.probe_interval_ns, usual.ping_interval_ns)
+    return replace(usual, ping_interval_ns=min(round_ns, usual.silence_timeout_ns // PINGS_PER_TIMEOUT))
