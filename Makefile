@@ -21,7 +21,7 @@ INSTALLED := $(VENV)/.installed
 MISSING := $(shell test -x $(VENV_PYTHON) || echo environment)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup campaign simulated handful mutants local quorum nightly examples known-bugs scoreboard verdicts suites machines guests engines images acceptance order containers toxiproxy test test-all test-times check lint types layers branches format docs clean environment
+.PHONY: help setup campaign simulated handful mutants local quorum nightly examples known-bugs scoreboard verdicts suites machines guests engines images acceptance order containers docker toxiproxy test test-all test-times check lint types layers branches format docs clean environment
 
 help: ## this list
 	@echo "make [target] [PYTHON=python3.12] [ARGS='options for pytest']"
@@ -73,6 +73,9 @@ order: acceptance
 containers: $(INSTALLED)-parallel ## run the acceptance test, then a set of the campaigns in containers, over QUIC and over TCP
 	$(RUN_ACCEPTANCE) $(ARGS) || test $$? = 5
 	$(VENV_PYTHON) -m pytest harness/ --knhk-backend docker -k "$(CONTAINER_SET) or $(LIARS_IN_CONTAINERS)" $(ARGS)
+
+docker: $(INSTALLED)-parallel ## run every campaign that containers can do, over QUIC and over TCP, for about an hour
+	$(VENV_PYTHON) -m pytest harness/ --knhk-backend docker $(ARGS)
 
 nightly: $(INSTALLED)-test ## search for failures for a time, and compare with earlier nights (ARGS="--for 15m")
 	@$(VENV_PYTHON) -m harness nightly $(ARGS)

@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 120
     strategy:
       fail-fast: false
-      matrix: { stages: [nightly-tests, all-mutants, containers, examples, nightly, seeds, local, suites, all-verdicts] }
+      matrix: { stages: [nightly-tests, all-mutants, containers, docker, examples, nightly, seeds, local, suites, all-verdicts] }
     steps:
       - uses: actions/checkout@v7
       - uses: ./.github/actions/machine
