@@ -169,7 +169,7 @@ def test_a_subnet_or_a_name_that_is_taken_is_got_around(tmp_path: Path, monkeypa
     from harness.backends.docker.engine import connect
 
     # No run draws these subnets, so no test beside this one has them.
-    taken, free = Subnet(29, 250), iter([Subnet(29, 250), Subnet(29, 251), Subnet(29, 252)])
+    taken, free = Subnet(29, 250), iter([Subnet(29, 250), Subnet(29, 251)])
     client = connect()
     from docker.types import IPAMConfig, IPAMPool
 

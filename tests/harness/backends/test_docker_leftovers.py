@@ -85,7 +85,7 @@ def running(tmp_path: Path):
     try:
         wait_for_the_pause(harness, tmp_path)
         made = of_owner(harness.pid)
-        assert len(made) == 5 + 2 + 7, made  # three nodes, relay and gateway; two networks; six volumes and the relay's
+        assert len(made) == 5 + 1 + 7, made  # three nodes, relay and gateway; a network; six volumes and the relay's
         yield harness
     finally:
         harness.kill()
@@ -105,8 +105,8 @@ def test_a_harness_that_is_asked_to_end_ends_everything(running: subprocess.Pope
     [
         (1, signal.SIGTERM),
         (7, signal.SIGINT),
-        *nightly(*((made, signal.SIGTERM) for made in (0, 3, 7, 14))),
-        *nightly(*((made, signal.SIGINT) for made in (0, 1, 3, 14))),
+        *nightly(*((made, signal.SIGTERM) for made in (0, 3, 7, 13))),
+        *nightly(*((made, signal.SIGINT) for made in (0, 1, 3, 13))),
     ],
 )
 def test_a_harness_that_is_interrupted_while_it_starts_ends_and_leaves_nothing(
