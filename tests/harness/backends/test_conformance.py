@@ -11,6 +11,7 @@ import msgspec
 import pytest
 
 from checkers.history import FaultEvent, Invoke, NodeEvent, Phase
+from checkers.service.requests import LOAD_WAITED, LoadWait, delayed_by
 from faults.kinds.cut import Cut
 from faults.kinds.kill import Kill
 from faults.kinds.pause import Pause
@@ -175,6 +176,12 @@ def test_every_fault_is_told_confirmed_seen_to_bite_and_lifted(outcome: Result) 
         assert bites > 0, (planned, told[planned.id])
 
 
+def due_ns(outcome: Result, at_ns: int) -> int:
+    """Convert a time of the plan to the time of the run, which may have waited for restarts."""
+    waits = [LoadWait(event.data["at_ns"], event.data["for_ns"]) for event in outcome.evidence.told(LOAD_WAITED)]
+    return delayed_by(waits, at_ns)
+
+
 def test_faults_are_lifted_after_their_time_and_before_the_heal(outcome: Result) -> None:
     events = outcome.history.events
     heal = next(event.t for event in events if isinstance(event, Phase) and event.phase == "heal")
@@ -183,7 +190,8 @@ def test_faults_are_lifted_after_their_time_and_before_the_heal(outcome: Result)
         if mine[0].stage == "skipped":
             continue
         assert isinstance(planned.start, At)
-        assert planned.start.at_ns <= mine[0].t < planned.start.at_ns + 500_000_000
+        start_ns = due_ns(outcome, planned.start.at_ns)
+        assert start_ns <= mine[0].t < start_ns + 500_000_000
         assert mine[-1].t <= heal
         if planned.duration_ns is not None:
             assert mine[0].t + planned.duration_ns <= mine[-1].begun <= mine[-1].t
@@ -196,9 +204,9 @@ def test_operations_are_those_of_the_plan_at_their_intended_starts(outcome: Resu
     for event in invoked:
         operation = planned[event.op]
         assert (event.node, event.object, event.action, event.intended) == (
-            operation.node, operation.object, operation.action, operation.at_ns,
+            operation.node, operation.object, operation.action, due_ns(outcome, operation.at_ns),
         )  # fmt: skip
-        assert event.t >= operation.at_ns
+        assert event.t >= event.intended
 
 
 def test_phases_come_in_their_order_and_the_run_ends(outcome: Result) -> None:

@@ -246,7 +246,8 @@ def test_a_swarm_on_real_nodes_slows_down_with_the_restarts_and_its_clients_do_n
 @pytest.mark.parametrize(
     ("name", "restart_s", "load_s"), [("flawed-commits", 0.2, 5), ("flawed-commits", 1, 20), ("opening-race", 3, None)]
 )
-def test_slow_restarts_lengthen_a_load_of_which_a_share_must_succeed(name, restart_s, load_s):
+def test_slow_restarts_lengthen_a_load_of_which_a_share_must_succeed(name, restart_s, load_s, monkeypatch):
+    monkeypatch.setattr("harness.fit.fit.usable_cores", lambda: 64)  # few cores would lengthen it further
     campaign, where = read_campaign(bundled()[name]), Where("local")
     usual = plan_for(campaign, 1, where, source="-")
     longer = plan_for(campaign, 1, replace(where, restart_s=restart_s), source="-")
