@@ -87,8 +87,9 @@ class OnTwins(Handler):
 
         # The originals restart, because the twins' side may refuse a session that is older than the twin's.
         await self.states.undo_each(fault.nodes, partial(self.states.kill, name, wipe=False))
-        await self.states.each(fault.nodes, stop)
+        # The partition ends first.  Toxiproxy takes seconds to change a link whose container has ended.
         await self._set_cut(name, None)
+        await self.states.each(fault.nodes, stop)
         await self.states.undo_each(fault.nodes, partial(self.states.let_go, name))
         self.means.interference.in_force.pop(name, None)
         return traffic
