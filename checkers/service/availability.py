@@ -3,8 +3,8 @@
     `over-budget`    the share of ok outcomes is too small, or that of info (unknown) outcomes too great
     `unserved-node`  a core node answered no operation, although no fault disturbed it.  Plain operations, stable writes
                      and quorum reads are judged separately
-    `slow-start`     a real node needed more than `start_max_s` for a restart, and a budget has no room for that: it
-                     is missed if all requests count, also those that waited for the restart
+    `slow-start`     a real node needed more than `start_max_s` for a restart, and the run had no room for that: the
+                     load had to wait, or a budget is missed if all requests count
 
 This checker reports the latency of the answers, but only the checker `latency` judges it.
 
@@ -44,7 +44,7 @@ from checkers.service.downtime import ExtraDowntime
 from checkers.service.errors import commonest_error
 from checkers.service.gate import demanded_refusals
 from checkers.service.lateness import Lateness
-from checkers.service.requests import Planned, Requests
+from checkers.service.requests import LOAD_WAITED, Planned, Requests
 from checkers.service.unserved import Asked, unserved
 from checkers.service.waits import waits_of
 from checkers.traits import Property, Traits
@@ -62,8 +62,8 @@ class AvailabilityOptions(Options, frozen=True, kw_only=True):
     `stable_ok_min` is for stable writes, and `quorum_ok_min` for quorum reads.
     `calm_ok_min` is for the operations that began while no fault was in force.  Operations that never began count in
     `ok_min`, `stable_ok_min` and `quorum_ok_min`.  With fewer than `operations_min` operations the result is unknown.
-    `start_max_s` limits each restart of a real node.  After a longer one, all requests count.  Nodes that
-    start together share the time in which the machine had no idle core.
+    `start_max_s` limits each restart of a real node, if some share of operations must succeed.  Nodes that start
+    together share the time in which the machine had no idle core.
     """
 
     ok_min: Share = 0.0
@@ -126,12 +126,10 @@ def check(evidence: Evidence, options: AvailabilityOptions) -> CheckResult:
         missed = {anomaly.data["budget"] for anomaly in at_best}
         unknown += [starvation.about(anomaly.message) for anomaly in anomalies if anomaly.data["budget"] not in missed]
         anomalies = [anomaly for anomaly in anomalies if anomaly.data["budget"] in missed]
-    slow_starts, doubtful_starts = _slow_starts(downtime, options, evidence)
-    if slow_starts or doubtful_starts:
-        without_allowance = _without_allowance(evidence, asked, never_begun, downtime)
-        if _over_budget(without_allowance, options, evidence, asked):
-            anomalies += slow_starts
-            unknown += doubtful_starts
+    if downtime.restarts and _needed_allowance(everything, options, evidence, asked):
+        slow_starts, doubtful_starts = _slow_starts(downtime, options, evidence)
+        anomalies += slow_starts
+        unknown += doubtful_starts
     waiting = [
         Asked(one.level, one.node, one.at_ns, one.at_ns + patience_ns, "never", late=True) for one in never_begun
     ]
@@ -145,15 +143,13 @@ def check(evidence: Evidence, options: AvailabilityOptions) -> CheckResult:
     return result(NAME, anomalies + by_node, unknown=[*unknown, *doubts], notes=notes, figures=figures)
 
 
-def _without_allowance(
-    evidence: Evidence, asked: list[Operation], never_begun: list[Planned], downtime: ExtraDowntime
-) -> _Outcomes:
-    """The outcomes if all requests counted, and the load had never waited for a restart."""
-    outcomes = _count(evidence, asked, never_begun)
-    for op in asked:
-        if op.ok and downtime.would_explain(op.node, op.invoke.level, op.start_ns):
-            outcomes.levels[op.invoke.level].update(ok=-1, fail=1)
-    return outcomes
+def _needed_allowance(
+    everything: _Outcomes, options: AvailabilityOptions, evidence: Evidence, asked: list[Operation]
+) -> bool:
+    """Whether a budget may have held only because restarts got extra time.  Otherwise it has room for them."""
+    if not any(options.of_levels().values()):
+        return False
+    return any(evidence.told(LOAD_WAITED)) or bool(_over_budget(everything, options, evidence, asked))
 
 
 def _slow_starts(

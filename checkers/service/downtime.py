@@ -13,11 +13,10 @@ from collections import defaultdict
 from functools import cached_property
 from typing import NamedTuple
 
-from checkers.evidence.evidence import Evidence, Told
+from checkers.evidence.evidence import Evidence
 from checkers.evidence.load import lasted
 from checkers.evidence.spans import Span
 from checkers.history import Level
-from checkers.service.requests import LOAD_WAITED
 
 RESTART_TOOK = "restart-took"
 """The event when a real node is back.  `for_ns` is the time since the harness began to restart it."""
@@ -36,8 +35,10 @@ class Restart(NamedTuple):
 class ExtraDowntime:
     def __init__(self, evidence: Evidence) -> None:
         self._evidence = evidence
-        self.restarts = [Restart(event.number, event.node, _span_of(event)) for event in evidence.told(RESTART_TOOK)]
-        self._load_waits = [_span_of(event) for event in evidence.told(LOAD_WAITED)]
+        self.restarts = [
+            Restart(event.number, event.node, Span(event.t - event.data["for_ns"], event.t))
+            for event in evidence.told(RESTART_TOOK)
+        ]
         self._spans: defaultdict[int, list[Span]] = defaultdict(list)
         for restart in self.restarts:
             self._spans[restart.node].append(restart.span)
@@ -71,26 +72,12 @@ class ExtraDowntime:
             return False
         return not any(span.begin <= request.begin and request.end <= span.end for span in self._with_quorum[node])
 
-    def would_explain(self, node: int, level: Level, sent_ns: int) -> bool:
-        """Whether the request would have been sent during a wait of the load, and have failed, without that wait."""
-        earlier_waits = [wait for wait in self._load_waits if wait.end <= sent_ns]
-        moment = sent_ns
-        for wait in reversed(earlier_waits):
-            moment -= wait.end - wait.begin
-            if moment < wait.end and self.explains(node, level, Span(moment, moment)):
-                return True
-        return False
-
     @cached_property
     def _with_quorum(self) -> dict[int, list[Span]]:
         """For each node, the times when it surely reached a quorum."""
         quorum = self._evidence.header.quorum
         assert quorum is not None
         return self._evidence.reach.connected(quorum.size)
-
-
-def _span_of(event: Told) -> Span:
-    return Span(event.t - event.data["for_ns"], event.t)
 
 
 def _overlap(first: Span, second: Span) -> bool:

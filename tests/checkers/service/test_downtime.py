@@ -63,15 +63,11 @@ def test_a_slow_start_is_invalid_unless_the_budget_or_the_limit_has_room_for_it(
     assert book.judge("availability", ok_min=0.5).validity == "valid"
 
 
-def test_a_load_that_waits_hides_no_slow_start_and_makes_no_budget_stricter():
-    """Of five requests, two would have met the starting node.  One goes to another node, and one is late enough."""
+def test_a_load_that_waits_hides_no_slow_start():
     book = restart("never", start_ms=6000)
-    tell(book, 0, LOAD_WAITED, at_ns=0, for_ns=5000 * MS)
-    for value, (node, pause_ms) in enumerate([(0, 1000), (0, 1000), (1, 1000), (0, 3000)], 1):
-        book.pass_ms(pause_ms)
-        book.end(book.begin("add", node, "s", value))
-    assert the_anomaly(book.judge("availability", ok_min=0.61), "slow-start")
-    assert book.judge("availability", ok_min=0.6).validity == "valid"
+    tell(book, 0, LOAD_WAITED, at_ns=0, for_ns=6000 * MS)
+    assert the_anomaly(book.judge("availability", ok_min=0.5), "slow-start")
+    assert book.judge("availability").validity == "valid"
 
 
 @pytest.mark.parametrize(
