@@ -376,7 +376,7 @@ def mutants(
 
     found = None if campaign is None else campaign_file(campaign)
     simulated = partial(run_mutants, jobs=jobs, campaign=found)
-    real = partial(run_real_mutants, backend=backend, transport=transport)
+    real = partial(run_real_mutants, backend=backend, transport=transport, campaign=found)
     run = simulated if has_virtual_time(backend) else real
     return run(bugs, names=names, seeds=seeds, false_alarm_seeds=false_alarm_seeds)
 

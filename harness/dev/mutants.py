@@ -228,6 +228,7 @@ def run_real_mutants(
     seeds: int,
     false_alarm_seeds: int,
     transport: Transport | None = None,
+    campaign: Path | None = None,
 ) -> int:
     """Run the mesh on real nodes with each planted bug that can show there, and then without bugs.  Print the results.
 
@@ -238,6 +239,8 @@ def run_real_mutants(
     ]
     if not bugs:
         raise BadInput(str(directory), "", "none of these bugs says SHOWS_LOCAL")
+    if campaign is not None:
+        bugs = [_in_other_campaign(bug, campaign) for bug in bugs]
     hunts = [
         _hunt_real(directory, bug, backend, seeds, transport)
         for bug in progress(bugs, total=len(bugs), what="planted bugs")
@@ -245,11 +248,11 @@ def run_real_mutants(
     _print_table(hunts)
     alarms = []
     where = sorted({bug.where for bug in bugs}) if false_alarm_seeds else []
-    for campaign in progress(where, total=len(where), what="unchanged mesh"):
-        nothing = PlantedBug(NOTHING, "", "campaign", campaign)
+    for file in progress(where, total=len(where), what="unchanged mesh"):
+        nothing = PlantedBug(NOTHING, "", "campaign", file)
         hunt = _hunt_real(directory, nothing, backend, false_alarm_seeds, transport)
         if hunt.caught_by or hunt.trouble:
-            alarms.append(f"{campaign}: {hunt.caught_by or hunt.trouble}")
+            alarms.append(f"{file}: {hunt.caught_by or hunt.trouble}")
     return _conclude(hunts, alarms, false_alarm_seeds)
 
 
