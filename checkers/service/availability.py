@@ -72,7 +72,7 @@ class AvailabilityOptions(Options, frozen=True, kw_only=True):
     stable_ok_min: Share = 0.0
     quorum_ok_min: Share = 0.0
     operations_min: Count = 1
-    start_max_s: Annotated[float, msgspec.Meta(gt=0)] = 5.0
+    start_max_s: Annotated[float, msgspec.Meta(gt=0)] = 10.0
 
     def of_levels(self) -> dict[str, float]:
         """The least share of ok outcomes for each level."""

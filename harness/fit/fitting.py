@@ -485,6 +485,7 @@ class Fitting:
 
         The share of answers in such a run measures how fast the reference mesh writes and restarts.  Half of the share
         stays, so that a mesh cannot pass by answering nothing.  Drawn faults may leave no time without faults.
+        A limit for the start was also set for the reference mesh, so the checker's default takes its place.
         """
         if self._subject.needs_majority:
             self._drop_availability("a system that needs a majority must refuse at times")
@@ -496,7 +497,7 @@ class Fitting:
             if check.name != "availability" or "ok_min" not in check.options:
                 continue
             share = check.options["ok_min"]
-            options = _without(check, ("info_max",)).options | {"ok_min": share / 2}
+            options = _without(check, ("info_max", "start_max_s")).options | {"ok_min": share / 2}
             if any(spec.required for spec in stops):
                 options.setdefault("calm_ok_min", share)
             checks[index] = replace(check, options=options)

@@ -1,4 +1,4 @@
-"""A node that has a journal needs seven more seconds to start."""
+"""A node that has a journal needs ten more seconds to start."""
 
 SHOWS_LOCAL = "kills.toml"
 FINDS = "availability/slow-start"
@@ -13,7 +13,7 @@ def plant():
 
     def slowly(self, directory, **options):
         if any(directory.glob("*.*")):
-            time.sleep(7)
+            time.sleep(10)
         open_storage(self, directory, **options)
 
     Storage.__init__ = slowly

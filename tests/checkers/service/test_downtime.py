@@ -57,23 +57,29 @@ def test_a_running_node_may_fail_only_what_needs_the_starting_nodes(level, kille
 
 
 def test_a_slow_start_is_invalid_unless_the_budget_or_the_limit_has_room_for_it():
-    book = restart("starting", start_ms=6000)
+    book = restart("starting", start_ms=12_000)
     assert the_anomaly(book.judge("availability", ok_min=0.9), "slow-start").data["node"] == 0
-    assert book.judge("availability", ok_min=0.9, start_max_s=7).validity == "valid"
+    assert book.judge("availability", ok_min=0.9, start_max_s=13).validity == "valid"
     assert book.judge("availability", ok_min=0.5).validity == "valid"
 
 
+def test_a_start_of_some_seconds_is_valid_unless_the_campaign_has_a_tighter_limit():
+    book = restart("starting", start_ms=8000)
+    assert book.judge("availability", ok_min=0.9).validity == "valid"
+    assert the_anomaly(book.judge("availability", ok_min=0.9, start_max_s=5), "slow-start")
+
+
 def test_a_load_that_waits_hides_no_slow_start():
-    book = restart("never", start_ms=6000)
-    tell(book, 0, LOAD_WAITED, at_ns=0, for_ns=6000 * MS)
+    book = restart("never", start_ms=12_000)
+    tell(book, 0, LOAD_WAITED, at_ns=0, for_ns=12_000 * MS)
     assert the_anomaly(book.judge("availability", ok_min=0.5), "slow-start")
     assert book.judge("availability").validity == "valid"
 
 
 @pytest.mark.parametrize(
-    ("killed", "busy_ms", "validity"), [((0,), 6000, "unknown"), ((0, 1), 6000, "valid"), ((0, 1), 500, "invalid")]
+    ("killed", "busy_ms", "validity"), [((0,), 12_000, "unknown"), ((0, 1), 12_000, "valid"), ((0, 1), 500, "invalid")]
 )
 def test_a_slow_start_on_a_busy_machine_is_unknown_unless_other_starts_explain_it(killed, busy_ms, validity):
-    book = restart("starting", killed=killed, start_ms=6000)
+    book = restart("starting", killed=killed, start_ms=12_000)
     tell(book, 0, "starved", for_ns=busy_ms * MS)
     assert book.judge("availability", ok_min=0.9).validity == validity
