@@ -35,6 +35,8 @@ from faults.toxics import Toxic
 
 VERSION = "2.12.0"
 TIMEOUT_S = 10.0
+HOLD_BACK = ("latency", "bandwidth", "slicer", "slow_close")
+"""The types of toxics that keep data, or a close, for later."""
 PACKAGE = Path(__file__).resolve().parent
 
 
@@ -208,8 +210,40 @@ class ToxiproxyServer:
         can start that on a half-closed connection, and never answer again.  So a proxy gets one removal at a time.
         """
         for proxy, name in names:
-            with self._removing.setdefault(proxy, threading.Lock()):
-                self._call("delete", _path(proxy, "toxics", name))
+            self._delete(proxy, name)
+        self._expect_gone(names)
+
+    def remove_from_chains(self, names: Sequence[tuple[str, str]]) -> None:
+        """Like `remove_toxics`, for toxics of the real Toxiproxy that overlap.  Make no other change meanwhile.
+
+        The toxics of one direction form a chain, in the order in which they were added.  Toxiproxy cannot remove one
+        while a later one holds something back:
+
+        - It first pushes the removed toxic's data through the later ones.  After five seconds it drops that data from
+          the middle of the stream, which TCP would never do.
+        - On a connection whose sender has closed, it leaves the toxic in the chain.  From then on it changes the wrong
+          toxics there, so a delayed close never arrives, and the server panics when the next toxic is added.
+
+        So those later toxics are switched off for a moment.  What they have held back arrives at once.
+        """
+        chains = self._all_toxics()
+        for proxy, name in names:
+            chain = chains.get(proxy, {})
+            in_the_way = _holding_back_after(name, chain)
+            # In these orders, each toxic is changed while nothing behind it holds anything back.
+            for toxic in reversed(in_the_way):
+                self.set_toxicity(proxy, toxic.name, 0.0)
+            self._delete(proxy, name)
+            del chain[name]
+            for toxic in in_the_way:
+                self.set_toxicity(proxy, toxic.name, toxic.toxicity)
+        self._expect_gone(names)
+
+    def _delete(self, proxy: str, name: str) -> None:
+        with self._removing.setdefault(proxy, threading.Lock()):
+            self._call("delete", _path(proxy, "toxics", name))
+
+    def _expect_gone(self, names: Sequence[tuple[str, str]]) -> None:
         there = self._all_toxics()
         for proxy, name in names:
             _expect(name not in there.get(proxy, {}), f"toxic {name} of {proxy} is still there")
@@ -242,6 +276,14 @@ class ToxiproxyServer:
             }
         except (ValueError, KeyError, IndexError) as error:
             raise ToxiproxyError(f"/metrics: not Prometheus text: {error}") from None
+
+
+def _holding_back_after(name: str, toxics: Mapping[str, Toxic]) -> list[Toxic]:
+    """Those of a proxy's toxics that follow the named one in its direction, and hold something back."""
+    if name not in toxics:
+        return []
+    named, *later = list(toxics.values())[list(toxics).index(name) :]
+    return [toxic for toxic in later if toxic.direction == named.direction and toxic.type in HOLD_BACK]
 
 
 def _as_asked(there: Mapping[str, Toxic], proxy: str, wanted: Toxic) -> Toxic:

@@ -1,11 +1,7 @@
 """Toxiproxy's API as an adapter's client, because only a process in the node's namespace can reach it.
 
-The toxics of one direction form a chain, in the order in which they were added.  To change the chain, Toxiproxy must
-first push the data that a toxic holds through all later ones.  Meanwhile the proxy answers nothing, and after five
-seconds it drops that data from the middle of the stream, which TCP would never do.  Two rules avoid that:
-
-1. While a toxic is removed, the later ones that hold data back are switched off.  Their backlog arrives at once.
-2. If a change still hangs, as when the receiver does not read, the proxy is replaced.  That closes its connections.
+Toxiproxy answers nothing while it changes a proxy's toxics.  If a change hangs, as when the receiver does not read, the
+proxy is replaced.  That closes its connections.
 """
 
 from __future__ import annotations
@@ -20,7 +16,6 @@ from harness.subjects.adapter.adapter import Host
 API = ("127.0.0.1", 61000)
 """The proxies have the next ports.  The kernel gives out none of them."""
 CHANGE_SECONDS = 3.0
-HOLD_DATA_BACK = ("latency", "bandwidth", "slicer")
 
 
 class Client(ToxiproxyServer):
@@ -40,18 +35,7 @@ class Client(ToxiproxyServer):
         before = self.proxy(proxy)
         others = [toxic for toxic in before["toxics"] if toxic.name != name]
         if others != before["toxics"]:
-            self._change_or_replace(partial(self._remove, before, name), before, others)
-
-    def _remove(self, proxy: Proxy, name: str) -> None:
-        place = [toxic.name for toxic in proxy["toxics"]].index(name)
-        removed, *later = proxy["toxics"][place:]
-        in_the_way = [toxic for toxic in later if toxic.stream == removed.stream and toxic.type in HOLD_DATA_BACK]
-        # In these orders, each toxic is changed while nothing behind it holds data back.
-        for toxic in reversed(in_the_way):
-            self._impatient.set_toxicity(proxy["name"], toxic.name, 0.0)
-        self._impatient.remove_toxic(proxy["name"], name)
-        for toxic in in_the_way:
-            self._impatient.set_toxicity(proxy["name"], toxic.name, toxic.toxicity)
+            self._change_or_replace(partial(self._impatient.remove_from_chains, [(proxy, name)]), before, others)
 
     def _change_or_replace(self, change: Callable[[], object], proxy: Proxy, wanted: list[Toxic]) -> None:
         try:

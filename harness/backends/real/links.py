@@ -6,6 +6,7 @@ and another proxy, so one direction can be cut alone.  `faults.toxics` turns a f
 
 from __future__ import annotations
 
+import threading
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
@@ -52,35 +53,45 @@ def traffic_of(relay: ToxiproxyServer) -> dict[int, int]:
 class LinkFaults:
     """Adds and removes toxics, by which the relay cuts or disturbs a link.
 
-    Every method blocks, so call it in a thread.  Raises ToxiproxyError.
+    Every method blocks, so call it in a thread.  One change waits for the other.  Raises ToxiproxyError.
     """
 
-    def __init__(self, relay: ToxiproxyServer) -> None:
+    def __init__(self, relay: ToxiproxyServer, transport: str) -> None:
         self._relay = relay
+        self._remove_from_relay = relay.remove_from_chains if transport == "tcp" else relay.remove_toxics
+        self._changing = threading.Lock()
+
+    def _add(self, toxics: list[tuple[str, Toxic]]) -> None:
+        with self._changing:
+            self._relay.add_toxics(toxics)
+
+    def _remove(self, names: list[tuple[str, str]]) -> None:
+        with self._changing:
+            self._remove_from_relay(names)
 
     def make_ordinary(self, cluster: PlannedCluster) -> None:
         """Give every link the latency, jitter and loss that it has while no fault is in force."""
         pairs = [(a, b) for a in range(cluster.nodes) for b in range(cluster.nodes) if a != b]
         shaped = [pair for pair in pairs if is_shaped(cluster, *pair)]
-        self._relay.add_toxics([one for pair in shaped for one in placed(NETWORK, ordinary_link(cluster, *pair))])
+        self._add([one for pair in shaped for one in placed(NETWORK, ordinary_link(cluster, *pair))])
 
     def apply(self, name: str, fault: Cut | Link) -> int:
         """Put a fault on its links.  Return the number of toxics, after the relay has confirmed them."""
         toxics = placed(name, fault)
-        self._relay.add_toxics(toxics)
+        self._add(toxics)
         return len(toxics)
 
     def hold_closes(self, links: Iterable[tuple[str, str]]) -> None:
         """For each (proxy, stream), keep the end of a TCP connection from the receiver, until `release_closes`."""
         hold = partial(Toxic, type="slow_close", attributes={"delay": SILENT_MS})
-        self._relay.add_toxics([(proxy, hold(name=f"{SILENT}-{way}", stream=way)) for proxy, way in links])
+        self._add([(proxy, hold(name=f"{SILENT}-{way}", stream=way)) for proxy, way in links])
 
     def release_closes(self, links: Iterable[tuple[str, str]]) -> None:
-        self._relay.remove_toxics([(proxy, f"{SILENT}-{way}") for proxy, way in links])
+        self._remove([(proxy, f"{SILENT}-{way}") for proxy, way in links])
 
     def lift(self, name: str, fault: Cut | Link) -> None:
         """Remove a fault from its links, and wait until the relay has confirmed this."""
-        self._relay.remove_toxics([(proxy, toxic.name) for proxy, toxic in placed(name, fault)])
+        self._remove([(proxy, toxic.name) for proxy, toxic in placed(name, fault)])
 
 
 def streams_from(node: int, nodes: int) -> list[tuple[str, str]]:

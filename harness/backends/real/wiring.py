@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from abc import abstractmethod
 from collections.abc import Iterable
+from functools import cached_property
 
 from faults.fault import Proof
 from faults.kinds.cut import Cut
@@ -65,6 +66,10 @@ class Relay(Network):
             raise HostError('twins and strangers need the relay: wiring = "relayed"')
         return self._server
 
+    @cached_property
+    def _links(self) -> LinkFaults:
+        return LinkFaults(self.server, self._cluster.transport)
+
     async def _make_proxies(self, server: ToxiproxyServer) -> None:
         self._server, self.addresses = server, {}
         try:
@@ -75,21 +80,21 @@ class Relay(Network):
     def make_ordinary(self) -> None:
         try:
             if self._server is not None:
-                LinkFaults(self._server).make_ordinary(self._cluster)
+                self._links.make_ordinary(self._cluster)
         except ToxiproxyError as error:
             raise HostError(f"the relay does not take the links' ordinary state: {error}") from None
 
     def apply(self, name: str, fault: Cut | Link) -> Proof:
-        return {"toxics": LinkFaults(self.server).apply(name, fault), "links": len(fault.links)}
+        return {"toxics": self._links.apply(name, fault), "links": len(fault.links)}
 
     def lift(self, name: str, fault: Cut | Link) -> Proof:
-        LinkFaults(self.server).lift(name, fault)
+        self._links.lift(name, fault)
         return {}
 
     def _set_silent(self, node: int, *, silent: bool) -> None:
         if self._cluster.transport == "tcp":  # the UDP relay tells no peer of a death
-            links = LinkFaults(self.server)
-            (links.hold_closes if silent else links.release_closes)(streams_from(node, self._cluster.nodes))
+            change = self._links.hold_closes if silent else self._links.release_closes
+            change(streams_from(node, self._cluster.nodes))
 
     def add(self, instances: Iterable[int]) -> None:
         nodes, server = self._cluster.nodes, self.server

@@ -95,6 +95,22 @@ def test_slow_close_delays_only_the_close(link):
     assert read(peer) == b""
 
 
+@pytest.mark.parametrize("earlier", ["timeout", "latency"])
+def test_a_toxic_may_end_while_a_later_one_delays_a_close(link, earlier):
+    caller, peer = link.connect()
+    link.add(earlier)
+    link.add("slow_close", delay=HOUR_MS)
+    caller.close()
+    assert is_silent(peer)
+    link.lift(earlier)
+    link.lift("slow_close")
+    link.add("limit_data", bytes=3)
+    assert read(peer) == b""
+    caller, peer = link.connect()
+    caller.sendall(b"abcdef")
+    assert read(peer) == b"abc"
+
+
 def test_limit_data_counts_from_its_start_for_each_connection(link):
     old_caller, old_peer = link.connect()
     old_caller.sendall(b"before")
