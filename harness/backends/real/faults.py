@@ -122,7 +122,8 @@ class RealFaults:
         try:
             await self._handler(planned).take_back(planned.id, planned.fault)
         except PROBLEMS as error:
-            self._broke(f"{planned.id} was put in force in part, and could not be undone: {error}")
+            cause = self._failed[planned.id]
+            self._broke(f"{planned.id} was put in force in part ({cause}), and could not be undone: {error}")
 
     async def _lifting(self, planned: PlannedFault, done: FaultDone) -> None:
         if planned.id in self._failed:
