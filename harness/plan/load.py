@@ -42,7 +42,7 @@ from harness.plan.plan import PlannedOperation
 from harness.plan.session_keys import SessionKeys
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.elements import elements, padded
-from harness.plan.workloads.workload import VALUES_APART, Draft, Workload, as_json
+from harness.plan.workloads.workload import NUMBERS_APART, VALUES_APART, Draft, Workload, as_json
 from harness.support.errors import BadInput, require
 from harness.support.named import describe, is_reference
 
@@ -50,8 +50,6 @@ MOVES = 0.15
 """The share of the operations that a client sends to a random node instead of its own."""
 RETRIES = 0.5
 """The share of the writes that a client sends again if the outcome is unknown."""
-NUMBERS_APART = 10**7
-"""The numbers that `arrange` gets for two workloads are so far apart."""
 SKEW = 3
 """Of three objects, the first gets 69 % of the operations."""
 NEAR_A_FAULT = 0.03

@@ -36,7 +36,16 @@ from checkers.values.log_entries import COMMIT, COMMITTED, POLL, READ, SEND
 from harness.plan.workloads import BUNDLED, log
 from harness.plan.workloads.transactions import TXN, with_keys
 from harness.plan.workloads.weak import STAND_INS, WEAK
-from harness.plan.workloads.workload import AMOUNT_MAX, VALUES_APART, Argument, Draft, Shares, Workload, mixed
+from harness.plan.workloads.workload import (
+    AMOUNT_MAX,
+    NUMBERS_APART,
+    VALUES_APART,
+    Argument,
+    Draft,
+    Shares,
+    Workload,
+    mixed,
+)
 
 SMALL_VALUES_APART = 10**7
 INCREMENT_MAX, DECREMENT_MAX = 4, 5
@@ -109,14 +118,22 @@ def _register_values(operations: Sequence[tuple[str, Any]], numbers: Iterator[in
 
 
 def _messages(operations: Sequence[tuple[str, Any]], numbers: Iterator[int]) -> Iterator[Any]:
-    """Each log has the even messages 2, 4, 6 and so on.  The odd ones are unique, and show entries in a wrong log."""
-    sends = 0
+    """Each log has the even messages 2, 4, 6 and so on.  The odd ones are unique, and show entries in a wrong log.
+
+    Other clients may write to the same log, such as those of a burst.  Their even messages start at their own numbers.
+    """
+    sends = first_number = 0
     for action, value in operations:
-        if action == SEND and isinstance(value, int):
-            sends += 1
-            yield 2 * next(numbers) - 1 if sends % 2 else sends
-        else:
+        if action != SEND or not isinstance(value, int):
             yield value
+            continue
+        sends += 1
+        if sends % 2:
+            number = next(numbers)
+            first_number = number - number % NUMBERS_APART
+            yield 2 * number - 1
+        else:
+            yield 2 * first_number + sends
 
 
 def _steps(operations: Sequence[tuple[str, Any]], numbers: Iterator[int]) -> Iterator[Any]:

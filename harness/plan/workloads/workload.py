@@ -24,6 +24,8 @@ AMOUNT_MAX = 1 << 53
 """The node contract has these limits for elements and amounts."""
 VALUES_APART = 10**9
 """A user's workload gets unique integers as values.  Those of two workloads are so far apart."""
+NUMBERS_APART = 10**7
+"""The numbers that `arrange` gets for two groups of clients are so far apart."""
 
 Integer = Annotated[int, Meta(ge=-(1 << 63), le=(1 << 63) - 1)]
 Draft = tuple[str, Any, float | None]
@@ -117,7 +119,10 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     turn: tuple[str, str] | None = None
     """The actions that take an object and give it back.  From one to the other, a client keeps its node and object."""
     arrange: Callable[[Sequence[tuple[str, Any]], Iterator[int]], Iterable[Any]] | None = None
-    """From (all clients' (action, value) on an object by planned time, unique numbers) to the values that they send."""
+    """From (the clients' (action, value) on an object by planned time, unique numbers) to the values that they send.
+
+    It is called for each group of clients: those of a workload, of a burst, of a lag.  Only `numbers` never repeats.
+    """
     covering_reads: Callable[[Sequence[tuple[str, Any]]], Iterable[tuple[str, Any]]] | None = None
     """From the (action, value) that clients have sent to an object, to further final reads."""
     covering_writes: Callable[[Sequence[tuple[Any, bool]]], Iterable[Any]] | None = None

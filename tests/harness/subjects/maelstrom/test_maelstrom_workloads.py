@@ -3,12 +3,16 @@
 import json
 
 import pytest
+from msgspec.structs import replace
 
 from checkers.history import ObjectEntry
+from faults.kinds.burst import BurstSpec
+from faults.kinds.lag import LagSpec
 from harness.backends.backend import Op
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.plan.compiler import compile_campaign
 from harness.plan.custom import object_of, workload_named, workload_of
+from harness.plan.fault_writes import fault_writes
 from harness.run.recovery import FIRST_VALUE
 from harness.subjects.maelstrom.conversations import Memory
 from harness.subjects.maelstrom.workloads import NAMES, stand_ins
@@ -57,6 +61,27 @@ def test_all_requests_have_small_values(name, consistency):
     assert actions == NAMES[name].actions.keys() - ({"cas"} if consistency == "causal" else set())
     assert all(0 <= number < 2**31 for number in numbers)
     assert deltas == {"g-counter": set(range(5)), "pn-counter": set(range(-5, 5))}.get(name, {0})
+
+
+@pytest.mark.parametrize("takes", [(), ("objects",)])
+@pytest.mark.parametrize("name", ["kafka", "g-set", "txn-list-append"])
+def test_no_object_gets_a_value_twice_from_workloads_bursts_lags_and_the_writes_of_faults(name, takes):
+    specs = (WorkloadSpec(type=NAMES[name].type, rate=60, reads=0.4, objects=2),) * 2
+    faults = (BurstSpec(factor=3, start_s=0.1, duration_s=0.3), LagSpec(pick=1, start_s=0.5, duration_s=1.0, writes=20))
+    campaign = Campaign(
+        name="c", shows="-", cluster=Cluster(nodes=3), load=Load(duration_s=2), workloads=specs, faults=faults
+    )
+    plan = compile_campaign(campaign, 0, source="c", takes=takes, stand_ins=stand_ins(name, ""))
+    spec = replace(specs[0], type=plan.objects[0].workload)
+    sent = [(op.object, op.action, op.value) for op in plan.operations]
+    for object, drafts in fault_writes([(spec, plan.objects)], 0).items():
+        sent += [(object, action, value) for action, value, _ in drafts]
+    written = [(object, value) for object, action, value in sent if action in ("send", "add")]
+    for object, action, steps in sent:
+        if action == "txn":
+            written += [(object, key, value) for function, key, value in steps if function == "append"]
+    assert len({op.client.partition("c")[0] for op in plan.operations}) >= 5
+    assert len(set(written)) == len(written) > 100
 
 
 def test_the_values_of_several_workloads_stay_unique_on_their_one_object():
