@@ -23,10 +23,22 @@ BYTES_MAX = 64 << 30
 ENTRIES_MAX = 2_000_000
 """Of a tar file, and of all layers of an image."""
 _GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
+_EXTENDED_HEADERS = (
+    tarfile.XHDTYPE,
+    tarfile.XGLTYPE,
+    tarfile.SOLARIS_XHDTYPE,
+    tarfile.GNUTYPE_LONGNAME,
+    tarfile.GNUTYPE_LONGLINK,
+)
 
 
 class Damaged(Exception):
     """An archive, or an image in it, cannot be used.  The message is one line without the archive's name."""
+
+
+def _check_header_size(size: int) -> None:
+    if not 0 <= size <= CHUNK_BYTES:
+        raise Damaged(f"a header has a size of {size} bytes, and the limit is {CHUNK_BYTES}")
 
 
 class ForwardReader:
@@ -43,8 +55,7 @@ class ForwardReader:
         return True
 
     def read(self, size: int) -> bytes:
-        if not 0 <= size <= CHUNK_BYTES:
-            raise Damaged(f"a header has a size of {size} bytes, and the limit is {CHUNK_BYTES}")
+        _check_header_size(size)
         self._check(self._position + size)
         data = self._stream.read(size)
         self._position += len(data)
@@ -120,6 +131,12 @@ class _StrictHeader(tarfile.TarInfo):
             return super().fromtarfile(tar)
         except tarfile.InvalidHeaderError as error:  # type: ignore[attr-defined]
             raise tarfile.ReadError(str(error)) from None
+
+    def _proc_member(self, tar: tarfile.TarFile) -> Self:
+        """Some versions of `tarfile` read a long header in small pieces, and each piece passes the reader's limit."""
+        if self.type in _EXTENDED_HEADERS:
+            _check_header_size(self.size)
+        return cast(Self, super()._proc_member(tar))  # type: ignore[misc]
 
 
 @contextmanager

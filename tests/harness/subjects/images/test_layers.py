@@ -127,6 +127,7 @@ def header_with_size(type, size):
         (tar(file("a", bytes(5000)))[:2000], "not a whole one"),
         (b"no tar file" * 100, "no tar file"),
         (header_with_size(tarfile.XHDTYPE, 1 << 32), "a header has a size"),
+        (header_with_size(tarfile.GNUTYPE_LONGNAME, 1 << 32), "a header has a size of 4294967296"),
         (header_with_size(tarfile.REGTYPE, 1 << 50), "GiB"),
         (tar(file("b"))[:512] + header_with_size(tarfile.REGTYPE, -512), "layer 1"),
         (tar(file("b"))[:512] + b"no header" * 100, "invalid header"),
