@@ -53,9 +53,16 @@ def start_gateway(workshop: Workshop) -> Any:
         try:
             container.start()
         except BaseException:
-            attached.close()
+            _detach(attached)
             raise
     return attached
+
+
+def _detach(attached: Any) -> None:
+    """Close the library's response before the file below it.  Otherwise Python 3.13 prints an error later."""
+    if (response := getattr(attached, "_response", None)) is not None:
+        response.close()
+    attached.close()
 
 
 def corrected_lead(lead: int, *, asked: int, reading: int, answered: int) -> int:
@@ -128,7 +135,7 @@ class Tunnel:
         if thread is not None:
             self._loop.call_soon_threadsafe(self._closing.set)
             thread.join()
-            self._attached.close()
+            _detach(self._attached)
             self._socket.close()
 
     def _run(self) -> None:

@@ -131,3 +131,12 @@ def test_a_gateway_that_ends_says_why():
 @needs_docker
 def test_doctor_reaches_a_container():
     assert try_control() is None
+
+
+@needs_docker
+def test_a_closed_tunnel_leaves_nothing_that_fails_when_it_is_freed():
+    program = "import gc; from harness.backends.docker.trial import try_control; print(try_control()); gc.collect()"
+    # Before Python 3.13, only the development mode prints such errors.
+    ended = subprocess.run([sys.executable, "-X", "dev", "-c", program], capture_output=True, text=True, check=True)
+    assert ended.stdout == "None\n"
+    assert "closed file" not in ended.stderr
