@@ -6,7 +6,8 @@ and an action that alone is broken.  `recovery` and `failover` therefore end wit
 A *series* is a request with those that it needs before and after it, such as a write and then a `cas` from that value.
 No other client is active, so a correct system has no reason to refuse.  Any one node may serve a series, because a
 node need not have each key.  But a key may also be stuck in the memory of one node.  So if nodes serve side by side,
-those that have met errors on a key must now at least answer for it.  `checkers.service.repeated_load` is the judge.
+those that have met errors on a key must now at least answer for it.  The same holds for a kind of read that `recovery`
+does not send to each node anyway, such as a poll.  `checkers.service.repeated_load` is the judge.
 
 Transactions write the keys of the load again, and a bank gets a transfer from each account.  If a lock is refused, and
 a client may still hold it, the harness tries a lock with a new name.
@@ -14,6 +15,7 @@ a client may still hold it, the harness tries a lock with a new name.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from itertools import count, islice
 from typing import Any, NamedTuple
@@ -97,16 +99,16 @@ class RepeatedLoad:
             by_suspicion = sorted(sent_to, key=lambda entry: -_last_failures(entry, sent_to[entry]))
             for entry in by_suspicion[:OBJECTS_MAX]:
                 series += _series_on(entry, sent_to[entry], served, spare=self._spare.get(name, {}))
-            series += islice(self._where_errors_were(sent_to, served), FOR_ONE_NODE_MAX)
+            workload = workload_of(by_suspicion[0])
+            if len(self._serving) >= 2 and by_suspicion[0].has_code and workload.example[0]:
+                reads = served.intersection(self._spare.get(name, {}), workload.reads)
+                series += islice(self._where_errors_were(sent_to, served), FOR_ONE_NODE_MAX)
+                series += islice(self._where_reads_had_errors(sent_to, reads), FOR_ONE_NODE_MAX)
         return series
 
     def _where_errors_were(self, sent_to: dict[ObjectEntry, list[Operation]], served: set[str]) -> Iterator[Series]:
         """Yield writes for each object and node whose writes have ended in errors, first where these were most."""
-        entry = next(iter(sent_to))
-        workload = workload_of(entry)
-        if len(self._serving) < 2 or not (entry.has_code and workload.example[0]):
-            return
-        write = workload.a_write[0]
+        write = workload_of(next(iter(sent_to))).a_write[0]
         errors: dict[tuple[ObjectEntry, int], list[Operation]] = {}
         for entry, sent in sent_to.items():
             for op in sent:
@@ -115,6 +117,17 @@ class RepeatedLoad:
         for (entry, node), failed in sorted(errors.items(), key=lambda item: -len(item[1])):
             series = [found for found in _series_on(entry, failed, served, spare=()) if _is_write(found)]
             yield from (found._replace(node=node) for found in series[:KEYS_ON_ONE_NODE_MAX])
+
+    def _where_reads_had_errors(self, sent_to: dict[ObjectEntry, list[Operation]], reads: set[str]) -> Iterator[Series]:
+        """Yield each of `reads` where it has ended in errors.  It follows a write, because it may wait for news."""
+        errors = Counter(
+            (entry, op.action, op.node)
+            for entry, sent in sent_to.items()
+            for op in sent
+            if op.action in reads and op.node in self._serving and is_error(op)
+        )
+        for (entry, action, node), _ in errors.most_common():
+            yield Series(entry, (action, None, None), follows_write=True, spare=True, node=node)
 
     async def is_served(
         self, series: Series, *, within_ns: int, pause_ns: int, goes_on: Callable[[], bool] = lambda: False

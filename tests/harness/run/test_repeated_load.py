@@ -136,6 +136,42 @@ Subject.write = write
     assert [anomaly.data["nodes"] for anomaly in result_of(outcome, "recovery").anomalies] == blamed
 
 
+LOG_ON_EACH_NODE = """
+class Log:
+    def __init__(self, copy):
+        self.copy = copy
+
+    async def send(self, key, value):
+        while True:
+            log = await self.read(key)
+            with suppress(Refused):
+                await self.copy.cas(key, log or None, [*log, [len(log), value]])
+                return len(log)
+
+    async def read(self, key):
+        return await self.copy.read(key) or []
+
+    async def poll(self, key, cursor):
+        if self.copy.node.number == {node} and {condition}:
+            await asyncio.sleep(1000)
+        return (await self.read(key))[cursor:]
+
+async def start(node):
+    return Log(await Subject.on(node))
+"""
+
+
+@pytest.mark.parametrize("node", [0, 1, 2])
+@pytest.mark.parametrize(
+    ("condition", "is_blamed"), [("self.copy.now > 1.5", True), ("1.5 < self.copy.now < 6", False)]
+)
+def test_a_poll_that_hangs_for_good_on_one_node_is_invalid(tmp_path, node, condition, is_blamed):
+    more = LOG_ON_EACH_NODE.format(node=node, condition=condition)
+    outcome = test_recovery.run(tmp_path, more=more, type="log", rate=60, reads=0.5, faults=[PAUSE])
+    blamed = [(found.data["action"], found.data["nodes"]) for found in result_of(outcome, "recovery").anomalies]
+    assert blamed == ([("poll", [node])] if is_blamed else [])
+
+
 OWN_WORKLOAD = """
 import knhk
 
