@@ -278,6 +278,7 @@ class _Fault:
         self.idle_disks = idle_disks.intersection(own_disks if self._events else _awaited_writers(entry, evidence))
         """The nodes whose disks it aims at or waits for, and that leave them unused while other nodes write."""
         self._lost_power = lost_power
+        self._waited_in_vain = not self._events and _other_awaited_write_came(entry, evidence)
         self.impossible = self._stages["lifted"].evidence.get("skipped") if "lifted" in self._stages else None
         """Why the backend could not carry out the fault, as it found only during the run."""
         self.missed = self._missed(silent, len(evidence.header.nodes))
@@ -315,7 +316,12 @@ class _Fault:
 
     @property
     def hit_nothing(self) -> bool:
-        """Whether the fault was in force on a subject that could feel it, and only its targets were idle."""
+        """Whether the fault was in force on a subject that could feel it, and only its targets were idle.
+
+        The same holds if its node wrote too seldom to trigger it, while another fault shows that the subject writes.
+        """
+        if self._waited_in_vain:
+            return True
         bypassed = self.short and self.entry.links and not self.entry.nodes
         return not (self.missed or bypassed) and self.problem() in (self.short or NO_EFFECT, NO_EFFECT)
 
@@ -378,6 +384,14 @@ def _awaited_writers(entry: FaultEntry, evidence: Evidence) -> list[int]:
     """Return the node after whose write to its disk the fault begins, if the plan gives it such a trigger."""
     starts = (fault["start"] for fault in evidence.header.plan.get("faults", ()) if fault.get("id") == entry.id)
     return [start["node"] for start in starts if start.get("after") == "persist"]
+
+
+def _other_awaited_write_came(entry: FaultEntry, evidence: Evidence) -> bool:
+    """Whether this fault waits for a write to a disk, and a fault of the run that did so has begun."""
+    if not _awaited_writers(entry, evidence):
+        return False
+    begun = {event.fault for _, event in evidence.faults if event.stage == "injected"}
+    return any(_awaited_writers(other, evidence) for other in evidence.header.faults if other.id in begun)
 
 
 def _nodes(nodes: set[int]) -> str:

@@ -25,6 +25,7 @@ from faults.kinds.leave import Leave
 from faults.kinds.reactive import ReactiveSpec
 from faults.kinds.skew import Skew
 from faults.kinds.slow_disk import SlowDiskSpec
+from faults.planned import PlannedFault, Trigger
 from faults.roles import loaded, size_of
 from faults.streams import stream
 from harness.plan.campaign import Campaign
@@ -100,7 +101,8 @@ def with_drawn_faults(plan: Plan, campaign: Campaign, subject: Subject) -> Plan:
     """Name the required faults that may hit nothing.  Which links and disks are busy depends on which node leads.
 
     It also depends on the roles: a store that is partitioned from its only client writes nothing.  And the
-    disk of a shard is idle while its keys get no writes, so outside the node contract any disk may be.
+    disk of a shard is idle while its keys get no writes, so outside the node contract any disk may be.  Such a disk
+    may also never get the write for which a fault waits.
     """
     if subject.kind.budgets:  # the campaign was written for this subject
         return plan
@@ -112,8 +114,16 @@ def with_drawn_faults(plan: Plan, campaign: Campaign, subject: Subject) -> Plan:
         may_be_idle = has_unequal_nodes or (isinstance(spec, DiskSpec | SlowDiskSpec) and not subject.kind.contract)
         if effects_of(acts_like(spec)).may_miss and (may_be_idle or seed_draws_its_targets):
             may_miss.add(str(index))
-    drawn = [fault.id for fault in plan.faults if fault.required and _table_of(fault.id) in may_miss]
+    drawn = [
+        fault.id
+        for fault in plan.faults
+        if fault.required and (_table_of(fault.id) in may_miss or (_awaits_write(fault) and not subject.kind.contract))
+    ]
     return _with_defaults(plan, "exposure", drawn=drawn) if drawn else plan
+
+
+def _awaits_write(fault: PlannedFault) -> bool:
+    return isinstance(fault.start, Trigger) and fault.start.after == "persist"
 
 
 def _table_of(fault_id: str) -> str:

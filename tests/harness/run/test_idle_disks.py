@@ -71,6 +71,24 @@ def test_a_fault_must_still_hit_each_disk_in_use(tmp_path, writes, validity):
     assert exposure(run(tmp_path, "slow", writes=writes, nodes=(0, 2))) == validity
 
 
+@pytest.mark.parametrize(
+    ("is_fitted", "writes", "validity"), [(True, True, "valid"), (True, False, "unknown"), (False, True, "unknown")]
+)
+def test_a_fitted_fault_may_wait_for_more_writes_than_its_node_makes(tmp_path, is_fitted, writes, validity):
+    shutil.copy(Path(__file__).with_name("one_copy.py"), tmp_path)
+    subject = a_program(tmp_path, PROGRAM.format(writes=writes), type="register")
+    triggers = [{"node": 0, "after": "persist", "count": count} for count in (5, 10_000)]
+    campaign = knhk.campaign(
+        "x",
+        fit={"enabled": is_fitted},
+        cluster={"nodes": 3},
+        load={"duration_s": 1},
+        workloads=[{"type": "register", "rate": 40, "objects": 1}],
+        faults=[{"fault": "kill", "nodes": [2], "duration_s": 0.3, "after": trigger} for trigger in triggers],
+    )
+    assert exposure(knhk.run(campaign, seed=1, subject=subject, store=tmp_path).verdict) == validity
+
+
 @needs_namespaces
 @pytest.mark.skipif(not disk_images().ok, reason=disk_images().seen)
 @pytest.mark.parametrize(("writes", "validity"), [(True, "valid"), (False, "unknown")])
