@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 import knhk
+from checkers.evidence.load import NO_PROCESSOR
 from faults.kinds import TOLERANCES
 from harness.backends.dns.service import NO_LOOK_UPS
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
@@ -61,7 +62,11 @@ def test_a_caller_that_looks_up_again_passes(tmp_path, adapter, backend):
 @everywhere
 def test_a_caller_that_keeps_the_address_is_found(tmp_path, no_caches, adapter, backend):
     subject = subject_of(tmp_path, "keeps-address", adapter)
-    outcome = run(subject, MOVE, nodes=2, deadline_s=2, backend=backend, repeat=False)
+    # The load must first show that both nodes serve.  On a busy machine, few requests end in the first second.
+    later = MOVE.replace("start_s = 0.7", "start_s = 2.5")
+    outcome = run(subject, later, nodes=2, seconds=3.3, deadline_s=2, backend=backend, repeat=False)
+    if outcome.verdict.validity == "unknown" and outcome.evidence.starved:
+        pytest.skip(f"{NO_PROCESSOR}, so the run cannot tell a stuck node from a late one")
     assert "not-recovered" in anomalies(outcome)
 
 
