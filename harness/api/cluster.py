@@ -37,6 +37,7 @@ from harness.plan.members import CHECK as MEMBERSHIP
 from harness.plan.members import MEMBERS
 from harness.plan.method_calls import write_arguments
 from harness.plan.plan import SCRIPT_SHOWS, Plan
+from harness.plan.start_date import FIRST_DATE
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import Workload
 from harness.project import find_project
@@ -170,6 +171,7 @@ class Cluster:
         initial = (*plan.faults, *map(absence, absent))
         plan = replace(plan, objects=(), operations=(), faults=(*map(seat, seats), *initial), load_ns=LOAD_NS_MAX)
         plan = replace(plan, recovery=None, quiet=None)  # a script says itself what must work after its faults
+        plan = replace(plan, start_date=FIRST_DATE)  # a script may name times
         if not types and MEMBERS not in where.subject.offers:  # without data, a campaign would judge the members
             plan = replace(plan, checks=tuple(entry for entry in plan.checks if entry.name != MEMBERSHIP))
         check_plan(plan, name)

@@ -1,4 +1,4 @@
-"""Names what held during a whole run, and is no step of its schedule: settings, slow disks, a poor network, stalls.
+"""Names what held during a whole run, and is no step of its schedule: settings, the date, slow disks, a poor network.
 
 The seed draws these, so the reader of a schedule does not know of them.  Shrinking makes them ordinary if the anomaly
 stays.  A smallest schedule that still names one therefore needs it.
@@ -15,6 +15,7 @@ from harness.plan.campaign import Between, Network
 from harness.plan.network import poor_links
 from harness.plan.plan import LATE_NS, Plan, PlannedCluster
 from harness.plan.scheduling import CLOCK_STALL_NS_MAX, STALL_NS_MAX, Scheduling
+from harness.plan.start_date import FIRST_DATE
 
 LINKS_SHOWN = 3
 
@@ -23,16 +24,20 @@ def condition_lines(plan: Plan, backend: str, late_nodes: Collection[int] = ()) 
     """Return a line for each unusual condition of a run of `plan`.  The loops of `late_nodes` have woken late in it."""
     conditions: list[str] = []
     under_load: list[str] = []
+    dated: list[str] = []
     if has_virtual_time(backend):  # real disks take their own time
         if plan.quick_disks_after_load:
             under_load += _slow_disks(plan)
         else:
             conditions += _slow_disks(plan)
         under_load += _stalls(plan)
+        if plan.start_date != FIRST_DATE:
+            dated.append(f"    with wall clocks that start on {plan.start_date}")
     if late_nodes:
         late = f"sometimes wakes up to {duration(LATE_NS / 1e9)} late, and takes what has come meanwhile in one turn"
         conditions.append(f"the event loop of {nodes(late_nodes)} {late}")
-    return [*_as_lines(conditions), *(f"    throughout the load: {text}" for text in under_load), *network_lines(plan)]
+    load_lines = [f"    throughout the load: {text}" for text in under_load]
+    return [*_as_lines(conditions), *load_lines, *dated, *network_lines(plan)]
 
 
 def network_lines(plan: Plan) -> list[str]:

@@ -94,6 +94,7 @@ from harness.plan.limits import MILLISECOND
 from harness.plan.members import CHECK
 from harness.plan.plan import Damage, Plan, byzantine_seats, link_limit, strategy_seats
 from harness.plan.scheduling import drawn_scheduling
+from harness.plan.start_date import drawn_start_date
 from harness.subjects.subject import REFERENCE, Subject, not_tolerated, subject_obstacles
 from harness.support.errors import BadInput
 from harness.support.system import usable_cores
@@ -127,7 +128,20 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
         run = drawn_campaign(_drawn(campaign, seed, source), draw)
     plan = _plan_of_run(run, seed, where, source, outline)
     plan = replace(plan, unsuited=why_impossible(campaign, draw) or plan.unsuited)
-    return with_drawn_settings(plan, campaign, draw)
+    return with_drawn_settings(_with_start_date(plan, where), campaign, draw)
+
+
+def _with_start_date(plan: Plan, where: Where) -> Plan:
+    """Draw the date of a simulated run.
+
+    A native server keeps the first date.  It may check certificates from its files or its image, which would have
+    expired on a later date.  For a Python program, `aio.net.openssl` prevents that.
+    """
+    kind = where.subject.kind
+    is_native_server = kind.has_adapter and not kind.in_python
+    if is_native_server or not has_virtual_time(where.backend):
+        return plan
+    return replace(plan, start_date=drawn_start_date(plan.seed, plan.campaign))
 
 
 def _draw_for(campaign: Campaign, seed: int, where: Where) -> Draw:

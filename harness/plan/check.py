@@ -27,6 +27,7 @@ from harness.plan.plan import (
     link_limit,
     requests_of,
 )
+from harness.plan.start_date import EDITED_DATE_MAX, UNIX_EPOCH
 from harness.plan.workloads import WORKLOADS
 from harness.support.errors import BadInput, require
 
@@ -40,6 +41,8 @@ def check_plan(plan: Plan, source: str) -> None:
     check_name(plan.campaign, limits.CAMPAIGN_NAME_BYTES_MAX, source, "campaign")
     require(bool(plan.shows.strip()), source, "shows", "is empty: say in one sentence what the campaign shows")
     require(plan.adapter in OBSERVATIONS, source, "adapter", f"is one of {', '.join(OBSERVATIONS)}")
+    is_valid_date = UNIX_EPOCH <= plan.start_date <= EDITED_DATE_MAX
+    require(is_valid_date, source, "start_date", f"is not in {UNIX_EPOCH} .. {EDITED_DATE_MAX}")
     named: set[str] = set()
     for index, entry in enumerate(plan.objects):
         check_object(entry.name, named, source, f"objects[{index}].name")

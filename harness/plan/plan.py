@@ -10,6 +10,7 @@ Times are integer nanoseconds since the start of the load.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from datetime import date
 from typing import Annotated, Any, Literal
 
 import msgspec
@@ -33,6 +34,7 @@ from harness.plan.commands import Commands
 from harness.plan.limits import in_ns
 from harness.plan.scheduling import Scheduling
 from harness.plan.settings import Setting
+from harness.plan.start_date import FIRST_DATE
 from harness.plan.work import Events, WorkBudget
 
 PLAN_FORMAT = 1
@@ -253,6 +255,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """Why the campaign does not suit the subject's claim.  Such a plan is never run."""
     adapter: str = "mesh"
     machines: Machines = Machines()
+    start_date: date = FIRST_DATE
+    """The wall clocks of simulated nodes begin at its midnight.  Real nodes have the machine's clock."""
     recovery: Recovery | None = None
     """A script has none."""
     quiet: Quiet | None = None

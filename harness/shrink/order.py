@@ -26,6 +26,7 @@ from harness.backends.simulator.disk import SYNC_NS_MAX
 from harness.explain.leaders import without_questions
 from harness.plan.network import poor_links
 from harness.plan.plan import Plan, PlannedOperation
+from harness.plan.start_date import FIRST_DATE
 from harness.shrink.http_steps import stands_for_hits
 
 DISK_HARM = {"keep": 0, "lose-unsynced": 1}
@@ -77,6 +78,7 @@ def _of_setting(plan: Plan) -> int:
             plan.scheduling.clock_stall_share,
             plan.scheduling.go_processors > 1,
         ]
+    conditions.append(plan.start_date != FIRST_DATE)
     conditions += [not setting.is_usual for setting in plan.settings]
     compared_objects = sum(entry.converges for entry in plan.objects)
     return _count(*conditions) + len(plan.objects) + compared_objects

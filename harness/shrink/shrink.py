@@ -318,6 +318,7 @@ class Shrinker:
         yield from with_large_cuts(self._best, lambda: self._run, self.target)
         yield from self._fewer_operations_at_first()
         yield from self._punctual()
+        yield _if_changed(self.plan, simpler.on_first_date(self.plan))
         if sum(not setting.is_usual for setting in self.plan.settings) > FEW_SETTINGS:
             yield from self._usual_settings()
         yield from self._faster_early()

@@ -22,6 +22,7 @@ from harness.plan.network import poor_links
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, PlannedOperation, fault_nodes, liar_seats
 from harness.plan.settings import Setting
+from harness.plan.start_date import FIRST_DATE
 from harness.plan.with_setting import with_setting
 from harness.plan.workloads import BY_TYPE, WORKLOADS
 from harness.shrink.fewer_scenes import with_scenes_twice_as_fast, with_simpler_scenes
@@ -258,6 +259,10 @@ def with_ordinary_network(plan: Plan) -> Plan:
     if not poor_links(plan.cluster):
         return plan
     return replace(plan, cluster=replace(plan.cluster, network=Network()))
+
+
+def on_first_date(plan: Plan) -> Plan:
+    return replace(plan, start_date=FIRST_DATE)
 
 
 def with_punctual_loops(plan: Plan) -> Plan:

@@ -11,7 +11,6 @@ from os import stat_result
 from pathlib import Path
 
 from harness.backends.simulated_containers import kept_files
-from harness.backends.simulated_containers.of_adapter import DAY_NS
 from harness.backends.simulated_containers.project import ProjectMesh
 from harness.backends.simulator.forked.remote import Remote
 from harness.backends.simulator.host import WALL_START_NS
@@ -19,6 +18,7 @@ from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTi
 from harness.backends.simulator.lockstep.remote import LockstepRemote
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
+from harness.plan.start_date import DAY_NS
 from harness.subjects.images.cache import Image
 from harness.subjects.subject import Subject
 from harness.support.errors import NotReady

@@ -22,14 +22,12 @@ from harness.backends.simulator.lockstep.kernel.spawn import UMASK
 from harness.backends.simulator.lockstep.servers.host import ServerHost, ServerMesh, TwinHost
 from harness.backends.simulator.lockstep.servers.program import NodeProgram
 from harness.backends.simulator.lockstep.servers.server import Server
-from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
+from harness.plan.start_date import DAY_NS
 from harness.subjects.adapter.adapter import Host as Place
 from harness.subjects.images.cache import Image
 from harness.subjects.subject import Subject
 from harness.support.errors import NotReady
-
-DAY_NS = 86_400 * SECOND
 
 
 def clock_ahead_of(images: Iterable[Image]) -> int:

@@ -45,6 +45,7 @@ from harness.backends.simulator.wiretap import Wiretap, needs_wiretap
 from harness.backends.steps import Listener
 from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan, byzantine_seats, link_limit, nodes_under
+from harness.plan.start_date import midnight_ns
 from harness.subjects.sans_io.watchdog.interrupt import Hung, guarded
 from harness.support.errors import BadInput
 
@@ -171,6 +172,7 @@ class SimulatorBackend:
                 transmit=self._transmit,
                 observer=observer,
                 sync_ns_max=sync_ns_max_of(self._plan, number),
+                wall_start_ns=midnight_ns(self._plan.start_date),
             )
             if self._plan.machines.any_wake_order:
                 host.wake_order = stream(self._plan.seed, "wake", number)

@@ -27,12 +27,13 @@ from harness.backends.simulator.message_kinds import Content
 from harness.backends.simulator.storm import Work
 from harness.backends.simulator.view import DiskView, ThreadsView, Waiter
 from harness.backends.simulator.voices import Tap, Voice
+from harness.plan.start_date import FIRST_DATE, midnight_ns
 from harness.subjects.sans_io.node_class import NodeFailed
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Record, Reply, Send, SetTimer
 from knhk_mesh.node import Node
 
-WALL_START_NS = 1_767_225_600_000_000_000
-"""The wall clock at the start of every simulated run: 2026-01-01."""
+WALL_START_NS = midnight_ns(FIRST_DATE)
+"""The wall clock at the start of a simulated run whose plan names no date."""
 
 WAITING_MAX = 100_000
 """The most frames that a paused host collects.  It drops further ones, as a full socket buffer does."""
@@ -114,6 +115,7 @@ class Host:
         transmit: Transmit,
         observer: NodeObserver,
         sync_ns_max: int,
+        wall_start_ns: int = WALL_START_NS,
     ) -> None:
         self.number = number
         self.disk = Disk(stream(seed, "disk", number), sync_ns_max=sync_ns_max)
@@ -125,6 +127,7 @@ class Host:
         self.deferred = 0
         self.refused = 0
         self.received_bytes = 0  # of the frames that arrived while its node ran
+        self.wall_start_ns = wall_start_ns
         self.wall_offset_ns = 0
         self._offsets: dict[str, int] = {}
         self.watch: Callable[..., None] | None = None
@@ -150,7 +153,7 @@ class Host:
     def instant(self) -> Instant:
         """Return the time on this host's clocks.  Faults change only the wall clock."""
         now = self._loop.now
-        return Instant(now, WALL_START_NS + now + self.wall_offset_ns)
+        return Instant(now, self.wall_start_ns + now + self.wall_offset_ns)
 
     def own_object(self) -> Any:
         """Return the object that the subject's own code has made for the running node."""
@@ -200,6 +203,7 @@ class Host:
             transmit=transmit,
             observer=observe,
             sync_ns_max=0,
+            wall_start_ns=self.wall_start_ns,
         )
         twin.disk, twin._boots = self.disk.cloned_to(twin.disk), self._boots
         return twin
@@ -347,7 +351,7 @@ class Host:
             # This does the same as `_ask`.  It is written out, because every frame takes this path.
             now = self._loop.now
             try:
-                effects = node.receive(Instant(now, WALL_START_NS + now + self.wall_offset_ns), sender, frame)
+                effects = node.receive(Instant(now, self.wall_start_ns + now + self.wall_offset_ns), sender, frame)
             except Exception as error:
                 self._crashed(error)
                 return

@@ -17,7 +17,7 @@ from checkers.values.decisions import DECIDED
 from harness import node as own
 from harness.backends.backend import Answer, Op
 from harness.backends.simulator.disk import Lost
-from harness.backends.simulator.host import WALL_START_NS, Host, MakeNode, Mesh
+from harness.backends.simulator.host import Host, MakeNode, Mesh
 from harness.backends.simulator.reference_mesh import FOREIGN_NETWORK, NETWORK
 from harness.backends.simulator.voices import PythonVoice, Tap, Voice
 from harness.plan.plan import Plan, link_limit
@@ -102,7 +102,7 @@ class PythonHost(Host):
 
     def instant(self) -> Any:
         now = self._loop.now
-        return _new(own.Instant, (now, WALL_START_NS + now + self.wall_offset_ns))
+        return _new(own.Instant, (now, self.wall_start_ns + now + self.wall_offset_ns))
 
     def deliver(self, sender: bytes, frame: bytes) -> None:
         node = self.node
@@ -110,7 +110,7 @@ class PythonHost(Host):
             super().deliver(sender, frame)
             return
         now = self._loop.now
-        instant = _new(own.Instant, (now, WALL_START_NS + now + self.wall_offset_ns))
+        instant = _new(own.Instant, (now, self.wall_start_ns + now + self.wall_offset_ns))
         try:
             effects = node.checked.receive(instant, self._names[sender], frame)
             if node.batches:

@@ -58,6 +58,7 @@ class Strangers:
             transmit=partial(self._transmit, fault, sender),
             observer=lambda *_: None,
             sync_ns_max=self._plan.cluster.disk_sync_ns_max,
+            wall_start_ns=self._members[number].wall_start_ns,
         )
         self._members[number].displaced = True
         host.boot()

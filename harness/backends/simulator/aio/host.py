@@ -37,7 +37,7 @@ from harness.backends.simulator.aio.voice import SocketTap
 from harness.backends.simulator.aio.waits import view_life
 from harness.backends.simulator.aio.wakeups import BusySlots
 from harness.backends.simulator.disk import SYNC_NS_MAX, Lost
-from harness.backends.simulator.host import WAITING_MAX, WALL_START_NS, Host, MakeNode, Mesh, SansIO
+from harness.backends.simulator.host import WAITING_MAX, Host, MakeNode, Mesh, SansIO
 from harness.backends.simulator.listing_order import listing_order_of
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.storm import Work
@@ -48,6 +48,7 @@ from harness.backends.simulator.view import ThreadsView
 from harness.backends.simulator.voices import PythonVoice, Tap, Voice
 from harness.plan.plan import WOKE_LATE, Plan, link_limit
 from harness.plan.settings import chosen_options
+from harness.plan.start_date import midnight_ns
 from harness.subjects.adapter.adapter import WrongAdapter
 from harness.subjects.adapter.addresses import MemoryBook
 from harness.subjects.adapter.cluster import cluster_of
@@ -109,7 +110,7 @@ class AsyncioHost(Host):
 
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
         if running.node is None or running.node.alive:  # a callback runs to its end after a trigger's kill
-            self._observer(self.number, name, at, WALL_START_NS + at, data)
+            self._observer(self.number, name, at, self.wall_start_ns + at, data)
 
     def boot(self) -> None:
         self.uptime.power_on(self.simulator.now)
@@ -335,7 +336,7 @@ def call_apart(plan: Plan, subject: Subject, directory: Path, call: Callable[[],
     """Make the call in a node that never starts.  So no other node shares the modules that the call imports."""
     mesh = AsyncioMesh(plan, subject, directory)
     machine = {"loop": Loop(), "seed": 0, "transmit": lambda *_: None, "observer": lambda *_: None, "sync_ns_max": 0}
-    host = mesh.make_host(0, partial(mesh.make_node, 0), **machine)
+    host = mesh.make_host(0, partial(mesh.make_node, 0), wall_start_ns=midnight_ns(plan.start_date), **machine)
     life: AsyncioNode = mesh.make_node(0, Random(0), host).life
 
     def in_environment() -> None:

@@ -31,7 +31,7 @@ from harness.backends.simulator.aio.event_loop import NodeLoop, name_of
 from harness.backends.simulator.aio.modules import Modules
 from harness.backends.simulator.aio.uptime import Uptime
 from harness.backends.simulator.aio.wakeups import BusySlots, Wakeups
-from harness.backends.simulator.host import WALL_START_NS, Transmit
+from harness.backends.simulator.host import Transmit
 from harness.backends.simulator.loop import Loop, do_nothing
 from harness.backends.simulator.storm import Work
 from harness.backends.simulator.tcpip.stack import Lan, Stack
@@ -57,6 +57,7 @@ class Machine(Protocol):
 
     number: int
     paused: bool
+    wall_start_ns: int
     wall_offset_ns: int
     executor_threads: bool
     gathers_events: bool
@@ -119,7 +120,7 @@ class AsyncioNode:
         self._main = self.threads.main
 
     def wall(self) -> int:
-        return WALL_START_NS + self.now + self.host.wall_offset_ns
+        return self.host.wall_start_ns + self.now + self.host.wall_offset_ns
 
     def block(self, span_ns: int, *, whole_node: bool = False) -> None:
         """Let time pass for the thread that runs.  Without threads, the node runs ahead of the simulator."""

@@ -58,7 +58,11 @@ class LockstepHost(Host):
         self._released_thread_at: int | None = None
 
     def _tell_at(self, name: str, at: int, data: dict[str, Any]) -> None:
-        self._observer(self.number, name, at, WALL_START_NS + at, data)
+        self._observer(self.number, name, at, self.wall_start_ns + at, data)
+
+    def _program_offset_ns(self) -> int:
+        """Return how far the wall clock is ahead of one that began at WALL_START_NS, as that of a program does."""
+        return self.wall_start_ns - WALL_START_NS + self.wall_offset_ns
 
     def why_not_ready(self) -> str | None:
         """The load begins when no host has a reason."""
@@ -68,7 +72,7 @@ class LockstepHost(Host):
         """Call this with the program of a new life, before it runs."""
         self.program = program
         if program is not None:
-            program.set_wall_offset(self.wall_offset_ns)
+            program.set_wall_offset(self._program_offset_ns())
             program.set_scheduling(self._scheduling)
             for stop in self._thread_stops.values():
                 program.stop_thread(stop)
@@ -102,7 +106,7 @@ class LockstepHost(Host):
     def set_wall_offset(self, fault: str, offset_ns: int) -> None:
         super().set_wall_offset(fault, offset_ns)
         if self.program is not None:
-            self.program.set_wall_offset(self.wall_offset_ns)
+            self.program.set_wall_offset(self._program_offset_ns())
 
     def pause(self) -> None:
         super().pause()

@@ -7,6 +7,9 @@ So keys and nonces come from the seed.
 OpenSSL compares certificates with the real clock, which is months ahead of the nodes' clocks.  A certificate that the
 program makes would have expired by one clock, and a certificate from a file would not have begun by the other.  So
 only the end of the peer's certificate is checked, with the node's clock.
+
+A certificate that the run has not made comes from a file, and may end before the plan's start date.  It is checked as
+if the run had begun on the first date, so that it is valid with each seed or with none.
 """
 
 from __future__ import annotations
@@ -16,9 +19,9 @@ import ctypes
 import math
 import posix
 import ssl
-import time
 from collections.abc import Callable
 from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 from functools import cache, partial, wraps
 from random import Random
 from typing import Any
@@ -27,6 +30,7 @@ from faults.streams import stream
 from harness.backends.simulator.aio import running
 from harness.backends.simulator.aio.after_import import after_import
 from harness.plan.plan import Plan
+from harness.plan.start_date import FIRST_DATE
 
 NO_CHECK_TIME, HAS_EXPIRED = 0x200000, 10
 """X509_V_FLAG_NO_CHECK_TIME and X509_V_ERR_CERT_HAS_EXPIRED."""
@@ -35,11 +39,16 @@ RAW_KEY_BYTES = {"Ed25519": 32, "X25519": 32, "Ed448": 57, "X448": 56}
 
 _random: Random | None = Random(0)
 """None for a plan without `seeded_tls`.  The first value serves the imports that all runs share."""
+_days_ahead = timedelta()
+"""From the first date to the plan's start date."""
+_ends_of_new_certificates: set[datetime] = set()
+"""The last moment of each certificate that the nodes have signed."""
 
 
 def begin(plan: Plan) -> None:
     """Call this in the process of a run, before its nodes start."""
-    global _random
+    global _random, _days_ahead
+    _days_ahead = plan.start_date - FIRST_DATE
     _random = stream(plan.seed, "openssl") if plan.machines.seeded_tls else None
 
 
@@ -50,6 +59,7 @@ def install() -> None:
     after_import(f"{ASYMMETRIC}.ec", _seed_ecdsa)
     for name in RAW_KEY_BYTES:
         after_import(f"{ASYMMETRIC}.{name.lower()}", partial(_seed_raw_keys, name))
+    after_import("cryptography.x509", _note_new_certificates)
     _check_dates_in_ssl()
     after_import("OpenSSL.crypto", lambda crypto: _skip_time_check(crypto.X509Store, lambda store: store))
     after_import("OpenSSL.SSL", lambda module: _skip_time_check(module.Context, module.Context.get_cert_store))
@@ -151,13 +161,30 @@ def _seed_rsa(library: ctypes.CDLL, rsa: Any) -> None:
     _replace(rsa, "generate_private_key", generate)
 
 
+def _note_new_certificates(x509: Any) -> None:
+    def sign(real: Any, *args: Any, **options: Any) -> Any:
+        certificate = real(*args, **options)
+        _ends_of_new_certificates.add(certificate.not_valid_after_utc)
+        return certificate
+
+    _replace(x509.CertificateBuilder, "sign", sign)
+
+
+def _now_for_certificate(end: datetime) -> datetime:
+    """Return the time with which the certificate that ends at `end` is compared."""
+    now = datetime.now(UTC)
+    return now if end in _ends_of_new_certificates else now - _days_ahead
+
+
 def check_expiry(connection: Any) -> None:
     """Raise OpenSSL's error if the peer's certificate has expired.  Only a verified certificate has fields."""
     if not _seeded():
         return
     certificate = connection.getpeercert(False) or {}
-    end = certificate.get("notAfter")
-    if end and ssl.cert_time_to_seconds(end) < time.time():
+    if "notAfter" not in certificate:
+        return
+    end = datetime.fromtimestamp(ssl.cert_time_to_seconds(certificate["notAfter"]), UTC)
+    if end < _now_for_certificate(end):
         why = "certificate has expired"
         error = ssl.SSLCertVerificationError(1, f"[SSL: CERTIFICATE_VERIFY_FAILED] certificate verify failed: {why}")
         error.library, error.reason = "SSL", "CERTIFICATE_VERIFY_FAILED"
@@ -189,7 +216,8 @@ def _skip_time_check(kind: type, store_of: Callable[[Any], Any]) -> None:
 def _check_dates_in_aioquic(tls: Any) -> None:
     def verify(real: Any, certificate: Any, *args: Any, **options: Any) -> None:
         clock = tls.utcnow
-        tls.utcnow = lambda: max(clock(), certificate.not_valid_before_utc)
+        now = _now_for_certificate(certificate.not_valid_after_utc)
+        tls.utcnow = lambda: max(now, certificate.not_valid_before_utc)
         try:
             real(certificate, *args, **options)
         finally:
