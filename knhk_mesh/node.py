@@ -494,10 +494,10 @@ class Node:
         if shut is not None:
             return [Reply(request, shut)]
         try:
-            prepared = prepare_operations(self.replica.state, what.operations)
+            prepared = prepare_operations(self.replica.state, what.operations, now.wall)
         except InvalidOperation as error:
             return [Reply(request, Refusal(str(error), InvalidRequest))]
-        commit, out = self.replica.write(now, prepared.operations, dots_ahead=prepared.dots_ahead)
+        commit, out = self.replica.write(now, prepared.operations, dots_ahead=prepared.dots_ahead, time=prepared.time)
         written = Written(commit=commit.id, resolved=prepared.resolved)
         if self.member.gated(what.level):
             self._gated.add(request)

@@ -13,6 +13,25 @@ Shows = Literal["elements", "number", "value"]
 """How a history records a read: as the change of a set (`history.SetRead`), as an integer, or as any other value."""
 
 
+class Place(NamedTuple):
+    """The place of an operation in time.  Of two writes to a register, the one with the greater place wins."""
+
+    time: tuple[int, ...]
+    clock: int
+    author: str
+    commit: str
+    number: int
+
+
+def place_in_time(commit: dict[str, Any], number: int) -> Place:
+    """The place of operation `number` of a commit, which has the form of the event `committed`.
+
+    A commit without a time has that of its clock, whose upper bits are milliseconds.
+    """
+    time = commit.get("time") or [(commit["clock"] >> 16) * 1000]
+    return Place(tuple(time), commit["clock"], commit["author"], commit["id"], number)
+
+
 class DataType(NamedTuple):
     """What the checkers know of one CRDT type.
 
@@ -49,19 +68,18 @@ class FromMeaning(Fold):
 
     def __init__(self, of: DataType) -> None:
         self._type = of
-        self._taken: list[tuple[tuple[int, str, str, int], Any, Collection[tuple[str, int]]]] = []
+        self._taken: list[tuple[Place, Any, Collection[tuple[str, int]]]] = []
 
     def take(self, operation: dict[str, Any], number: int, commit: dict[str, Any]) -> None:
         """Remember an operation, its place in time, and the operations that it names."""
-        time = (commit["clock"], commit["author"], commit["id"], number)
         seen = operation["value"][1] if operation["action"] in self._type.names_seen else ()
         request = (operation["action"], self._type.asked(operation))
-        self._taken.append((time, request, [(id, place) for id, place in seen]))
+        self._taken.append((place_in_time(commit, number), request, [(id, place) for id, place in seen]))
 
     def value(self) -> Any:
         """The value that the object must show after all operations so far."""
         self._taken.sort(key=lambda one: one[0])
-        numbers = {(id, place): number for number, ((_, _, id, place), _, _) in enumerate(self._taken)}
+        numbers = {(place.commit, place.number): number for number, (place, _, _) in enumerate(self._taken)}
         updates = []
         for number, (_, request, seen) in enumerate(self._taken):
             past = sum(1 << numbers[one] for one in {*seen} if one in numbers)

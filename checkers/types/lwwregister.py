@@ -1,14 +1,13 @@
 """lwwregister: the value of the greatest write.
 
-Writes are ordered by (clock, author, commit, place among the commit's operations).  A commit's clock is greater than
-all clocks in its past.  So a write replaces every value that its author had seen.
+`place_in_time` has the order of the writes.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
-from checkers.types.data_type import DataType
+from checkers.types.data_type import DataType, Place, place_in_time
 from checkers.types.fold import Fold
 from checkers.types.update import Seen
 from checkers.words import short
@@ -25,11 +24,11 @@ class Last(Fold):
     __slots__ = ("_last",)
 
     def __init__(self) -> None:
-        self._last: tuple[tuple[int, str, str, int], Any] | None = None
+        self._last: tuple[Place, Any] | None = None
 
     def take(self, operation: dict[str, Any], number: int, commit: dict[str, Any]) -> None:
         """Keep the write if it is the greatest so far."""
-        order = (commit["clock"], commit["author"], commit["id"], number)
+        order = place_in_time(commit, number)
         if self._last is None or order > self._last[0]:
             self._last = (order, operation["value"])
 

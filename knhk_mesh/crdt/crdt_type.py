@@ -12,6 +12,7 @@ from abc import ABC, abstractmethod
 from typing import Any, ClassVar, Self, TypeAlias
 
 from knhk_mesh.crdt.dot import Stamp
+from knhk_mesh.crdt.write_time import WriteTime
 
 Scope: TypeAlias = tuple[int | str, ...]
 """A part of an object, as a path: an element of a set, or a key of a map, the type under it and a part of that."""
@@ -44,6 +45,10 @@ class CrdtType(ABC):
     @classmethod
     def scope(cls, action: str, value: Any) -> Scope | None:
         """The part of the object in which a client's valid request names all earlier operations.  None if in none."""
+        return None
+
+    def time_to_exceed(self, action: str, value: Any) -> WriteTime | None:
+        """The time of the register that a client's valid request writes.  None if it writes no register."""
         return None
 
     @classmethod

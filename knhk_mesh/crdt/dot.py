@@ -15,19 +15,22 @@ from collections.abc import Iterable
 from itertools import pairwise
 from typing import NamedTuple, TypeAlias
 
+from knhk_mesh.crdt.write_time import WriteTime
+
 Dot: TypeAlias = tuple[bytes, int]
 
 
 class Stamp(NamedTuple):
-    """When and by whom an operation was made: its commit's clock and author, and its dot (commit id, index).
+    """When and by whom an operation was made: its commit's clock, author and time, and its dot (commit id, index).
 
-    Stamps are ordered by clock, author, commit id and index.  A commit's clock is above every clock in its past, so an
-    operation comes after all operations that its author had seen.
+    A commit's clock is above every clock in its past, so by their clocks an operation comes after all operations that
+    its author had seen.  Only a commit that writes a register has a `time`.
     """
 
     clock: int
     author: bytes
     dot: Dot
+    time: WriteTime = ()
 
 
 COMMIT_ID_BYTES = 32

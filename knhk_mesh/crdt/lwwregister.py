@@ -1,25 +1,29 @@
 """LWWRegister: a register with one value.  The last write wins.
 
-The state is the write with the greatest stamp, and the join keeps the greater one.  Stamps are ordered by the commit's
-hybrid logical clock, then by author, commit id and index (`dot.Stamp`).  So no two writes are equal, and a write
-replaces every value that its author had seen, whatever the wall clocks say.  A forged state can have two values for one
-stamp.  Then the greater value wins, so that the join remains a least upper bound.
+The state is the greatest write, and the join keeps the greater one.  Writes are ordered by their time
+(`write_time.py`), then by the commit's clock, author, id and index.  So no two writes are equal, and a write replaces
+every value that its author had seen, whatever the wall clocks say.  A forged state can have two values for one stamp.
+Then the greater value wins, so that the join remains a least upper bound.
 
 Definition: Shapiro, Preguica, Baquero and Zawirski, "A comprehensive study of convergent and commutative replicated
 data types" (INRIA RR-7506, 2011), specification 8; Kulkarni et al., "Logical physical clocks" (OPODIS 2014).
 
-Encoding: msgpack `[clock, author, [commit id, index], value]`, or nil.
+Encoding: msgpack `[clock, author, [commit id, index], value, time]`, or nil.  An empty time is left out.
 """
 
 from __future__ import annotations
 
-from typing import ClassVar, Self
+from typing import Any, ClassVar, Self
 
 import msgspec
 
 from knhk_mesh.crdt.crdt_type import CrdtType
 from knhk_mesh.crdt.dot import Stamp, unknown_action
 from knhk_mesh.crdt.element import Element, check_element
+from knhk_mesh.crdt.write_time import WriteTime, time_of_clock
+
+_Write = tuple[WriteTime, Stamp, bool, Element]
+"""The time, the stamp, whether the value is a string, and the value.  Python can compare writes in this form."""
 
 _ENCODER = msgspec.msgpack.Encoder()
 
@@ -32,16 +36,19 @@ class LWWRegister(CrdtType):
     ACTIONS: ClassVar[tuple[str, ...]] = ("write",)
 
     def __init__(self) -> None:
-        self._last: tuple[Stamp, bool, Element] | None = None
-        """The stamp, whether the value is a string, and the value.  Python can compare tuples in this form."""
+        self._last: _Write | None = None
 
     @classmethod
     def check(cls, action: str, value: object) -> None:
         _written(action, value)
 
+    def time_to_exceed(self, action: str, value: Any) -> WriteTime:
+        return () if self._last is None else self._last[0]
+
     def apply(self, action: str, value: object, stamp: Stamp) -> None:
         written = _written(action, value)
-        self._take((stamp, type(written) is str, written))
+        time = stamp.time or time_of_clock(stamp.clock)
+        self._take((time, stamp, type(written) is str, written))
 
     def absorb(self, delta: Self) -> None:
         if delta._last is not None:
@@ -49,12 +56,16 @@ class LWWRegister(CrdtType):
 
     def value(self) -> Element | None:
         """The last written value, or None before the first write."""
-        return None if self._last is None else self._last[2]
+        return None if self._last is None else self._last[3]
 
     def encode(self) -> bytes:
-        return _ENCODER.encode(None if self._last is None else [*self._last[0], self._last[2]])
+        if self._last is None:
+            return _ENCODER.encode(None)
+        _, stamp, _, value = self._last
+        fields = [stamp.clock, stamp.author, stamp.dot, value]
+        return _ENCODER.encode([*fields, stamp.time] if stamp.time else fields)
 
-    def _take(self, write: tuple[Stamp, bool, Element]) -> None:
+    def _take(self, write: _Write) -> None:
         if self._last is None or write > self._last:
             self._last = write
 

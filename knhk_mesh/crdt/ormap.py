@@ -24,6 +24,7 @@ from knhk_mesh.crdt.crdt_type import CrdtType, Scope
 from knhk_mesh.crdt.dot import Dot, InvalidOperation, Stamp, sorted_dots
 from knhk_mesh.crdt.dotted import Dotted, Entry
 from knhk_mesh.crdt.element import Element, check_element
+from knhk_mesh.crdt.write_time import WriteTime
 
 MAPS_MAX = 8
 """The greatest number of maps inside each other.  Without a limit, the stack would decide which commits are valid."""
@@ -58,14 +59,21 @@ class ORMap(Dotted):
         if action != "update":
             return super().prepare(action, value)
         _, name, inner, argument = value
-        state = self._values(key).get(name, crdt.TYPES[name]())
+        state = self._value_under(key, name)
         prepared: Any = state.prepare(inner, argument)
         return [value, prepared[1] if inner in state.NAMES_SEEN else []]
+
+    def time_to_exceed(self, action: str, value: Any) -> WriteTime | None:
+        if action != "update":
+            return None
+        key, name, inner, argument = value
+        return self._value_under(key, name).time_to_exceed(inner, argument)
 
     def apply(self, action: str, value: object, stamp: Stamp) -> None:
         key, asked, dots = self._parts(action, value)
         if action == "update":
-            self._add(key, stamp.dot, (stamp.clock, stamp.author, asked, sorted_dots(dots)))
+            entry = (stamp.clock, stamp.author, asked, sorted_dots(dots))
+            self._add(key, stamp.dot, (*entry, *stamp.time))
         else:
             self._remove(key, dots)
 
@@ -110,6 +118,10 @@ class ORMap(Dotted):
         super()._remove(key, dots)
         self._computed.pop(key, None)
 
+    def _value_under(self, key: Element, name: str) -> CrdtType:
+        """The object of the type `name` under a key, only for reading."""
+        return self._values(key).get(name, crdt.TYPES[name]())
+
     def _values(self, key: Element) -> dict[str, CrdtType]:
         """The objects under a key, by type, only for reading.  The order of the key's updates does not matter."""
         if key not in self._present:
@@ -122,12 +134,12 @@ class ORMap(Dotted):
 
 
 def _apply_update(values: dict[str, CrdtType], dot: Dot, entry: Entry) -> None:
-    clock, author, asked, dots = entry
+    clock, author, asked, dots, *time = entry
     _, name, inner, _ = asked
     kind = crdt.TYPES[name]
     if name not in values:
         values[name] = kind()
-    values[name].apply(inner, _operation(kind, asked, dots), Stamp(clock, author, dot))
+    values[name].apply(inner, _operation(kind, asked, dots), Stamp(clock, author, dot, tuple(time)))
 
 
 def _operation(kind: type[CrdtType], asked: Any, dots: Any) -> Any:

@@ -17,7 +17,8 @@ verifier needs only the standard library and PyNaCl (or any Ed25519), and no cod
     id        = H("commit", header)            H: BLAKE2b-256, the name is its personalisation
     signature = Ed25519(author, header)
     deps      = dependency ids, strictly ascending, 32 bytes each, without `prev`
-    body      = msgpack [operations, proof | nil], or [[], nil, dots ahead] (`ledger/named_dots.py`)
+    body      = msgpack [operations, proof | nil], or [[], nil, dots ahead] (`ledger/named_dots.py`),
+                or [operations, nil, b"", time] if it writes a register (`crdt/write_time.py`)
 
 A *slot* is (author, incarnation, seq).  Two commits for one slot are a *fork*.  Their two signed headers are the
 *proof* of the fork, which every node can verify without other data (docs/specification/byzantine.md).
@@ -34,6 +35,7 @@ from typing import Any
 import msgspec
 
 from knhk_mesh.crdt import InvalidOperation, type_called
+from knhk_mesh.crdt.write_time import CheckedWriteTime, WriteTime
 from knhk_mesh.errors import BadCommit
 from knhk_mesh.identity import AgentId, Signer, verify
 
@@ -96,6 +98,12 @@ class _BodyWithDots(Body, frozen=True):
     dots_ahead: bytes = b""
 
 
+class _BodyWithTime(_BodyWithDots, frozen=True):
+    """A body with the time of its writes to registers.  Other bodies leave this field out."""
+
+    time: CheckedWriteTime = ()
+
+
 class WireCommit(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
     """The encoded form of a commit, as it is sent and stored.  The module's docstring has the layout."""
 
@@ -126,6 +134,7 @@ class Commit(msgspec.Struct, frozen=True, eq=False, gc=False):
     parents: tuple[bytes, ...]
     wire: WireCommit
     dots_ahead: bytes = b""
+    time: WriteTime = ()
 
     @property
     def slot(self) -> Slot:
@@ -134,7 +143,7 @@ class Commit(msgspec.Struct, frozen=True, eq=False, gc=False):
 
 
 _encode_body = msgspec.msgpack.Encoder().encode
-_decode_body = msgspec.msgpack.Decoder(_BodyWithDots).decode
+_decode_body = msgspec.msgpack.Decoder(_BodyWithTime).decode
 encode_wire: Callable[[WireCommit], bytes] = msgspec.msgpack.Encoder().encode
 decode_wire: Callable[[bytes], WireCommit] = msgspec.msgpack.Decoder(WireCommit).decode
 
@@ -169,12 +178,12 @@ def make_commit(
     operations: Sequence[Operation] = (),
     proof: Proof | None = None,
     dots_ahead: bytes = b"",
+    time: WriteTime = (),
 ) -> Commit:
     """Sign a commit.  `deps` may have any order, without `prev`.  The caller must give correct seq, prev and clock."""
     ordered = tuple(sorted(deps))
     packed = b"".join(ordered)
-    content = _BodyWithDots(tuple(operations), proof, dots_ahead) if dots_ahead else Body(tuple(operations), proof)
-    body = _encode_body(content)
+    body = _encode_body(_shortest_body(tuple(operations), proof, dots_ahead, time))
     author = signer.agent_id
     header = _HEADER.pack(DOMAIN, network, author, incarnation, seq, prev, _deps_hash(packed), _body_hash(body), clock)
     return Commit(
@@ -191,7 +200,16 @@ def make_commit(
         parents=ordered if seq == 0 else (prev, *ordered),
         wire=WireCommit(header, signer.sign(header), packed, body),
         dots_ahead=dots_ahead,
+        time=time,
     )
+
+
+def _shortest_body(operations: tuple[Operation, ...], proof: Proof | None, dots_ahead: bytes, time: WriteTime) -> Body:
+    if time:
+        return _BodyWithTime(operations, proof, dots_ahead, time)
+    if dots_ahead:
+        return _BodyWithDots(operations, proof, dots_ahead)
+    return Body(operations, proof)
 
 
 def open_commit(network: bytes, wire: WireCommit, verify: Verify = verify) -> Commit:
@@ -229,7 +247,7 @@ def _dependencies(packed: bytes) -> tuple[bytes, ...]:
     return tuple(packed[i : i + ID_BYTES] for i in range(0, len(packed), ID_BYTES)) if packed else ()
 
 
-def _commit_of(wire: WireCommit, body: _BodyWithDots) -> Commit:
+def _commit_of(wire: WireCommit, body: _BodyWithTime) -> Commit:
     _, _, author, incarnation, seq, prev, _, _, clock = _HEADER.unpack(wire.header)
     deps = _dependencies(wire.deps)
     return Commit(
@@ -246,10 +264,11 @@ def _commit_of(wire: WireCommit, body: _BodyWithDots) -> Commit:
         parents=deps if seq == 0 else (prev, *deps),
         wire=wire,
         dots_ahead=body.dots_ahead,
+        time=body.time,
     )
 
 
-def _open_body(data: bytes) -> _BodyWithDots:
+def _open_body(data: bytes) -> _BodyWithTime:
     try:
         body = _decode_body(data)
     # The decoder's greatest depth depends on the stack, but the validity of a commit must not.  So unknown fields are
@@ -274,11 +293,11 @@ def check_operation(operation: Operation) -> None:
     kind.check(operation.action, operation.value)
 
 
-def fits_a_commit(operations: Sequence[Operation]) -> bool:
+def fits_a_commit(operations: Sequence[Operation], time: WriteTime = ()) -> bool:
     """Whether these checked operations fit into the body of one commit.  An author must check this before it signs."""
     if len(operations) > OPERATIONS_MAX:
         return False
-    return len(_encode_body(Body(operations=tuple(operations)))) <= BODY_BYTES_MAX
+    return len(_encode_body(_shortest_body(tuple(operations), None, b"", time))) <= BODY_BYTES_MAX
 
 
 def _header_author(header: bytes) -> AgentId:

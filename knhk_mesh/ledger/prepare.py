@@ -17,6 +17,7 @@ from msgspec.structs import replace
 
 from knhk_mesh.crdt import CrdtType, InvalidOperation, Stamp, type_called
 from knhk_mesh.crdt.crdt_type import Scope
+from knhk_mesh.crdt.write_time import WriteTime, time_after
 from knhk_mesh.formats.commits import BODY_BYTES_MAX, OPERATIONS_MAX, Operation, check_operation, fits_a_commit
 from knhk_mesh.ledger.named_dots import THIS_COMMIT, send_dots_ahead
 from knhk_mesh.ledger.state import ObjectKey, VersionedState
@@ -26,16 +27,18 @@ from knhk_mesh.requests import ClientOperation
 class Prepared(NamedTuple):
     """The operations of a commit, and the dots that go ahead of it (`named_dots`).
 
-    `resolved` has for each operation what the client is told about it (`CrdtType.resolved`).
+    `resolved` has for each operation what the client is told about it (`CrdtType.resolved`).  `time` is empty unless
+    the commit writes a register.
     """
 
     operations: list[Operation]
     dots_ahead: list[bytes]
     resolved: tuple[dict[str, int], ...]
+    time: WriteTime
 
 
-def prepare_operations(state: VersionedState, asked: Sequence[ClientOperation]) -> Prepared:
-    """The commit that does what a client `asked`.  Raises InvalidOperation."""
+def prepare_operations(state: VersionedState, asked: Sequence[ClientOperation], wall_ns: int) -> Prepared:
+    """The commit that does what a client `asked`, when the wall clock shows `wall_ns`.  Raises InvalidOperation."""
     if not asked:
         raise InvalidOperation("operations: at least one")
     if len(asked) > OPERATIONS_MAX:
@@ -48,12 +51,20 @@ def prepare_operations(state: VersionedState, asked: Sequence[ClientOperation]) 
         except InvalidOperation as error:
             raise InvalidOperation(f"operations[{index}]: {error}") from None
     resolved = tuple(type_called(one.type).resolved(one.action, one.value) for one in operations)
-    if fits_a_commit(operations):
-        return Prepared(operations, [], resolved)
+    time = _time_of(state, asked, wall_ns)
+    if fits_a_commit(operations, time):
+        return Prepared(operations, [], resolved, time)
     operations, dots_ahead = send_dots_ahead(operations)
-    if not fits_a_commit(operations):
+    if not fits_a_commit(operations, time):
         raise _too_large()
-    return Prepared(operations, dots_ahead, resolved)
+    return Prepared(operations, dots_ahead, resolved, time)
+
+
+def _time_of(state: VersionedState, asked: Sequence[ClientOperation], wall_ns: int) -> WriteTime:
+    """One time for all registers that the valid request writes.  So of two batches, the same wins in each register."""
+    times = (state.shown(one.type, one.object).time_to_exceed(one.action, one.value) for one in asked)
+    greatest = max((time for time in times if time is not None), default=None)
+    return () if greatest is None else time_after(greatest, wall_ns)
 
 
 def _too_large() -> InvalidOperation:

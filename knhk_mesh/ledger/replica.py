@@ -23,6 +23,7 @@ from typing import Any
 import msgspec
 
 from knhk_mesh.config import NodeConfig
+from knhk_mesh.crdt.write_time import WriteTime
 from knhk_mesh.effects import Changes, Event, Instant, RandomSource, Record
 from knhk_mesh.errors import BadCommit, ConfigError
 from knhk_mesh.formats.commits import (
@@ -164,10 +165,12 @@ class Replica:
         proof: Proof | None = None,
         *,
         dots_ahead: Sequence[bytes] = (),
+        time: WriteTime = (),
     ) -> tuple[Commit, Changes]:
         """Sign and accept this node's next commit.  Its past is everything that the node has accepted.
 
-        Each item of `dots_ahead` becomes a commit right before it (`named_dots`).
+        Each item of `dots_ahead` becomes a commit right before it (`named_dots`).  `time` is that of its writes to
+        registers.
         """
         commits: list[Commit] = []
         # A proven author's own commits are not accepted, so they cannot join heads.  It names as many as it can.
@@ -176,7 +179,7 @@ class Replica:
             # There are more heads than one commit may name.  Commits without operations join them first.
             commits.append(self._append(now, (), None))
         commits += [self._append(now, (), None, dots) for dots in dots_ahead]
-        commits.append(self._append(now, operations, proof))
+        commits.append(self._append(now, operations, proof, time=time))
         changes: Changes = []
         for commit in commits:
             changes += [_record(commit), committed(commit, self.log.held)]
@@ -186,7 +189,12 @@ class Replica:
         return [one for one in self.log.frontier if one != self._tip]
 
     def _append(
-        self, now: Instant, operations: Sequence[Operation], proof: Proof | None, dots_ahead: bytes = b""
+        self,
+        now: Instant,
+        operations: Sequence[Operation],
+        proof: Proof | None,
+        dots_ahead: bytes = b"",
+        time: WriteTime = (),
     ) -> Commit:
         assert self.chain
         deps = self._other_heads()[:DEPENDENCIES_MAX]
@@ -203,6 +211,7 @@ class Replica:
             operations=operations,
             proof=proof,
             dots_ahead=dots_ahead,
+            time=time,
         )
         self._next_seq, self._tip = commit.seq + 1, commit.id
         self.last_own = commit
@@ -344,17 +353,17 @@ def _proven(agent: AgentId, proof: Proof) -> Event:
 
 def committed(commit: Commit, held: Mapping[bytes, Commit] = {}) -> Event:
     """The event with which an author reports its commit.  `held` has the commits with its dots, if some went ahead."""
-    return Event(
-        "committed",
-        {
-            "id": commit.id.hex(),
-            "author": commit.author.hex(),
-            "incarnation": commit.incarnation.hex(),
-            "seq": commit.seq,
-            "prev": commit.prev.hex() if commit.seq else None,
-            "deps": [dep.hex() for dep in commit.deps],
-            "clock": commit.clock,
-            "operations": [_plain(msgspec.structs.asdict(operation)) for operation in operations_of(commit, held)],
-            "accuses": commit.accused.hex() if commit.accused else None,
-        },
-    )
+    data = {
+        "id": commit.id.hex(),
+        "author": commit.author.hex(),
+        "incarnation": commit.incarnation.hex(),
+        "seq": commit.seq,
+        "prev": commit.prev.hex() if commit.seq else None,
+        "deps": [dep.hex() for dep in commit.deps],
+        "clock": commit.clock,
+        "operations": [_plain(msgspec.structs.asdict(operation)) for operation in operations_of(commit, held)],
+        "accuses": commit.accused.hex() if commit.accused else None,
+    }
+    if commit.time:
+        data["time"] = list(commit.time)
+    return Event("committed", data)

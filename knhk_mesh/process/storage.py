@@ -5,8 +5,10 @@ file is locked while it is open, so that two processes never write one journal. 
 this program or of another agent is refused and not changed, so that a person can still rescue its data.
 
 Each record has a checksum, which SQLite lacks, so a start need not verify all signatures again to notice damage.
-Schema 1, until 0.5.0, has none.  Its first append adds them, after the node has verified the records.  Schema 2 may
-also have commits that earlier releases would misread (`ledger/named_dots.py`).
+Schema 1, until 0.5.0, has none.  Its first append adds them, after the node has verified the records.
+
+The first append also raises the schema's number, because earlier releases would misread the new records.  Schema 2 may
+have commits with dots ahead (`ledger/named_dots.py`).  Schema 3 may have commits with a time, and rosters.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ from knhk_mesh.effects import Record
 from knhk_mesh.errors import StorageError, WriteFailed, one_line
 
 DATABASE = "journal.sqlite"
-SCHEMA_VERSION = 2
+SCHEMA_VERSION = 3
 SCHEMA_WITHOUT_CHECKSUMS = 1
 APPLICATION_ID = 0x6B6E686B  # "knhk"
 HEADER_BYTES = 100  # of every SQLite database; SQLite treats a shorter file as a new one
@@ -113,7 +115,7 @@ class Storage:
                 database.execute(f"PRAGMA application_id={APPLICATION_ID}")
                 database.executemany("INSERT INTO meta VALUES (?, ?)", [("agent", agent), ("network", network)])
             database.execute("COMMIT")
-            self.has_checksums: bool = database.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
+            self._schema: int = database.execute("PRAGMA user_version").fetchone()[0]
         except BaseException:
             database.close()
             raise
@@ -131,7 +133,7 @@ class Storage:
             return False
         if application != APPLICATION_ID:
             raise StorageError(f"{self.path}: is not a journal of this program; it is kept as it is")
-        if version not in (SCHEMA_WITHOUT_CHECKSUMS, SCHEMA_VERSION):
+        if not SCHEMA_WITHOUT_CHECKSUMS <= version <= SCHEMA_VERSION:
             raise StorageError(f"{self.path}: has schema {version}, this program knows {SCHEMA_VERSION}")
         found = [row[0] for row in database.execute("PRAGMA quick_check(3)")]
         if found != ["ok"]:
@@ -144,6 +146,10 @@ class Storage:
             said = bytes(meta.get("network", b"")).decode(errors="replace")
             raise StorageError(f'{self.path}: belongs to the network "{said}", not to this one')
         return True
+
+    @property
+    def has_checksums(self) -> bool:
+        return self._schema > SCHEMA_WITHOUT_CHECKSUMS
 
     def records(self) -> list[Record]:
         """All records, in order.  Raises StorageError."""
@@ -169,17 +175,18 @@ class Storage:
             self._database.execute("BEGIN IMMEDIATE")
             if not self.has_checksums:
                 self._add_checksums()
+            if self._schema != SCHEMA_VERSION:
+                self._database.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
             self._database.executemany("INSERT INTO records (kind, data, checksum) VALUES (?, ?, ?)", rows)
             self._database.execute("COMMIT")
         except sqlite3.DatabaseError as error:
             raise WriteFailed(f"{self.path}: cannot be written: {error}") from None
-        self.has_checksums = True
+        self._schema = SCHEMA_VERSION
 
     def _add_checksums(self) -> None:
         self._database.create_function("checksum_of", 2, _checksum, deterministic=True)
         self._database.execute("ALTER TABLE records ADD COLUMN checksum INTEGER")
         self._database.execute("UPDATE records SET checksum = checksum_of(kind, data)")
-        self._database.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
 
     def close(self) -> None:
         """Close the file and release its lock."""

@@ -27,6 +27,7 @@ def plant():
             accused=commits.check_proof(network, body.proof, verify) if body.proof else None,
             parents=deps if seq == 0 else (prev, *deps),
             wire=wire,
+            time=body.time,
         )
 
     replace_everywhere(commits.open_commit, believed)

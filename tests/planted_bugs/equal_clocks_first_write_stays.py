@@ -1,7 +1,6 @@
 """A register that keeps the write that arrives first if two authors wrote with equal clocks."""
 
-SHOWS = "campaign swarm-gossip.toml"
-SEED = 1
+SHOWS = "property tests/knhk_mesh/ledger/test_write_time.py::test_equal_clocks_give_one_winner"
 
 
 def plant():
@@ -11,8 +10,8 @@ def plant():
 
     def take_unless_tied(self, write):
         if self._last is not None:
-            kept, new = self._last[0], write[0]
-            if new.clock == kept.clock and new.author != kept.author:
+            kept, new = self._last[1], write[1]
+            if (new.time, new.clock) == (kept.time, kept.clock) and new.author != kept.author:
                 return
         take(self, write)
 

@@ -10,6 +10,6 @@ def plant():
     apply = LWWRegister.apply
 
     def without_clock(self, action, value, stamp):
-        apply(self, action, value, stamp._replace(clock=0))
+        apply(self, action, value, stamp._replace(clock=0, time=()))
 
     LWWRegister.apply = without_clock

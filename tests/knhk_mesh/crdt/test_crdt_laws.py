@@ -325,7 +325,7 @@ def test_the_value_is_what_the_checkers_compute(name, data):
     value, kind = state_of(name, run).value(), checked.TYPES[name]
     for fold in (FromMeaning(kind), kind.fold()):
         for operation in run:
-            clock, author, (commit, place) = stamped(operation.dot)
+            clock, author, (commit, place), _ = stamped(operation.dot)
             told = {"clock": clock, "author": author.hex(), "id": commit.hex()}
             fold.take({"action": operation.action, "value": as_told(operation.value)}, place, told)
         assert fold.differs(dict.fromkeys(value) if kind.shows == "elements" else value) is None
