@@ -3,17 +3,39 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Hashable
 
 from knhk_mesh.identity import AgentId
 from knhk_mesh.node import Node
 from knhk_mesh.process.partition_log import LOGGER, node_name
+from knhk_mesh.transport import Instance, Observer
+from knhk_mesh.transport.handshake import PROTOCOL_VERSION, UNMARKED_VERSION
 
 REFUSED_MAX, REFUSED_WITHIN_S = 8, 60
 """Any program can dial a node and claim any id.  So only a few refused nodes get a line in this time, one each."""
+PEERS_MAX, PEERS_WITHIN_S = 256, 3600
+"""The same limit for the lines about other versions, and for those about copies.  Such nodes have proven their ids."""
 
 
-class AdmissionLog:
-    """Logs the connections that fail for want of an admission, at either end."""
+class _RateLimit:
+    """Allows at most `lines_max` lines in `within_s`, and one for each topic."""
+
+    def __init__(self, lines_max: int, within_s: float) -> None:
+        self._lines_max = lines_max
+        self._within_s = within_s
+        self._logged_at: dict[Hashable, float] = {}
+
+    def allows(self, topic: Hashable) -> bool:
+        now = time.monotonic()
+        self._logged_at = {known: at for known, at in self._logged_at.items() if now - at < self._within_s}
+        if topic in self._logged_at or len(self._logged_at) >= self._lines_max:
+            return False
+        self._logged_at[topic] = now
+        return True
+
+
+class AdmissionLog(Observer):
+    """Logs missing admissions, other versions, and copies of one node."""
 
     def __init__(self, node: Node) -> None:
         self._node = node
@@ -21,19 +43,47 @@ class AdmissionLog:
         discovery = node.config.discovery
         shares_secret = discovery is not None and discovery.authority is not None
         self._cause = "another secret" if shares_secret else "another authority or network"
-        self._logged_at: dict[AgentId, float] = {}
+        self._refusals = _RateLimit(REFUSED_MAX, REFUSED_WITHIN_S)
+        self._versions = _RateLimit(PEERS_MAX, PEERS_WITHIN_S)
+        self._copies = _RateLimit(PEERS_MAX, PEERS_WITHIN_S)
 
     def refused_by(self, peer: AgentId, address: str) -> None:
         """The peer at `address` is up, and has closed several connections after it had seen this node's admission."""
-        message = "%s: %s at %s is up, but refuses this node: it has %s"
-        LOGGER.warning(message, self._name, node_name(peer), address, self._cause)
+        if self._node.discovery is not None:
+            message = "%s: %s at %s is up, but refuses this node: it has %s"
+            LOGGER.warning(message, self._name, node_name(peer), address, self._cause)
 
     def has_refused(self, claimed: AgentId) -> None:
-        now = time.monotonic()
-        self._logged_at = {agent: at for agent, at in self._logged_at.items() if now - at < REFUSED_WITHIN_S}
-        if claimed not in self._logged_at and len(self._logged_at) < REFUSED_MAX:
-            self._logged_at[claimed] = now
+        if self._node.discovery is not None and self._refusals.allows(claimed):
             LOGGER.warning("%s: has refused %s, which has %s", self._name, node_name(claimed), self._cause)
+
+    def other_version(self, peer: AgentId, address: str, version: int) -> None:
+        """`address` is only an IP address if a node of 0.7.0 has dialled, so the address of a known peer is better."""
+        if not self._versions.allows((peer, version)):
+            return
+        known = self._node.registry.get_peer(peer)
+        if version == UNMARKED_VERSION and known is not None and known.addr:
+            address = known.addr
+        if version > PROTOCOL_VERSION:
+            release, advice = "a later release", "upgrade this node"
+        elif version == UNMARKED_VERSION:
+            release, advice = "an earlier release, 0.7.0 or before", "upgrade that node"
+        else:
+            release, advice = "an earlier release", "upgrade that node"
+        message = "%s: refuses %s at %s: it runs %s (protocol version %d; this node has %d); %s"
+        LOGGER.warning(message, self._name, node_name(peer), address, release, version, PROTOCOL_VERSION, advice)
+
+    def copies(self, agent: AgentId, first: Instance, second: Instance) -> None:
+        if not self._copies.allows((agent, frozenset([first.id, second.id]))):
+            return
+        places = [first.address, second.address]
+        if first.address == second.address:  # the configuration was copied, too
+            places = [f"{copy.address} (host {copy.host or 'of this node'})" for copy in (first, second)]
+        message = (
+            "%s: two copies of the data folder of %s are running, with the same key: at %s and at %s;"
+            " stop one, and give it an empty folder"
+        )
+        LOGGER.warning(message, self._name, node_name(agent), *places)
 
     def warn_of_former_authors(self) -> None:
         """Only a node with the authority's key can vouch for the members of a former authority."""

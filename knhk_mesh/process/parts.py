@@ -43,6 +43,7 @@ def make_transport(settings: Settings) -> Transport | None:
         network=settings.config.network,
         listen=settings.listen,
         peers=peers,
+        advertise=discovery.advertise if discovery is not None else "",
         admission=discovery.admission if discovery is not None else None,
         config=transport_config(settings.config),
     )

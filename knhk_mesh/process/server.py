@@ -124,8 +124,7 @@ class NodeServer:
         admission_log.warn_of_former_authors()
         if self._transport is not None:
             self._transport.receive_messages(self._receive)
-            if self.node.discovery is not None:
-                self._transport.report_refusals(admission_log)
+            self._transport.report_to(admission_log)
             self._find_seeds(self._transport)
             await self._transport.start()
         self._call(self._calls.start)

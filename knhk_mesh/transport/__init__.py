@@ -1,9 +1,9 @@
 """Sends frames between nodes over QUIC (`quic`) or over TLS on TCP (`tcp`).  Both have the same interface.
 
 Every node dials one long-lived connection to each peer, and sends its frames on it.  So a link that is cut in one
-direction does not affect the other.  Both ends are authenticated by the agents' keys before a frame is read.  Frames
-are dropped when there is no connection or the queue is full.  Gossip repairs the loss, and an old frame would be
-useless.
+direction does not affect the other.  Both ends are authenticated by the agents' keys before a frame is read, and must
+have the same protocol version (`handshake`).  Frames are dropped when there is no connection or the queue is full.
+Gossip repairs the loss, and an old frame would be useless.
 
 The counters of a transport:
 
@@ -14,6 +14,7 @@ The counters of a transport:
     silent, closed, unreachable     ended connections and attempts: nothing was received, the other end closed it,
      attempt-timeout                no program listens there, the attempt took too long
     wrong-certificate               the other end does not have the key of the dialled peer
+    other-version                   the other end has another version of the protocol
     bad-address                     a discovered peer has advertised an address that cannot exist
     handshake-failed                the TLS or QUIC handshake failed
     bad-magic, bad-total            an acceptor that violated the protocol
@@ -29,7 +30,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 import msgspec
 
@@ -102,14 +103,30 @@ class LinkReport(msgspec.Struct, frozen=True):
     dropped: int
 
 
-class Refusals(Protocol):
-    """Is told of the connections that fail because the two ends have different authorities."""
+class Instance(NamedTuple):
+    """One process of an agent.  `id` is new at each start."""
+
+    id: bytes
+    address: str
+    """Where it says that it listens."""
+    host: str = ""
+    """The IP address at which this node has seen it.  Empty for this node itself."""
+
+
+class Observer:
+    """Is told why this node does not work with others.  A subclass overrides these methods, which do nothing."""
 
     def refused_by(self, peer: AgentId, address: str) -> None:
         """`peer` has refused this node several times in a row.  This is told once, and not for each dial."""
 
     def has_refused(self, claimed: AgentId) -> None:
         """This node has refused a dialler's admission.  `claimed` is the id that the dialler sent, without a proof."""
+
+    def other_version(self, peer: AgentId, address: str, version: int) -> None:
+        """`peer` has another protocol version.  This is told for each connection, whichever end has dialled."""
+
+    def copies(self, agent: AgentId, first: Instance, second: Instance) -> None:
+        """Two processes with the key `agent` run at once.  One may be this node.  This is told again and again."""
 
 
 class Transport(Protocol):
@@ -125,8 +142,8 @@ class Transport(Protocol):
     def receive_messages(self, sink: Sink) -> None:
         """Pass every received frame to `sink`.  Call it before `start`."""
 
-    def report_refusals(self, refusals: Refusals) -> None:
-        """Tell `refusals` of the admissions that either end refuses.  Call it before `start`."""
+    def report_to(self, observer: Observer) -> None:
+        """Tell `observer` why connections fail.  Call it before `start`."""
 
     async def start(self) -> None:
         """Listen, and start to dial every peer.  Raises TransportError."""

@@ -15,9 +15,11 @@ from collections import Counter
 
 from knhk_mesh.admission import Admission
 from knhk_mesh.identity import AgentId
-from knhk_mesh.transport import Refusals, Sink, TransportConfig
+from knhk_mesh.transport import Instance, Observer, Sink, TransportConfig
 from knhk_mesh.transport.carrier import Connection
-from knhk_mesh.transport.channel import NONCE_BYTES, AcceptorChannel
+from knhk_mesh.transport.channel import AcceptorChannel
+from knhk_mesh.transport.copies import CopyDetector
+from knhk_mesh.transport.handshake import NONCE_BYTES, Introduction
 
 
 class Accepted:
@@ -56,6 +58,13 @@ class Accepted:
         if channel.failed is not None:
             acceptor.refuse(self, channel.failed)
 
+    @property
+    def instance(self) -> Instance:
+        """The dialler's process, once its proof has held."""
+        other = self.channel.other
+        assert other is not None
+        return Instance(other.instance, other.address, self.connection.remote_host)
+
     def closed(self, reason: str) -> None:
         """The connection has ended.  A normal close by the other end is not counted."""
         if reason != "closed":
@@ -74,10 +83,13 @@ class Acceptor:
         members: frozenset[AgentId],
         config: TransportConfig,
         counters: Counter[str],
+        own: Introduction,
         admission: Admission | None = None,
     ) -> None:
         self.sink: Sink = lambda peer, frame: None
-        self.refusals: Refusals | None = None
+        self.observer = Observer()
+        self._own = own
+        self._copies = CopyDetector()
         self._me = me
         self._network = network
         self._admission = admission
@@ -103,6 +115,7 @@ class Acceptor:
             members=self._members,
             admission=self._admission,
             config=self._config,
+            own=self._own,
         )
         accepted = Accepted(self, channel, connection)
         self._strangers[accepted] = None
@@ -111,6 +124,9 @@ class Acceptor:
     def proven(self, accepted: Accepted, peer: AgentId) -> None:
         """The connection has authenticated as `peer`.  If the peer has too many connections, the oldest is closed."""
         self._strangers.pop(accepted, None)
+        instance = accepted.instance
+        for copy in self._copies.proven(peer, instance, greeted_at=accepted.begun, now=time.monotonic_ns()):
+            self.observer.copies(peer, copy, instance)
         ones = self._peers.setdefault(peer, [])
         ones.append(accepted)
         if len(ones) > self._config.attempts_max:
@@ -127,8 +143,13 @@ class Acceptor:
     def refuse(self, accepted: Accepted, reason: str) -> None:
         """Count the reason and close the connection."""
         self.count(reason)
-        if reason == "stranger" and self.refusals is not None:
-            self.refusals.has_refused(accepted.channel.claimed)
+        channel = accepted.channel
+        if reason == "stranger":
+            self.observer.has_refused(channel.claimed)
+        elif reason == "other-version":
+            assert channel.other is not None
+            address = channel.other.address or accepted.connection.remote_host
+            self.observer.other_version(channel.claimed, address, channel.other.version)
         self.forget(accepted)
         accepted.connection.close()
 

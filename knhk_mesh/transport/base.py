@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import secrets
 import time
 from abc import ABC, abstractmethod
 from collections import Counter
@@ -14,10 +15,11 @@ from knhk_mesh.admission import Admission
 from knhk_mesh.effects import RandomSource
 from knhk_mesh.errors import ConfigError
 from knhk_mesh.identity import AgentId, Signer
-from knhk_mesh.transport import LinkReport, Refusals, Sink, TransportConfig, TransportError
+from knhk_mesh.transport import LinkReport, Observer, Sink, TransportConfig, TransportError
 from knhk_mesh.transport.acceptor import Acceptor
 from knhk_mesh.transport.carrier import DialledConnection, Handler, split_address
 from knhk_mesh.transport.dialler import Dialler
+from knhk_mesh.transport.handshake import INSTANCE_BYTES, PROTOCOL_VERSION, Introduction
 from knhk_mesh.transport.seed_finder import SeedFinder
 
 TICK_S = 0.025
@@ -31,7 +33,7 @@ class BaseTransport(ABC):
 
     `seed` is the private key's 32 bytes, for the authentication and the certificate.  `peers` are (agent id,
     "host:port").  Only they may dial this node, or with an `admission` all agents that its authority has admitted.
-    Raises ConfigError for an invalid address.
+    `advertise` is the address that peers dial, if that is not `listen`.  Raises ConfigError for an invalid address.
     """
 
     def __init__(
@@ -41,6 +43,7 @@ class BaseTransport(ABC):
         network: str,
         listen: str,
         peers: Sequence[tuple[AgentId, str]],
+        advertise: str = "",
         config: TransportConfig | None = None,
         random: RandomSource | None = None,
         admission: Admission | None = None,
@@ -54,12 +57,14 @@ class BaseTransport(ABC):
             except ValueError as error:
                 raise ConfigError(f"{field}: {error}") from None
         signer = Signer(seed)
+        own = Introduction(PROTOCOL_VERSION, secrets.token_bytes(INSTANCE_BYTES), advertise or listen)
         self._acceptor = Acceptor(
             signer.agent_id,
             network=network,
             members=frozenset(agent for agent, _ in peers),
             config=self._config,
             counters=self.counters,
+            own=own,
             admission=admission,
         )
         random = random or Random(SystemRandom().getrandbits(256))
@@ -72,7 +77,7 @@ class BaseTransport(ABC):
             dial=self._dial,
             counters=self.counters,
             admission=admission,
-            refused=self._refused_by,
+            own=own,
         )
         self._diallers = {agent: self._make_dialler(agent, address) for agent, address in peers}
         self._agent = signer.agent_id
@@ -103,13 +108,11 @@ class BaseTransport(ABC):
         """Pass every received frame to `sink`.  Call it before `start`."""
         self._acceptor.sink = sink
 
-    def report_refusals(self, refusals: Refusals) -> None:
-        """Tell `refusals` of the admissions that either end refuses.  Call it before `start`."""
-        self._acceptor.refusals = refusals
-
-    def _refused_by(self, peer: AgentId, address: str) -> None:
-        if self._acceptor.refusals is not None:
-            self._acceptor.refusals.refused_by(peer, address)
+    def report_to(self, observer: Observer) -> None:
+        """Tell `observer` why connections fail.  Call it before `start`."""
+        self._acceptor.observer = observer
+        for dialler in self._diallers.values():
+            dialler.observer = observer
 
     async def start(self) -> None:
         """Listen, and start to dial every peer.  Raises TransportError."""
@@ -159,7 +162,7 @@ class BaseTransport(ABC):
             except ValueError:
                 self.counters["bad-address"] += 1
             else:
-                self._diallers[agent] = self._make_dialler(agent, address)
+                self._diallers[agent] = self._make_dialler(agent, address, observer=self._acceptor.observer)
 
     def send_message(self, peer: AgentId, frame: bytes) -> bool:
         """Queue `frame` for `peer`.  Returns False if it was dropped."""

@@ -10,6 +10,9 @@ from knhk_mesh.identity import AgentId
 class Connection(Protocol):
     """One end of a connection over QUIC or TCP.  Its `Handler` gets the received data."""
 
+    remote_host: str
+    """The IP address of the other end."""
+
     def write(self, data: bytes) -> None:
         """Send `data`.  Data that cannot be sent at once is buffered.  Does nothing after `close`."""
 

@@ -1,8 +1,8 @@
 """The protocol on a connection, over any transport.  It takes and returns bytes, and uses no socket and no clock.
 
     acceptor                                dialler
-    MAGIC, nonce (32)  -------------------> has checked that the other end holds the peer's key
-            <------------------- agent id (32), signature (64) of DOMAIN, both ids, nonce, network
+    greeting with a nonce ----------------> has checked that the other end holds the peer's key
+            <------------------- proof: agent id, and a signature of both ids, the greeting and the network
     total (8)          -------------------> connected: from now on the dialler sends frames
             <------------------- length (4), frame; length 0 is a ping
     total (8)          ------------------->
@@ -12,8 +12,9 @@ new for each connection.  It cannot be relayed, because it names the acceptor, a
 can send the nonce over this connection.  A TLS exporter would do the same, but neither Python's `ssl` nor aioquic
 offers one.
 
-With discovery the acceptor cannot know every dialler.  It then sends MAGIC_ADMISSION, and the dialler appends its
-admission (64) to the proof.
+`handshake` has the layout of the greeting and the proof.  With discovery the acceptor cannot know every dialler, so the
+dialler appends its admission.  A dialler also answers a greeting of another protocol version, so that the acceptor can
+name it.  The acceptor then closes the connection, and neither end takes any further byte.
 
 `total` is the acknowledgement: the number of bytes received after the proof.  A ping has returned when `total` includes
 it.  The acceptor sends `total` at once after a ping, after each ACKNOWLEDGE_BYTES, and on a slow link after
@@ -28,32 +29,34 @@ from __future__ import annotations
 from collections import deque
 
 from knhk_mesh.admission import Admission
-from knhk_mesh.identity import AGENT_ID_BYTES, SIGNATURE_BYTES, UNKNOWN_AGENT, AgentId, Signer, verify
+from knhk_mesh.identity import AGENT_ID_BYTES, SIGNATURE_BYTES, UNKNOWN_AGENT, AgentId, Signer
 from knhk_mesh.transport import LENGTH_BYTES, TransportConfig
+from knhk_mesh.transport.handshake import (
+    ANONYMOUS,
+    HELLO_BYTES,
+    MAGIC,
+    MAGIC_ADMISSION,
+    Introduction,
+    make_greeting,
+    make_proof,
+    proof_size,
+    read_greeting,
+    read_proof,
+)
 
-MAGIC = b"knhk\r\n\x001"
-MAGIC_ADMISSION = b"knhk\r\n\x002"
-NONCE_BYTES = 32
-HELLO_BYTES = len(MAGIC) + NONCE_BYTES
-PROOF_BYTES = AGENT_ID_BYTES + SIGNATURE_BYTES
 TOTAL_BYTES = 8
-DOMAIN = b"knhk.channel.1"
 PING = bytes(LENGTH_BYTES)
 ACKNOWLEDGE_BYTES = 64 * 1024
 ACKNOWLEDGE_INTERVAL_NS = 200_000_000
 PINGS_MAX = 64
 
 
-def proof_message(network: str, acceptor: AgentId, dialler: AgentId, nonce: bytes) -> bytes:
-    """The bytes that the dialler signs to prove its agent id.  All parts but the network's name have a fixed length."""
-    return DOMAIN + acceptor + dialler + nonce + network.encode()
-
-
 class DiallerChannel:
     """The end that sends frames to `peer`.  Times are monotonic nanoseconds.
 
-    `failed` is bad-magic (the other end uses another protocol) or bad-total (it acknowledges bytes that were not sent,
-    or fewer than before).
+    `other` is the acceptor's introduction, once it has greeted.  `failed` is bad-magic (the other end uses another
+    protocol), other-version (it goes on although its version differs) or bad-total (it acknowledges bytes that were not
+    sent, or fewer than before).
     """
 
     def __init__(
@@ -64,8 +67,10 @@ class DiallerChannel:
         peer: AgentId,
         config: TransportConfig,
         admission: Admission | None = None,
+        own: Introduction = ANONYMOUS,
     ) -> None:
         self.connected = False
+        self.other: Introduction | None = None
         self.failed: str | None = None
         self.queued_bytes = 0
         self.sent = 0
@@ -77,11 +82,20 @@ class DiallerChannel:
         self._magic, self._admission = (MAGIC, b"") if admission is None else (MAGIC_ADMISSION, admission.signature)
         self._config = config
         self._buffer = b""
-        self.greeted = False
+        self._own = own
         self._queue: deque[bytes] = deque()
         self._given = 0
         self._acknowledged = 0
         self._pings: deque[tuple[int, int]] = deque()  # (total after the ping, time when it was sent)
+
+    @property
+    def greeted(self) -> bool:
+        return self.other is not None
+
+    @property
+    def has_other_version(self) -> bool:
+        """Whether the acceptor has greeted with a protocol version that is not this node's."""
+        return self.other is not None and self.other.version != self._own.version
 
     def receive(self, now: int, data: bytes) -> bytes:
         """Process received bytes.  Returns bytes to send at once."""
@@ -94,18 +108,21 @@ class DiallerChannel:
                 self.failed = "bad-magic"
             if self.failed is not None or len(self._buffer) < HELLO_BYTES:
                 return b""
-            out = self._prove(self._buffer[len(MAGIC) : HELLO_BYTES])
+            out = self._prove(self._buffer[:HELLO_BYTES])
             self._buffer = self._buffer[HELLO_BYTES:]
+        if self.has_other_version and self._buffer:
+            self.failed = "other-version"
+            return b""
         whole = len(self._buffer) // TOTAL_BYTES * TOTAL_BYTES
         for at in range(0, whole, TOTAL_BYTES):
             self._take_total(now, int.from_bytes(self._buffer[at : at + TOTAL_BYTES], "big"))
         self._buffer = self._buffer[whole:]
         return out
 
-    def _prove(self, nonce: bytes) -> bytes:
-        self.greeted = True
-        me = self._signer.agent_id
-        return me + self._signer.sign(proof_message(self._network, self._peer, me, nonce)) + self._admission
+    def _prove(self, greeting: bytes) -> bytes:
+        self.other = read_greeting(greeting)
+        proof = make_proof(self._signer, self._own, network=self._network, acceptor=self._peer, greeting=greeting)
+        return proof + self._admission
 
     def _take_total(self, now: int, total: int) -> None:
         if self.failed is not None or not self._acknowledged <= total <= self._given:
@@ -169,12 +186,13 @@ class DiallerChannel:
 
 
 class AcceptorChannel:
-    """The end that receives frames.  `nonce` has 32 new random bytes.
+    """The end that receives frames.  `nonce` has NONCE_BYTES new random bytes.
 
     Only `members` may dial, or with an `admission` all agents that its authority has admitted.
 
-    `peer` is the dialler after its authentication, and `claimed` the id that it has sent.  `total` counts the bytes
-    received since then.  `failed` is stranger, bad-proof or oversized.
+    `peer` is the dialler after its authentication, and `claimed` the id that it has sent.  `other` is its introduction,
+    if its proof holds.  `total` counts the bytes received since then.  `failed` is stranger, bad-proof, other-version
+    or oversized.
     """
 
     def __init__(
@@ -186,17 +204,18 @@ class AcceptorChannel:
         members: frozenset[AgentId],
         config: TransportConfig,
         admission: Admission | None = None,
+        own: Introduction = ANONYMOUS,
     ) -> None:
-        assert len(nonce) == NONCE_BYTES
+        self.other: Introduction | None = None
         self.peer: AgentId | None = None
         self.claimed = UNKNOWN_AGENT
         self.failed: str | None = None
         self.heard_at: int | None = None
-        self.hello = (MAGIC if admission is None else MAGIC_ADMISSION) + nonce
+        self.hello = make_greeting(MAGIC if admission is None else MAGIC_ADMISSION, own, nonce)
         self.total = 0
         self._me = me
         self._network = network
-        self._nonce = nonce
+        self._version = own.version
         self._members = members
         self._admission = admission
         self._config = config
@@ -211,10 +230,11 @@ class AcceptorChannel:
             return []
         self._buffer += data
         if self.peer is None:
-            size = PROOF_BYTES if self._admission is None else PROOF_BYTES + SIGNATURE_BYTES
+            proof_end = proof_size(self._buffer)
+            size = proof_end if self._admission is None else proof_end + SIGNATURE_BYTES
             if len(self._buffer) < size:
                 return []
-            self._check_proof(bytes(self._buffer[:size]))
+            self._check_proof(bytes(self._buffer[:proof_end]), bytes(self._buffer[proof_end:size]))
             if self.failed is not None:
                 self._buffer.clear()
                 return []
@@ -225,14 +245,17 @@ class AcceptorChannel:
         self.heard_at = now
         return self._split()
 
-    def _check_proof(self, proof: bytes) -> None:
-        dialler, signature = proof[:AGENT_ID_BYTES], proof[AGENT_ID_BYTES:PROOF_BYTES]
-        self.claimed = dialler
+    def _check_proof(self, proof: bytes, shown_admission: bytes) -> None:
+        dialler = self.claimed = proof[:AGENT_ID_BYTES]
         admission = self._admission
-        if not (dialler in self._members if admission is None else admission.admits(dialler, proof[PROOF_BYTES:])):
+        if not (dialler in self._members if admission is None else admission.admits(dialler, shown_admission)):
             self.failed = "stranger"
-        elif not verify(dialler, proof_message(self._network, self._me, dialler, self._nonce), signature):
+            return
+        self.other = read_proof(proof, network=self._network, acceptor=self._me, greeting=self.hello)
+        if self.other is None:
             self.failed = "bad-proof"
+        elif self.other.version != self._version:
+            self.failed = "other-version"
         else:
             self.peer = dialler
 

@@ -16,9 +16,10 @@ from collections.abc import Callable
 from knhk_mesh.admission import Admission
 from knhk_mesh.effects import RandomSource
 from knhk_mesh.identity import AgentId, Signer
-from knhk_mesh.transport import LinkReport, TransportConfig
+from knhk_mesh.transport import LinkReport, Observer, TransportConfig
 from knhk_mesh.transport.carrier import Connection, Handler
 from knhk_mesh.transport.channel import DiallerChannel
+from knhk_mesh.transport.handshake import ANONYMOUS, Introduction
 
 Dial = Callable[[AgentId, str, Handler], Connection]
 """Start a connection to the peer at "host:port", without waiting.  The handler is never called during this call."""
@@ -60,7 +61,7 @@ class Dialler:
     """Keeps a connection to one peer, and sends frames on it.
 
     Call `tick` many times a second.  It dials again and closes dead connections.  `counters` counts such events.
-    `refused` gets the peer and its address when the peer keeps refusing this node's proof.
+    `observer` learns if the peer keeps refusing this node's proof, or has another protocol version.
     """
 
     def __init__(
@@ -75,7 +76,8 @@ class Dialler:
         dial: Dial,
         counters: Counter[str],
         admission: Admission | None = None,
-        refused: Callable[[AgentId, str], None] = lambda peer, address: None,
+        own: Introduction = ANONYMOUS,
+        observer: Observer | None = None,
     ) -> None:
         self.peer = peer
         self.address = address
@@ -86,7 +88,8 @@ class Dialler:
         self._random = random
         self._dial = dial
         self._counters = counters
-        self._refused = refused
+        self._own = own
+        self.observer = observer or Observer()
         self._refusals = 0
         self._current: Attempt | None = None
         self._connected_at = 0
@@ -124,7 +127,12 @@ class Dialler:
             # Keep the newest attempts: they find a repaired link first.  The oldest had the most time and failed.
             self._give_up(self._attempts[0], "attempt-timeout")
         channel = DiallerChannel(
-            self._signer, network=self._network, peer=self.peer, config=self._config, admission=self._admission
+            self._signer,
+            network=self._network,
+            peer=self.peer,
+            config=self._config,
+            admission=self._admission,
+            own=self._own,
         )
         attempt = Attempt(self, channel, now)
         self._attempts.append(attempt)
@@ -160,19 +168,23 @@ class Dialler:
 
         If it had lasted long, the peer is dialled again at once, otherwise after the backoff.
         """
+        channel = attempt.channel
+        if channel.has_other_version:
+            assert channel.other is not None
+            reason = "other-version"
+            self.observer.other_version(self.peer, self.address, channel.other.version)
         self._counters[reason] += 1
         lasted = time.monotonic_ns() - self._config.backoff_max_ns
         if attempt is not self._current:
             self._attempts.remove(attempt)
-            if reason == "closed" and attempt.channel.greeted:
+            if reason == "closed" and channel.greeted:
                 self._refusals += 1
                 if self._refusals == REFUSALS_MIN:
-                    self._refused(self.peer, self.address)
+                    self.observer.refused_by(self.peer, self.address)
             if reason != "attempt-timeout" and attempt.begun <= lasted:
                 # The attempt hung until the other side ended it.  A relay does that when its link is repaired.
                 self._next_attempt = None
             return
-        channel = attempt.channel
         self._current = None
         self._sent += channel.sent
         self._dropped += channel.queued

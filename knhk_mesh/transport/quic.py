@@ -196,6 +196,7 @@ class _Dialled:
 
     def __init__(self, peer: AgentId, handler: Handler, counters: Counter[str]) -> None:
         self.agent = peer
+        self.remote_host = ""
         self._handler = handler
         self._counters = counters
         self._socket: DatagramSocket | None = None
@@ -230,6 +231,7 @@ class _Dialled:
         )
         self._end = end
         self._to = to
+        self.remote_host = to[0]
         end.quic.connect(to, asyncio.get_running_loop().time())
         end.pump()
 

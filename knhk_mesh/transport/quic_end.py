@@ -37,6 +37,7 @@ class QuicEnd:
     ) -> None:
         self.quic = quic
         self.handler = handler
+        self.remote_host = ""
         self._in_stream, self._out_stream = streams
         self._send = send
         self._on_event = on_event
@@ -55,6 +56,7 @@ class QuicEnd:
         """Process a datagram.  Call `pump` afterwards."""
         if not self.is_closed:
             self._has_heard = True
+            self.remote_host = self.remote_host or address[0]
             self._guarded(self.quic.receive_datagram, data, address, now)
 
     def _guarded(self, call: Callable[..., Any], *arguments: Any) -> Any:

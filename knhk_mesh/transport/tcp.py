@@ -128,6 +128,7 @@ class _End(asyncio.BufferedProtocol):
         self.acceptor: Acceptor | None = None
         self.pinned: AgentId | None = None
         self.agent = UNKNOWN_AGENT
+        self.remote_host = ""
         self.task: asyncio.Task[None] | None = None
         self._shared = shared
         self._transport: asyncio.Transport | None = None
@@ -142,6 +143,9 @@ class _End(asyncio.BufferedProtocol):
         An accepted connection is closed instead if too many others have not authenticated yet.
         """
         assert isinstance(transport, asyncio.Transport)
+        remote = transport.get_extra_info("peername")
+        if remote:  # a connection that was reset at once has none
+            self.remote_host = remote[0]
         if self.acceptor is not None:
             if not self.acceptor.has_room():
                 self._is_closed = True

@@ -220,7 +220,7 @@ def test_a_newcomer_replicates_and_has_no_part_in_quorums():
 )
 def test_a_connection_needs_the_diallers_own_admission(shown, failure):
     me, common = signer("n0").agent_id, {"network": "shell", "config": TransportConfig()}
-    acceptor = AcceptorChannel(me, nonce=bytes(32), members=frozenset(), admission=admission("n0"), **common)
+    acceptor = AcceptorChannel(me, nonce=bytes(16), members=frozenset(), admission=admission("n0"), **common)
     dialler = DiallerChannel(signer("x"), peer=me, admission=shown, **common)
     acceptor.receive(0, dialler.receive(0, acceptor.hello))
     assert (acceptor.failed or dialler.failed) == failure

@@ -9,7 +9,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 from harness.backends.local.ports import free_ports
 from knhk_mesh.identity import Signer
-from knhk_mesh.transport import MILLISECOND, TransportConfig
+from knhk_mesh.transport import MILLISECOND, Observer, TransportConfig
 from knhk_mesh.transport.channel import DiallerChannel
 from knhk_mesh.transport.quic import QuicTransport
 from knhk_mesh.transport.tcp import TcpTransport
@@ -31,6 +31,20 @@ KINDS = {
 }
 
 
+class Reports(Observer):
+    """What a transport has told its observer."""
+
+    def __init__(self) -> None:
+        self.versions = set()
+        self.copied = set()
+
+    def other_version(self, peer, address, version) -> None:
+        self.versions.add((peer, address, version))
+
+    def copies(self, agent, first, second) -> None:
+        self.copied.add((agent, frozenset([first.address, second.address])))
+
+
 class Member:
     """A transport and what has arrived at it, as (from which node, frame)."""
 
@@ -45,6 +59,8 @@ class Member:
             config=TransportConfig(**options),
         )
         self.counters = self.transport.counters
+        self.reports = Reports()
+        self.transport.report_to(self.reports)
         self.transport.receive_messages(lambda peer, frame: self.got.append((IDS.index(peer), frame)))
 
     def send(self, to: int, frame: bytes) -> bool:

@@ -13,6 +13,7 @@ import pytest
 from knhk_mesh.errors import ConfigError
 from knhk_mesh.transport import MILLISECOND, TransportConfig, TransportError
 from knhk_mesh.transport.channel import AcceptorChannel
+from knhk_mesh.transport.handshake import PROOF_BYTES
 from tests.knhk_mesh.transport.forwarders import HOST
 from tests.knhk_mesh.transport.members import (
     IDS,
@@ -87,14 +88,14 @@ def test_the_queue_and_the_window_are_bounded_when_the_peer_acknowledges_nothing
     class Deaf(Raw):
         def opened(self) -> None:
             self.channel = AcceptorChannel(
-                IDS[1], network="test", nonce=bytes(32), members=frozenset(IDS), config=TransportConfig()
+                IDS[1], network="test", nonce=bytes(16), members=frozenset(IDS), config=TransportConfig()
             )
             self.connection.write(self.channel.hello)
 
         def received(self, data: bytes) -> None:
             had, self.got = self.got, self.got + data
             self.channel.receive(0, data)
-            if len(had) < 96 <= len(self.got):
+            if len(had) < PROOF_BYTES <= len(self.got):
                 self.connection.write(bytes(8))
 
     def deaf(connection):

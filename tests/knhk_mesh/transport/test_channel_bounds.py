@@ -16,18 +16,16 @@ from knhk_mesh.transport import LENGTH_BYTES, TransportConfig
 from knhk_mesh.transport.channel import (
     ACKNOWLEDGE_BYTES,
     ACKNOWLEDGE_INTERVAL_NS,
-    HELLO_BYTES,
-    MAGIC,
     PING,
     PINGS_MAX,
-    PROOF_BYTES,
     TOTAL_BYTES,
     AcceptorChannel,
     DiallerChannel,
 )
+from knhk_mesh.transport.handshake import HELLO_BYTES, MAGIC, PROOF_BYTES
 
 ME, PEER, OTHER = (Signer(bytes([number]) * 32) for number in (1, 2, 3))
-NONCE = bytes(range(32))
+NONCE = bytes(range(16))
 FULL = TransportConfig()
 SMALL = TransportConfig(frame_bytes_max=500, window_bytes=1200, queue_bytes_max=2000)
 
@@ -104,7 +102,7 @@ def test_a_proof_with_any_bit_changed_is_refused_and_nothing_after_it_is_read(bi
 
 @pytest.mark.parametrize(
     "elsewhere",
-    [{"me": OTHER}, {"network": "another"}, {"network": "ne"}, {"nonce": bytes(32)}],
+    [{"me": OTHER}, {"network": "another"}, {"network": "ne"}, {"nonce": bytes(16)}],
     ids=["another acceptor", "another network", "a shorter name", "another connection"],
 )
 def test_a_proof_that_held_elsewhere_does_not_hold_here(elsewhere):

@@ -15,18 +15,15 @@ from knhk_mesh.transport.certificate import is_certificate_of, make_certificate
 from knhk_mesh.transport.channel import (
     ACKNOWLEDGE_BYTES,
     ACKNOWLEDGE_INTERVAL_NS,
-    HELLO_BYTES,
-    MAGIC,
     PING,
     PINGS_MAX,
-    PROOF_BYTES,
     AcceptorChannel,
     DiallerChannel,
-    proof_message,
 )
+from knhk_mesh.transport.handshake import HELLO_BYTES, MAGIC, PROOF_BYTES, UNMARKED_PROOF_BYTES
 
 ME, PEER, OTHER = (Signer(bytes([number]) * 32) for number in (1, 2, 3))
-NONCE = bytes(range(32))
+NONCE = bytes(range(16))
 SMALL = TransportConfig(frame_bytes_max=1000, window_bytes=4000, queue_bytes_max=4000)
 
 
@@ -62,7 +59,8 @@ def cut(data: bytes, places: list[int]) -> list[bytes]:
 def test_the_proof_is_a_signature_over_both_ends_the_nonce_and_the_network():
     proof = dialler().receive(0, acceptor().hello)
     assert len(proof) == PROOF_BYTES and proof[:32] == ME.agent_id
-    assert proof[32:] == ME.sign(proof_message("net", PEER.agent_id, ME.agent_id, NONCE))
+    assert acceptor().hello.endswith(NONCE)
+    assert proof[-64:] == ME.sign(b"knhk.channel.2" + PEER.agent_id + proof[:-64] + acceptor().hello[8:] + b"net")
 
 
 @pytest.mark.parametrize(
@@ -107,7 +105,7 @@ def test_a_dialler_that_hears_garbage_closes(garbage, places):
 def test_an_acceptor_that_hears_garbage_reads_no_frame(garbage, places):
     two = acceptor()
     assert [two.receive(0, chunk) for chunk in cut(garbage, places)] == [[] for _ in cut(garbage, places)]
-    assert two.peer is None and (two.failed == "stranger") == (len(garbage) >= PROOF_BYTES)
+    assert two.peer is None and (two.failed == "stranger") == (len(garbage) >= UNMARKED_PROOF_BYTES)
 
 
 # --- frames -------------------------------------------------------------------------------------
@@ -280,4 +278,4 @@ def test_limits_that_cannot_work_are_refused_by_name(wrong):
 
 
 def test_the_sizes_on_the_wire():
-    assert (HELLO_BYTES, PROOF_BYTES) == (40, 96)
+    assert (HELLO_BYTES, UNMARKED_PROOF_BYTES, PROOF_BYTES) == (40, 96, 376)

@@ -32,7 +32,7 @@ class Wire:
     def connect(self) -> None:
         """The acceptor's part, up to the first acknowledgement."""
         members = frozenset([ME.agent_id])
-        acceptor = AcceptorChannel(PEER.agent_id, network="n", nonce=bytes(32), members=members, config=CONFIG)
+        acceptor = AcceptorChannel(PEER.agent_id, network="n", nonce=bytes(16), members=members, config=CONFIG)
         self.handler.received(acceptor.hello)
         acceptor.receive(0, self.sent)
         self.handler.received(acceptor.acknowledgement(0))
