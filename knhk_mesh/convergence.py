@@ -4,12 +4,13 @@ This is as much of the specification's `check_convergence` as one node can know 
 for what there was when it began, so it also ends while clients write on.
 
     catch up     ask(nonce) ---------> the peer's frontier.  The peer counts when this node has accepted all of it
-    hand over    push(NO_ROOT) ------> a pull, with the peer's heads.  The peer counts when they include the last commit
-                                       of this node, whose past has all its earlier ones
+    hand over    ask(nonce) ---------> a frame with the session of the peer's present process
+                 push(NO_ROOT) ------> a pull, with the peer's heads.  The peer counts when this process has shown the
+                                       last commit of this node, whose past has all its earlier ones
 
 Gossip moves the commits; these frames only find out how far it has come.  A peer sends frontiers, heads and roots only
-when their commits are on its disk.  The nonce shows that a frontier is newer than the wait.  Heads need no nonce,
-because older ones only show less.
+when their commits are on its disk.  The nonce shows that an answer is newer than the wait.  Heads need no nonce,
+because a process never loses a commit.  But the next process may have an older disk, or an empty one.
 
 A wait is for all peers that have not been silent for the peer timeout.  If the node knows of other members, at least
 one must have answered.  So a node that is cut off waits until it is back.
@@ -24,7 +25,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from knhk_mesh.discovery.exchange import Discovery
-from knhk_mesh.effects import Changes, Reply, Send
+from knhk_mesh.effects import Changes, Instant, Reply, Send
 from knhk_mesh.formats.commits import ID_BYTES, Commit
 from knhk_mesh.formats.frames import HEAD_BYTES, PROBE_BYTES, Ask, Frontier, Push, chain_tag
 from knhk_mesh.gossip.outbox import Outbox
@@ -38,11 +39,15 @@ NO_ROOT = bytes(ID_BYTES)
 _NONCES = 1 << 8 * PROBE_BYTES
 
 
-class _CatchUp(NamedTuple):
-    """A wait to catch up.  It keeps each peer's first answer to the question `number` or a later one."""
+class _Wait(NamedTuple):
+    """A wait, with the peers' answers to the question `number` or a later one.
+
+    A wait to hand over has the `commit` that the peers must have.  A wait to catch up has none.
+    """
 
     number: int
-    frontiers: dict[AgentId, list[bytes]]
+    answers: dict[AgentId, Frontier]
+    commit: Commit | None = None
 
 
 class Convergence:
@@ -64,60 +69,83 @@ class Convergence:
         self._registry = registry
         self._outbox = outbox
         self._discovery = discovery
-        self._catch_ups: dict[int, _CatchUp] = {}
+        self._waits: dict[int, _Wait] = {}
         self._questions = 0
-        self._hand_overs: dict[int, Commit] = {}
+        self._sessions: dict[AgentId, int] = {}
         self._newest_shown: dict[AgentId, Commit] = {}  # peer -> the newest commit of this node that the peer has
 
     def __len__(self) -> int:
-        return len(self._catch_ups) + len(self._hand_overs)
+        return len(self._waits)
 
-    def heard(self, now: int) -> None:
-        """Call this for each valid frame."""
+    def heard(self, now: int, peer: AgentId, session: int) -> None:
+        """Call this first for each valid frame."""
+        if self._sessions.get(peer) != session:
+            self._sessions[peer] = session
+            self._newest_shown.pop(peer, None)
+            for wait in self._waits.values():
+                wait.answers.pop(peer, None)
         if now > self._away_after:
             self._returned = now
         self._away_after = now + self._peer_timeout_ns // 3
 
     def catch_up(self, now: int, request: int) -> Changes:
         """Begin a wait for all that the peers have now."""
-        self._catch_ups[request] = _CatchUp(self._questions, {})
-        self._questions += 1
-        # With other waits, the next round asks for all of them.  Otherwise many clients would multiply the frames.
-        asks = self._ask_for_frontiers(now) if len(self._catch_ups) == 1 else []
-        return [*asks, *self.settle(now)]
+        return self._begin(now, request, None)
 
-    def hand_over(self, now: int, request: int) -> Changes:
+    def hand_over(self, now: Instant, request: int) -> Changes:
         """Begin a wait until the peers have all that this node has written."""
         if self._replica.last_own is None:
             return [Reply(request, Converged())]
-        self._hand_overs[request] = self._replica.last_own
-        asks = self._ask_for_heads(now) if len(self._hand_overs) == 1 else []
+        joined: Changes = []
+        if not self._replica.last_own_follows_all:
+            _, joined = self._replica.write(now)  # a commit without operations, whose past has all the others
+        return [*joined, *self._begin(now.monotonic, request, self._replica.last_own)]
+
+    def _begin(self, now: int, request: int, commit: Commit | None) -> Changes:
+        self._waits[request] = _Wait(self._questions, {}, commit)
+        self._questions += 1
+        # With other waits, the next round asks for all of them.  Otherwise many clients would multiply the frames.
+        asks = self._ask(now) if len(self._waits) == 1 else []
         return [*asks, *self.settle(now)]
 
     def abandon(self, request: int) -> None:
         """Forget the wait of a client that has given up."""
-        self._catch_ups.pop(request, None)
-        self._hand_overs.pop(request, None)
+        self._waits.pop(request, None)
 
     def round(self, now: int) -> Changes:
         """Ask again, because frames may be lost and peers may have received more.  Call it in each gossip round."""
-        return [*self.settle(now), *self._ask_for_frontiers(now), *self._ask_for_heads(now)]
+        return [*self.settle(now), *self._ask(now)]
+
+    def _ask(self, now: int) -> list[Send]:
+        return [*self._ask_for_frontiers(now), *self._ask_for_heads(now)]
 
     def settle(self, now: int) -> list[Reply]:
         """The answers to the waits that are over."""
         peers = self._peers(now)
+        if not self._knows_all_members(now, peers):
+            return []
         replies: list[Reply] = []
-        for request, wait in self._catch_ups.items():
-            reached = self._reached(wait)
-            if self._has_caught_up(now, reached, peers):
-                replies.append(Reply(request, Converged(self._members_except(reached))))
-        for request, commit in self._hand_overs.items():
-            holders = self._holders(commit)
-            if self._are_enough(holders, peers):
-                replies.append(Reply(request, Converged(self._members_except(holders))))
+        for request, wait in self._waits.items():
+            done = self._done(wait)
+            if self._are_enough(done, peers):
+                replies.append(Reply(request, Converged(self._members_except(done))))
         for reply in replies:
             self.abandon(reply.request)
         return replies
+
+    def _done(self, wait: _Wait) -> set[AgentId]:
+        """The peers that have answered, and have the wait's commit, or whose frontier this node has accepted."""
+        if wait.commit is not None:
+            return self._holders(wait.commit) & wait.answers.keys()
+        accepted = self._replica.log.accepted
+        return {peer for peer, answer in wait.answers.items() if all(one in accepted for one in answer.ids)}
+
+    def _knows_all_members(self, now: int, peers: list[AgentId]) -> bool:
+        """A new node knows only its seeds at first, and must not take them for the whole mesh."""
+        if self._discovery is None or not self.expects_peers:
+            return True
+        waits_for_seeds = not self._trusts_silence(now) and not self._discovery.has_met_all()
+        return not waits_for_seeds and self._discovery.knows_members_of(peers)
 
     def _are_enough(self, done: set[AgentId], peers: list[AgentId]) -> bool:
         return not self.expects_peers or (bool(done) and done.issuperset(peers))
@@ -143,16 +171,14 @@ class Convergence:
         counts = self._registry.is_selectable if self._trusts_silence(now) else self._registry.admits
         return [peer.agent_id for peer in self._registry.get_all_peers() if counts(peer.agent_id)]
 
-    # Catching up
+    # Questions
 
     def _ask_for_frontiers(self, now: int) -> list[Send]:
-        if not self._catch_ups:
-            return []
         outbox = self._outbox
         # The session is random, so an answer to an earlier process of this node has another nonce.
         nonce = ((outbox.session + self._questions - 1) % _NONCES).to_bytes(PROBE_BYTES, "big")
-        waits = self._catch_ups.values()
-        silent = [peer for peer in self._peers(now) if any(peer not in wait.frontiers for wait in waits)]
+        waits = self._waits.values()
+        silent = [peer for peer in self._peers(now) if any(peer not in wait.answers for wait in waits)]
         return [outbox.send(peer, Ask(outbox.session, outbox.next(peer), nonce)) for peer in silent]
 
     def takes(self, peer: AgentId, frame: Frontier) -> bool:
@@ -160,27 +186,15 @@ class Convergence:
         number = (int.from_bytes(frame.nonce, "big") - self._outbox.session) % _NONCES
         if number >= self._questions:
             return False
-        for wait in self._catch_ups.values():
+        for wait in self._waits.values():
             if wait.number <= number:
-                wait.frontiers.setdefault(peer, frame.ids)
+                wait.answers.setdefault(peer, frame)
         return True
-
-    def _reached(self, wait: _CatchUp) -> set[AgentId]:
-        """The peers whose frontier this node has accepted."""
-        accepted = self._replica.log.accepted
-        return {peer for peer, frontier in wait.frontiers.items() if all(one in accepted for one in frontier)}
-
-    def _has_caught_up(self, now: int, reached: set[AgentId], peers: list[AgentId]) -> bool:
-        if self._discovery is not None and self.expects_peers:
-            waits_for_seeds = not self._trusts_silence(now) and not self._discovery.has_met_all()
-            if waits_for_seeds or not self._discovery.knows_members_of(peers):
-                return False
-        return self._are_enough(reached, peers)
 
     # Handing over
 
     def _ask_for_heads(self, now: int) -> list[Send]:
-        if not self._hand_overs:
+        if all(wait.commit is None for wait in self._waits.values()):
             return []
         outbox = self._outbox
         lacking = self.lacking(self._peers(now))

@@ -264,7 +264,7 @@ class Node:
             self.phases.validate(self.phases.now() - start)
         self.registry.touch_peer(peer, now.monotonic)
         self.member.heard_last = peer
-        self.convergence.heard(now.monotonic)
+        self.convergence.heard(now.monotonic, peer, message.session)
         if isinstance(message, Push):
             self.convergence.shown(peer, message.root)
             return self._release_and_settle(now, self.gossip.on_push(now, peer, message))
@@ -450,7 +450,7 @@ class Node:
         if self.discovery is not None and self.discovery.left:
             return [Reply(request, Refusal(HAS_LEFT))]
         if isinstance(what, HandOver):
-            return self.convergence.hand_over(now.monotonic, request)
+            return self.convergence.hand_over(now, request)
         return self.convergence.catch_up(now.monotonic, request)
 
     def _refusal_of_voters(self, now: Instant) -> Refusal | None:

@@ -92,6 +92,8 @@ class Replica:
         self._open = opener
         self.chain = b""  # the incarnation in the commits of this process
         self.last_own: Commit | None = None  # the newest commit of this node, also of an earlier process
+        # False after a commit of this node has come back from the peers, because the disk was an older copy
+        self.last_own_follows_all = True
         self._next_seq = 0
         self._tip = NO_COMMIT
         self._members = members
@@ -325,6 +327,8 @@ class Replica:
         for one in newly:
             self.state.fold(one)
             self.heads.accepted(one)
+        if commit.author == self._signer.agent_id:
+            self.last_own_follows_all = len(self.log.frontier) == 1 and commit.id in self.log.frontier
         return newly
 
 

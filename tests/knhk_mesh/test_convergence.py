@@ -130,3 +130,34 @@ def test_waits_are_limited_share_their_frames_and_can_be_abandoned():
     mesh.nodes[0].abandon(mesh.instant(), WAIT)
     rounds(mesh, 1)
     assert [request for request in range(20) if not is_over(mesh, request=request)] == [WAIT]
+
+
+def test_what_a_peer_has_shown_does_not_count_after_it_has_lost_it():
+    mesh = Shell(2)
+    mesh.add(0, "x")
+    mesh.submit(0, HandOver(), request=1)
+    rounds(mesh, 3)
+    assert is_over(mesh, request=1)
+    mesh.restart(1, wipe=True)
+    mesh.submit(0, HandOver(), WAIT)
+    rounds(mesh, 3, without=[Delta])
+    assert not is_over(mesh)
+    rounds(mesh, 3)
+    assert is_over(mesh) and mesh.read(1) == ["x"]
+
+
+def test_a_write_is_handed_over_although_an_older_one_has_come_back_after_it():
+    mesh = Shell(2)
+    mesh.add(0, "lost with the disk")
+    older = mesh.nodes[0].replica.last_own
+    rounds(mesh, 2)
+    mesh.restart(0, wipe=True)
+    mesh.add(0, "new")
+    changes, _ = mesh.nodes[0].replica.merge(mesh.instant(), [older.wire])
+    mesh.journals[0].append(changes[0])
+    mesh.restart(0)
+    mesh.submit(0, HandOver(), WAIT)
+    rounds(mesh, 3, without=[Delta])
+    assert not is_over(mesh)
+    rounds(mesh, 3)
+    assert is_over(mesh) and "new" in mesh.read(1)
