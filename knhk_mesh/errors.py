@@ -2,6 +2,7 @@
 
     MeshError
     ├── ConfigError       an invalid configuration
+    │   └── RosterRefused voters that may not follow those in the journal
     ├── Refused           a request that was certainly not carried out
     │   ├── InvalidRequest
     │   ├── NoQuorum
@@ -35,6 +36,10 @@ def one_line(text: str) -> str:
 
 class ConfigError(MeshError):
     """An invalid configuration.  The message names the field."""
+
+
+class RosterRefused(ConfigError):
+    """Voters or an epoch that may not follow those in the journal, because a stable write could be lost."""
 
 
 class StorageError(MeshError):

@@ -86,7 +86,7 @@ TOLD_EVERY_ROUNDS = 10
 EFFECTS_A_CALL_MAX = 4096
 """The most effects that one call can add before the node notices that its disk has stalled."""
 HAS_LEFT = "this node has left the mesh; restart it to join again"
-KNOWN_RECORDS = ("incarnation", "commit", "enrolled", "vote", "certificate", "peer")
+KNOWN_RECORDS = ("incarnation", "commit", "enrolled", "vote", "certificate", "peer", "roster")
 
 
 class Node:
@@ -228,7 +228,7 @@ class Node:
             self.member.detector.state = "healthy"  # without probes nothing is detected
         else:
             knows_peers = self.registry.peer_count() > 0 or (self.discovery is not None and self.discovery.has_seeds)
-            self.member.start(now, knows_peers=knows_peers)
+            out += self.member.start(now, knows_peers=knows_peers)
             self._next_probe = now.monotonic + int(self._random.random() * self.config.probe_interval_ns)
             out.append(SetTimer(PROBE_TIMER, self._next_probe))
         return self._release(out)
@@ -528,6 +528,7 @@ class Node:
             sent=dict(self.outbox.sent),
             partition=self.member.detector.status(now.monotonic),
             voting=self.member.voting,
+            not_voting=tuple(self.member.not_voting),
             suspected=tuple(sorted(self.registry.suspected())),
             proofs=dict(replica.log.proofs),
             used=self._used(),

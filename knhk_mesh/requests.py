@@ -152,6 +152,7 @@ class StatusReport(msgspec.Struct, frozen=True):
     used: dict[str, int]
     round_trips: dict[bytes, RoundTripReport]
     work: dict[str, int]
+    not_voting: tuple[bytes, ...] = ()
 
 
 class Refusal(msgspec.Struct, frozen=True):

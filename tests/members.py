@@ -67,4 +67,4 @@ def garbled(frame, r):
     if not isinstance(said, Frontier):
         return frame
     ids = r.choice([[], [r.randbytes(32) for _ in range(3)], [*said.ids, r.randbytes(32)], said.ids[:1]])
-    return encode_frame(Frontier(said.session, said.sequence, said.nonce, ids))
+    return encode_frame(Frontier(said.session, said.sequence, said.nonce, ids, said.standing))

@@ -103,7 +103,7 @@ class Inflate(Strategy):
         if not isinstance(message, Frontier):
             return [effect]
         self.attacker.lies += 1
-        return [self.attacker.frame(effect.peer, Frontier, message.nonce, [self.attacker.noise(32)])]
+        return [self.attacker.frame(effect.peer, Frontier, message.nonce, [self.attacker.noise(32)], message.standing)]
 
 
 class Behind(Strategy):
@@ -115,7 +115,7 @@ class Behind(Strategy):
         if not isinstance(message, Frontier):
             return [effect]
         self.attacker.lies += 1
-        return [self.attacker.frame(effect.peer, Frontier, message.nonce, [])]
+        return [self.attacker.frame(effect.peer, Frontier, message.nonce, [], message.standing)]
 
 
 class Withhold(Strategy):

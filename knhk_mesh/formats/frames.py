@@ -8,9 +8,10 @@ A frame is one msgpack array.  Its first element names the kind:
     ["delta", session, sequence, commits]                    commits; each comes after its past, if the sender sends
                                                              that
     ["probe", session, sequence, nonce, incarnation]         send this nonce back; and my incarnation
-    ["echo",  session, sequence, nonce, enrolled]            the nonce, and the incarnation of you that I have enrolled
+    ["echo",  session, sequence, nonce, enrolled, standing]  the nonce, the incarnation of you that I have enrolled,
+                                                             and my standing as a voter
     ["ask",   session, sequence, nonce]                      send me your frontier
-    ["frontier", session, sequence, nonce, ids]              ids of commits whose past has all that I have accepted
+    ["frontier", session, sequence, nonce, ids, standing]    ids of commits whose past has all that I have accepted
     ["propose", session, sequence, commits]                  commits of my own: vote for them
     ["votes", session, sequence, votes]                      my votes for commits of yours
     ["certificates", session, sequence, certificates]        certificates that members have made
@@ -39,7 +40,7 @@ from __future__ import annotations
 
 import struct
 from hashlib import blake2b
-from typing import Annotated, get_args
+from typing import Annotated, Literal, get_args
 
 import msgspec
 
@@ -65,6 +66,17 @@ _HEAD = struct.Struct(">8sQ32s")
 
 Counter64 = Annotated[int, msgspec.Meta(ge=0)]
 """An unsigned 64-bit integer, the largest of msgpack."""
+
+Voting = Literal["enrolling", "votes", "abstains"]
+
+
+class Standing(msgspec.Struct, array_like=True, forbid_unknown_fields=True, gc=False, frozen=True):
+    """What a voter says of itself.  `quorum/epoch_change.py` explains `has_begun` and `former_epoch`."""
+
+    epoch: Counter64
+    voting: Voting
+    has_begun: bool
+    former_epoch: Counter64 | None
 
 
 class Push(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="push", gc=False, frozen=True):
@@ -118,13 +130,15 @@ class Probe(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="pr
 class Echo(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="echo", gc=False, frozen=True):
     """The answer to a probe, with its `nonce`.
 
-    `enrolled` is the incarnation of the receiver that the sender has enrolled for votes, or empty.
+    `enrolled` is the incarnation of the receiver that the sender has enrolled for votes, or empty.  Only a voter has a
+    `standing`.
     """
 
     session: Counter64
     sequence: Counter64
     nonce: bytes
     enrolled: bytes
+    standing: Standing | None = None
 
 
 class Ask(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="ask", gc=False, frozen=True):
@@ -142,6 +156,7 @@ class Frontier(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag=
     sequence: Counter64
     nonce: bytes
     ids: list[bytes]
+    standing: Standing | None = None
 
 
 class Propose(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="propose", frozen=True):

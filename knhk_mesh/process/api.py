@@ -250,6 +250,7 @@ async def get_status(request: web.Request) -> web.Response:
         "suspected": [agent.hex() for agent in report.suspected],
         "partition": report.partition,
         "voting": report.voting,
+        "not_voting": [agent.hex() for agent in report.not_voting],
         "used": report.used,
         "rejected": report.rejected,
         "sent": report.sent,

@@ -22,10 +22,12 @@ from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
 from knhk_mesh.process.keys import kept_seed
 from knhk_mesh.process.partition_log import LOGGER, node_name
 from knhk_mesh.process.secret import CHARACTERS_MIN, RECIPE, authority_of, looks_random
+from knhk_mesh.quorum.epoch_change import FIRST_EPOCH
 from knhk_mesh.settings import COLLECTOR_URL, Settings, TelemetryTable, check_address, check_advertised
 from knhk_mesh.transport.carrier import split_address
 
 NETWORK = "knhk"
+EPOCH_MAX = 2**63
 
 
 def settings_of(
@@ -37,6 +39,7 @@ def settings_of(
     advertise: str | None,
     voters: Iterable[str],
     transport: Literal["quic", "tcp"],
+    epoch: int = FIRST_EPOCH,
     strategy: str = "random",
     fanout: int = 5,
     region: str = "",
@@ -56,6 +59,8 @@ def settings_of(
         _check_address(f"seeds[{number}]", address)
     authority = _authority(secret, listen)
     voter_ids = _voter_ids(voters)
+    if type(epoch) is not int or not FIRST_EPOCH <= epoch <= EPOCH_MAX:
+        raise ConfigError(f"epoch: is an integer from {FIRST_EPOCH} to 2^63, not {epoch!r}")
     _check_type("fanout", fanout, int, "an integer")
     _check_type("region", region, str, "a string")
     _check_type("gate_local_writes", gate_local_writes, bool, "True or False")
@@ -70,7 +75,7 @@ def settings_of(
     folder = Path(data).absolute()
     seed = kept_seed(folder)
     own_id = Signer(seed).agent_id
-    roster = _roster(authority, voter_ids, own_id) if voter_ids else None
+    roster = _roster(authority, voter_ids, own_id, epoch) if voter_ids else None
     discovery = DiscoveryConfig(
         admission=admit(authority, network_id(NETWORK), own_id),
         advertise=advertise,
@@ -167,8 +172,8 @@ def _voter_ids(voters: Iterable[str]) -> list[AgentId]:
     return ids
 
 
-def _roster(authority: Signer, voters: list[AgentId], own_id: AgentId) -> Roster:
+def _roster(authority: Signer, voters: list[AgentId], own_id: AgentId, epoch: int) -> Roster:
     if own_id not in voters:
         raise ConfigError(f"voters: do not name this node, {own_id.hex()}; a node that does not vote gets no voters")
     faulty = (len(voters) - 1) // 3
-    return sign_roster(authority, network=network_id(NETWORK), epoch=1, faulty=faulty, members=voters)
+    return sign_roster(authority, network=network_id(NETWORK), epoch=epoch, faulty=faulty, members=voters)

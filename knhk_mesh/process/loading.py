@@ -7,7 +7,7 @@ from functools import partial
 from random import Random, SystemRandom
 from typing import NamedTuple
 
-from knhk_mesh.errors import ConfigError, StorageError
+from knhk_mesh.errors import ConfigError, RosterRefused, StorageError
 from knhk_mesh.formats.commits import open_commit
 from knhk_mesh.identity import Signer
 from knhk_mesh.node import Node
@@ -26,7 +26,7 @@ class Loaded(NamedTuple):
 
 
 def load_node(settings: Settings, tally: Tally) -> Loaded:
-    """Open the journal and replay it.  Raises StorageError; the journal is then closed."""
+    """Open the journal and replay it.  Raises StorageError and RosterRefused; the journal is then closed."""
     signer = Signer(settings.seed)
     storage = Storage(settings.data, agent=signer.agent_id, network=settings.config.network)
     random = Random(SystemRandom().getrandbits(256))
@@ -42,6 +42,9 @@ def load_node(settings: Settings, tally: Tally) -> Loaded:
             records_are_intact=storage.has_checksums,
             reports_again=bool(settings.control),  # only the control API passes events on
         )
+    except RosterRefused as error:
+        storage.close()
+        raise RosterRefused(f"{settings.data}: {error}") from None
     except ConfigError as error:  # the journal has records that this node cannot have written
         storage.close()
         raise StorageError(f"{storage.path}: {error}") from None

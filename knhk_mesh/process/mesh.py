@@ -63,6 +63,8 @@ class Peer(msgspec.Struct, frozen=True, kw_only=True):
     """Whether this node has a proof that the peer has signed two commits for one slot."""
     round_trips: RoundTripReport | None
     """None until the peer has answered a probe."""
+    votes: bool = False
+    """Whether this node and the peer are voters of one epoch, and the peer has last said that it votes."""
 
 
 class Mesh:
@@ -71,6 +73,7 @@ class Mesh:
     `listen` is its "host:port", and `advertise` the address that peers dial if that differs.  `data` is the directory
     for its key and its journal.  `seeds` are addresses of some other nodes.  All nodes have the same `secret`, which
     only nodes on loopback may lack.  `voters` are the ids of the nodes that certify stable writes, this one included.
+    To change the voters, or to repair one that has lost its journal, restart them all with the next `epoch`.
 
     A gossip round goes to `fanout` peers, which `strategy` chooses, for example by their latency or by this node's
     `region`.  With `gate_local_writes`, a voter without a quorum refuses all writes.  `telemetry` is the URL of an
@@ -88,6 +91,7 @@ class Mesh:
         secret: str | None = None,
         advertise: str | None = None,
         voters: Iterable[str] = (),
+        epoch: int = 1,
         transport: Literal["quic", "tcp"] = "quic",
         strategy: Literal["random", "nearest", "hybrid", "region"] = "random",
         fanout: int = 5,
@@ -102,6 +106,7 @@ class Mesh:
             secret=secret,
             advertise=advertise,
             voters=voters,
+            epoch=epoch,
             transport=transport,
             strategy=strategy,
             fanout=fanout,
@@ -150,7 +155,7 @@ class Mesh:
     async def start(self) -> None:
         """Load the journal and listen.  It does not wait for peers.  If it fails or is cancelled, nothing runs.
 
-        Raises StorageError and TransportError.
+        Raises StorageError and TransportError, and ConfigError if the voters may not follow those in the journal.
         """
         if self._starting is not None:
             raise RuntimeError("this node has been started already; stop it first")
@@ -302,6 +307,7 @@ class Mesh:
         node = server.node
         live = set(node.live_peers(server.instant()))
         round_trips = node.topology.measure_latency()
+        other_voters = node.member.others
         peers = [
             Peer(
                 id=known.agent_id.hex(),
@@ -310,6 +316,7 @@ class Mesh:
                 reputation=known.reputation / REPUTATION_MAX,
                 byzantine=known.agent_id in node.replica.log.proofs,
                 round_trips=round_trips.get(known.agent_id),
+                votes=other_voters is not None and other_voters.votes(known.agent_id),
             )
             for known in node.registry.get_all_peers()
             if node.discovery is None or not node.discovery.has_left(known.agent_id)
@@ -320,6 +327,10 @@ class Mesh:
         """The state of the partition detector, with the numbers of members that the node reaches and needs."""
         server = self._running()
         return server.node.member.detector.status(server.instant().monotonic)
+
+    def voting(self) -> Literal["no roster", "enrolling", "votes", "abstains"]:
+        """Whether this node votes.  It is "enrolling" after a start, and "abstains" if it has lost its journal."""
+        return self._running().node.member.voting
 
     async def wait_until(self, state: PartitionState) -> None:
         """Wait until the partition detector is in `state`.  Raises NotRunning if the node stops before that."""

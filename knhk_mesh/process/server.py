@@ -26,6 +26,7 @@ from knhk_mesh.process.hand_over import LastWrites
 from knhk_mesh.process.journal import JournalWriter
 from knhk_mesh.process.loading import Loaded, load_node
 from knhk_mesh.process.partition_log import LOGGER, PartitionLog, node_name
+from knhk_mesh.process.voter_log import log_voters
 from knhk_mesh.requests import Command, Indefinite, Refusal, Result, Status, StatusReport, Wait, Write
 from knhk_mesh.settings import Settings
 from knhk_mesh.telemetry.readings import Reader, Readings
@@ -341,8 +342,7 @@ class NodeServer:
         self._tally.told(event, self.node.gossip.rounds)
         if event.name == "state":
             self._partition_log.changed(event.data, now.monotonic)
-        if event.name == "voters-differ":
-            LOGGER.warning("%s: %s", node_name(self.node.agent_id), event.data["reason"])
+        log_voters(self.node, event)
         if event.name in CHANGES:
             self._changed.set()
 

@@ -21,11 +21,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
-from knhk_mesh.effects import Effect, RandomSource
+from knhk_mesh.effects import Changes, Effect, RandomSource, Record
 from knhk_mesh.formats.frames import PROBE_BYTES
 from knhk_mesh.identity import AgentId
 
-Done = Callable[[bool, int], Sequence[Effect]]
+Done = Callable[[bool, int], Sequence[Record | Effect]]
 """Called once when a reconciliation ends: with True if it is complete, or False if it was given up, and the time."""
 
 
@@ -104,7 +104,7 @@ class CatchUp:
         self._lacking[peer] = [one for one in frontier if not self._accepted(one)]
         return self._lacking[peer]
 
-    def settle(self, now: int) -> tuple[bool, list[Effect]]:
+    def settle(self, now: int) -> tuple[bool, Changes]:
         """End the present reconciliation if it is complete.
 
         Call this after each answer, and after commits were accepted.  Returns whether the next one begins, and the
@@ -122,7 +122,7 @@ class CatchUp:
         effects = [effect for one in served for effect in one.done(True, now)]
         return self._start(), effects
 
-    def expire(self, now: int) -> tuple[bool, list[Effect]]:
+    def expire(self, now: int) -> tuple[bool, Changes]:
         """Give up requests that have waited too long for a reconciliation.
 
         Returns whether the next reconciliation begins, and the effects of the requests that were given up.

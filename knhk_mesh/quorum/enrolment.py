@@ -22,6 +22,14 @@ from knhk_mesh.identity import AGENT_ID_BYTES, AgentId
 EPOCH_BYTES = 8
 
 
+def read_enrolment(data: bytes) -> tuple[int, AgentId, bytes]:
+    """The epoch, the member and its incarnation in an "enrolled" record.  Raises ConfigError for a wrong length."""
+    if len(data) != EPOCH_BYTES + AGENT_ID_BYTES + INCARNATION_BYTES:
+        raise ConfigError("a record of an enrolment has another length")
+    member_ends = EPOCH_BYTES + AGENT_ID_BYTES
+    return int.from_bytes(data[:EPOCH_BYTES], "big"), data[EPOCH_BYTES:member_ends], data[member_ends:]
+
+
 class Enrolment:
     """Prevents this node from voting after it has lost its disk, because it could vote twice for one slot.
 
@@ -40,14 +48,11 @@ class Enrolment:
     def recover(self, data: bytes) -> None:
         """Load an "enrolled" record: which incarnation of another member this node has enrolled.
 
-        It has the epoch (8 bytes), that member's id and the incarnation.  Other epochs are ignored.  Raises ConfigError
-        for a wrong length.
+        Other epochs are ignored.  Raises ConfigError for a wrong length.
         """
-        if len(data) != EPOCH_BYTES + AGENT_ID_BYTES + INCARNATION_BYTES:
-            raise ConfigError("a record of an enrolment has another length")
+        _, member, incarnation = read_enrolment(data)
         if data.startswith(self._epoch):
-            member = data[EPOCH_BYTES : EPOCH_BYTES + AGENT_ID_BYTES]
-            self._enrolled.setdefault(member, data[EPOCH_BYTES + AGENT_ID_BYTES :])
+            self._enrolled.setdefault(member, incarnation)
 
     def heard(self, peer: AgentId, incarnation: bytes) -> tuple[bytes, list[Record]]:
         """Enrol the incarnation that `peer` reports, unless this node has already enrolled one for it.

@@ -1,7 +1,8 @@
 """What a node does as a member of the mesh: detect partitions, vote, get certificates, decide whether it may write.
 
 `Member` connects parts that each decide one question: `partition` (can a quorum be reached?), `enrolment` (may this
-node vote?), `ballots` (votes and certificates), `catch_up` (reconciled with a quorum?).  Most calls return records and
+node vote?), `ballots` (votes and certificates), `catch_up` (reconciled with a quorum?), `other_voters` (do enough
+of them vote?), `epoch_change` (has this node the stable writes of former epochs?).  Most calls return records and
 effects.  The node holds the effects back until the records are durable.
 
 A node without a roster accepts only local writes.  It probes its peers for their round trips, and to find out whether
@@ -22,6 +23,7 @@ from knhk_mesh.formats.commits import DEPENDENCIES_MAX, Commit, Verify, commit_i
 from knhk_mesh.formats.frames import (
     CERTIFICATES_MAX,
     FRONTIER_MAX,
+    PROBE_BYTES,
     VOTES_MAX,
     Ask,
     Certificates,
@@ -29,7 +31,9 @@ from knhk_mesh.formats.frames import (
     Frontier,
     Probe,
     Propose,
+    Standing,
     Votes,
+    Voting,
 )
 from knhk_mesh.gossip.coordinator import GossipCoordinator
 from knhk_mesh.gossip.outbox import Outbox
@@ -40,6 +44,9 @@ from knhk_mesh.partition import ContactDetector, PartitionDetector
 from knhk_mesh.quorum.ballots import Ballots, Voter
 from knhk_mesh.quorum.catch_up import CatchUp
 from knhk_mesh.quorum.enrolment import Enrolment
+from knhk_mesh.quorum.epoch_change import EpochChange
+from knhk_mesh.quorum.other_voters import OtherVoters, lost_journal
+from knhk_mesh.quorum.roster_history import RosterHistory, short_ids
 from knhk_mesh.requests import Indefinite, Refusal, Result, Written
 from knhk_mesh.security.validator import ByzantineValidator
 from knhk_mesh.topology.probe_sample import ProbeSample
@@ -50,6 +57,10 @@ RoundTrip = Callable[[AgentId, int, int], None]
 
 PROPOSE_FRAMES_MAX = 2
 PULL_AGAIN_NS = 5_000_000
+ANY_NONCE = bytes(PROBE_BYTES)
+"""For a change of epoch, any frontier from the new epoch is recent enough."""
+EPOCH_PATIENCE_NS = 5_000_000_000
+"""A voter that has not begun its epoch after this time reports what it waits for."""
 
 
 class Member:
@@ -119,7 +130,13 @@ class Member:
         )
         self.ballots: Ballots | None = None
         self.voter: Voter | None = None
+        self.others: OtherVoters | None = None
+        self._rosters: RosterHistory | None = None
+        self._change: EpochChange | None = None  # made by `recover`
+        self._report_obstacle_at: int | None = None
         if roster is not None:
+            self.others = OtherVoters(roster)
+            self._rosters = RosterHistory(roster, self._me)
             self.ballots = Ballots(roster, verify=verify)
             self.voter = Voter(roster, signer, replica.log, self.enrolment)
         self._recovering = False
@@ -128,8 +145,8 @@ class Member:
         self._round_trip = round_trip
         self._pulled: dict[AgentId, int] = {}
 
-    def recover(self, records: Iterable[Record]) -> None:
-        """Load the enrolments, votes and certificates from the journal's `records`.  Raises ConfigError."""
+    def recover(self, records: Sequence[Record]) -> None:
+        """Load the enrolments, votes, certificates and rosters from the journal's `records`.  Raises ConfigError."""
         for record in records:
             if record.kind == "enrolled":
                 self.enrolment.recover(record.data)
@@ -137,20 +154,52 @@ class Member:
                 self.voter.recover(record.data)
             elif record.kind == "certificate" and self.ballots is not None:
                 self.ballots.recover(record.data)
+        if self._rosters is not None and (roster := self._config.roster) is not None:
+            self._rosters.recover(records)
+            self._change = EpochChange(
+                roster, self._me, self._rosters.complete, self._replica.log.accepted.__contains__
+            )
 
-    def start(self, now: Instant, *, knows_peers: bool = False) -> None:
-        """Start the partition detector.  The first `on_timer` sends the first probes."""
+    def start(self, now: Instant, *, knows_peers: bool = False) -> list[Record]:
+        """Start the partition detector, and return the record of a new roster.  `on_timer` sends the first probes."""
         self.detector.start(now.monotonic)
         if knows_peers and isinstance(self.detector, ContactDetector):
             self.detector.expect_peers()
+        self._report_obstacle_at = now.monotonic + EPOCH_PATIENCE_NS
+        return self._rosters.started() if self._rosters is not None else []
 
     @property
-    def voting(self) -> Literal["no roster", "enrolling", "votes", "abstains"]:
-        if self.voter is None:
-            return "no roster"
+    def voting(self) -> Voting | Literal["no roster"]:
+        standing = self._standing()
+        return "no roster" if standing is None else standing.voting
+
+    @property
+    def not_voting(self) -> list[AgentId]:
+        """The voters that will not vote until an operator acts, ascending.  This node may be one of them."""
+        if self.others is None:
+            return []
+        own = [self._me] if self.enrolment.abstains else []
+        return sorted([*own, *self.others.not_voting])
+
+    def _standing(self) -> Standing | None:
+        change, roster = self._change, self._config.roster
+        if change is None or roster is None:
+            return None
+        voting: Voting = "enrolling"
         if self.enrolment.abstains:
-            return "abstains"
-        return "votes" if self.enrolment.may_vote else "enrolling"
+            voting = "abstains"
+        elif self.enrolment.may_vote and change.has_begun:
+            voting = "votes"
+        return Standing(roster.epoch, voting, change.has_begun, change.former_epoch)
+
+    @property
+    def _open_change(self) -> EpochChange | None:
+        """The change of epoch, as long as this voter has not begun the new one."""
+        return self._change if self._change is not None and not self._change.has_begun else None
+
+    def _is_of_this_epoch(self, standing: Standing | None) -> bool:
+        roster = self._config.roster
+        return standing is not None and roster is not None and standing.epoch == roster.epoch
 
     # Clients
 
@@ -160,11 +209,21 @@ class Member:
             return Refusal("a stable write needs a roster of voters, and this node has no roster", InvalidRequest)
         if level == "stable" and len(self.ballots or ()) >= self._config.requests_waiting_max:
             return Refusal("overloaded: too many writes wait for their certificates; nothing was written", Overloaded)
+        if level == "stable" and len(self.not_voting) > self._config.faulty:
+            return Refusal(f"{self._too_few_votes()}; nothing was written", NoQuorum)
         if not self.gated(level) or self.detector.may_write(now.monotonic):
             return None
+        if self._open_change is not None:
+            return Refusal(f"{self._open_change.obstacle()}; nothing was written", NoQuorum)
         status = self.detector.status(now.monotonic)
         reached = f"{status.reachable} of {status.required} members reached"
         return Refusal(f"{status.state}: {reached}; nothing was written", NoQuorum)
+
+    def _too_few_votes(self) -> str:
+        assert self.others is not None and self._config.roster is not None
+        first = self.not_voting[0]
+        reason = self.others.not_voting.get(first) or lost_journal(self._config.roster.epoch)
+        return f"too few voters vote, without {short_ids(self.not_voting)}: node {short_ids([first])} {reason}"
 
     def gated(self, level: str) -> bool:
         """Whether this node refuses writes of this level while it is cut off from a quorum or recovers from that."""
@@ -192,6 +251,8 @@ class Member:
         if self.voter is None:
             why = "a quorum read needs a roster of voters, and this node has no roster"
             return [Reply(request, Refusal(why, InvalidRequest))]
+        if self._open_change is not None:
+            return [Reply(request, Refusal(self._open_change.obstacle(), NoQuorum))]
         if self.detector.state == "partitioned":
             return [Reply(request, Refusal("cut off: this node is partitioned", NoQuorum))]
         if len(self.catch_up) >= self._config.requests_waiting_max:
@@ -217,7 +278,9 @@ class Member:
             return []
         self._began = True
         out: Changes = [*self.detector.detect_partition(monotonic), *self._probe(monotonic)]
-        if self.detector.state == "partitioned":
+        if self._open_change is not None:
+            out += self._pursue_change(monotonic, self._open_change, stalled=stalled)
+        elif self.detector.state == "partitioned":
             out += self._give_up("partitioned: this node can no longer reach a quorum")
         elif self.detector.state == "recovering" and may_recover:
             self._recover_with_quorum(monotonic)
@@ -227,6 +290,17 @@ class Member:
             out += self._ask()
         out += self._pursue_certificates(monotonic, stalled=stalled)
         return [*out, *self._settle(now)]
+
+    def _pursue_change(self, monotonic: int, change: EpochChange, *, stalled: bool) -> Changes:
+        """Ask the other voters for their frontiers.  If that takes long, report once what this voter waits for."""
+        out: Changes = []
+        if self._report_obstacle_at is not None and monotonic >= self._report_obstacle_at:
+            self._report_obstacle_at = None
+            out.append(Event("epoch-waits", {"reason": change.obstacle()}))
+        outbox = self._outbox
+        for peer in self._config.peers if not stalled else ():
+            out.append(outbox.send(peer.agent_id, Ask(outbox.session, outbox.next(peer.agent_id), ANY_NONCE)))
+        return out
 
     def _probe(self, monotonic: int) -> list[Send]:
         incarnation, outbox = self._replica.incarnation, self._outbox
@@ -259,11 +333,12 @@ class Member:
         self._recovering = True
         since = self.detector.status(monotonic).since
 
-        def done(complete: bool, later: int) -> list[Event]:
+        def done(complete: bool, later: int) -> Changes:
             self._recovering = False
             # the reconciliation belongs to this recovery, not to an earlier one
             if complete and self.detector.status(later).since == since:
-                return self.detector.handle_recovery(later)
+                records = self._rosters.caught_up() if self._rosters is not None else []
+                return [*records, *self.detector.handle_recovery(later)]
             return []
 
         self.catch_up.begin(monotonic, done)  # the timer sends the requests
@@ -282,19 +357,32 @@ class Member:
         match frame:
             case Probe(nonce=nonce, incarnation=incarnation):
                 return self._echo(peer, nonce, incarnation)
-            case Echo(nonce=nonce, enrolled=enrolled):
-                return self._echoed(now, peer, nonce, enrolled)
+            case Echo():
+                return self._echoed(now, peer, frame)
             case Ask(nonce=nonce):
                 return self._tell_frontier(now, peer, nonce)
-            case Frontier(nonce=nonce, ids=ids):
-                wanted = self.catch_up.answered(peer, nonce, ids)
+            case Frontier():
+                wanted = self._take_frontier(peer, frame)
                 return [*([self._gossip.pull(peer, wanted)] if wanted else ()), *self._settle(now)]
+            case _ if self._open_change is not None or (self.others is not None and self.others.has_other_epoch(peer)):
+                # Votes count in one epoch only.  The sender is not to blame while an operator restarts the voters.
+                self._validator.rejected["other-epoch"] += 1
+                return []
             case Propose():
                 return self._proposed(now, peer, frame)
             case Votes():
                 return self._voted(now, peer, frame)
             case Certificates():
                 return self._keep(now, peer, frame)
+
+    def _take_frontier(self, peer: AgentId, frame: Frontier) -> list[bytes]:
+        """Returns the ids that this node must request.  Only a voter that has begun this epoch counts for a quorum."""
+        if self._open_change is not None:
+            return self._open_change.answered(peer, frame)
+        has_begun = frame.standing is not None and frame.standing.has_begun
+        if self.voter is not None and not (has_begun and self._is_of_this_epoch(frame.standing)):
+            return []
+        return self.catch_up.answered(peer, frame.nonce, frame.ids)
 
     def on_sampled_probe(self, now: Instant, peer: AgentId, frame: Probe | Echo) -> list[Send]:
         """Process a probe or an echo of a peer that is no voter.  It enrols no peer, and counts for no quorum."""
@@ -319,18 +407,21 @@ class Member:
         if not self._identity_durable(records):
             enrolled = b""  # a later echo will have it; the echo itself need not wait for the disk
         outbox = self._outbox
-        echo = Echo(outbox.session, outbox.next(peer, free=True), nonce, enrolled)
+        echo = Echo(outbox.session, outbox.next(peer, free=True), nonce, enrolled, self._standing())
         return [*records, outbox.send(peer, echo, free=True)]
 
-    def _echoed(self, now: Instant, peer: AgentId, nonce: bytes, enrolled: bytes) -> Changes:
-        round_trip = self.detector.echoed(peer, nonce, now.monotonic)
+    def _echoed(self, now: Instant, peer: AgentId, echo: Echo) -> Changes:
+        round_trip = self.detector.echoed(peer, echo.nonce, now.monotonic)
         if round_trip is None:
             return []  # an invented or repeated nonce proves nothing
         self._measured(peer, round_trip, now.monotonic)
-        if self.voter is None:
+        if self.others is None:
             return []
-        assert self._replica.incarnation is not None
-        return [*self.enrolment.told(peer, enrolled, self._replica.incarnation)]
+        out: Changes = [*self.others.heard(peer, echo.standing)]
+        if self._is_of_this_epoch(echo.standing):
+            assert self._replica.incarnation is not None
+            out += self.enrolment.told(peer, echo.enrolled, self._replica.incarnation)
+        return out
 
     def _ask(self) -> list[Send]:
         outbox = self._outbox
@@ -344,13 +435,16 @@ class Member:
             _, gathered = self._replica.write(now)  # a commit without operations joins the heads
         outbox = self._outbox
         ids = list(self._replica.log.frontier)[:FRONTIER_MAX]
-        return [*gathered, outbox.send(peer, Frontier(outbox.session, outbox.next(peer), nonce, ids))]
+        frontier = Frontier(outbox.session, outbox.next(peer), nonce, ids, self._standing())
+        return [*gathered, outbox.send(peer, frontier)]
 
     def _settle(self, now: Instant) -> Changes:
         """End the reconciliation with a quorum if it is complete, and begin the next one if it is requested.
 
         A node without a roster is a quorum by itself, so it needs no answers.
         """
+        if self._change is not None:
+            self._change.settle()
         out: Changes = []
         begins = True
         while begins:

@@ -76,6 +76,7 @@ class Reader:
             "mesh.partition.detected": tally.partitions,
             "mesh.partition.reachable_peers": partition.reachable,
             "mesh.partition.quorum_size": partition.required,
+            "mesh.quorum.not_voting": len(node.member.not_voting),
             "mesh.partition.recovery.time": _seconds(tally.recovery_ns),
             "mesh.topology.rebalance": tally.rebalances,
             "mesh.topology.clusters": tally.clusters,

@@ -140,6 +140,14 @@ groups:
     unit: "{member}"
     metric_requirement_level: required
     brief: "Members that make a quorum."
+  - id: metric.mesh.quorum.not_voting
+    type: metric
+    metric_name: mesh.quorum.not_voting
+    stability: development
+    instrument: gauge
+    unit: "{member}"
+    metric_requirement_level: recommended
+    brief: "Voters that do not vote until an operator acts, such as those that have lost their journals."
   - id: metric.mesh.partition.recovery.time
     type: metric
     metric_name: mesh.partition.recovery.time

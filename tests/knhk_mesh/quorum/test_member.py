@@ -78,10 +78,10 @@ def test_a_node_whose_own_key_is_proven_still_answers_who_asks_for_a_wide_fronti
     assert len(replica.log.frontier) > DEPENDENCIES_MAX
     append, written = replica._append, []
 
-    def counted(*arguments):
+    def counted(*arguments, **options):
         written.append(arguments)
         assert len(written) < 20, "without an end"
-        return append(*arguments)
+        return append(*arguments, **options)
 
     replica._append = counted
     inject(shell, 1, 0, lambda session, number: Ask(session, number, bytes(8)))
