@@ -228,6 +228,9 @@ _decode = msgspec.msgpack.Decoder(Frame).decode
 
 def encode_frame(frame: Frame) -> bytes:
     """The frame's bytes.  Equal frames have equal bytes."""
+    if isinstance(frame, (Echo, Frontier)) and frame.standing is None:
+        # The field is left out, so stored plans without a roster keep their trace hashes.
+        return _encode((FRAME_NAMES[type(frame)], *msgspec.structs.astuple(frame)[:-1]))
     return _encode(frame)
 
 
