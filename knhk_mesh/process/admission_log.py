@@ -1,4 +1,4 @@
-"""Writes to the logger `knhk_mesh` why nodes that reach each other do not work together."""
+"""Writes to the logger `knhk_mesh` why this node does not work together with others."""
 
 from __future__ import annotations
 
@@ -7,8 +7,10 @@ from collections.abc import Hashable
 
 from knhk_mesh.identity import AgentId
 from knhk_mesh.node import Node
+from knhk_mesh.process.join_log import describe, describe_all
 from knhk_mesh.process.partition_log import LOGGER, node_name
-from knhk_mesh.transport import Instance, Observer
+from knhk_mesh.settings import Settings
+from knhk_mesh.transport import Destination, Instance, Observer
 from knhk_mesh.transport.handshake import PROTOCOL_VERSION, UNMARKED_VERSION
 
 REFUSED_MAX, REFUSED_WITHIN_S = 8, 60
@@ -35,12 +37,14 @@ class _RateLimit:
 
 
 class AdmissionLog(Observer):
-    """Logs missing admissions, other versions, and copies of one node."""
+    """Logs missing admissions, other versions, copies of one node, and what a node that cannot join has tried."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Node, settings: Settings) -> None:
         self._node = node
         self._name = node_name(node.agent_id)
         discovery = node.config.discovery
+        self._transport = settings.transport
+        self._address = settings.listen if discovery is None else discovery.advertise
         shares_secret = discovery is not None and discovery.authority is not None
         self._cause = "another secret" if shares_secret else "another authority or network"
         self._refusals = _RateLimit(REFUSED_MAX, REFUSED_WITHIN_S)
@@ -84,6 +88,17 @@ class AdmissionLog(Observer):
             " stop one, and give it an empty folder"
         )
         LOGGER.warning(message, self._name, node_name(agent), *places)
+
+    def cannot_join(self, destinations: list[Destination]) -> None:
+        tried = describe_all(destinations, transport=self._transport, own_address=self._address)
+        LOGGER.warning("%s: cannot join the mesh, and keeps trying over %s: %s", self._name, self._transport, tried)
+
+    def joined(self) -> None:
+        LOGGER.info("%s: has joined the mesh", self._name)
+
+    def cannot_dial_back(self, destination: Destination) -> None:
+        tried = describe(destination, transport=self._transport, own_address=self._address)
+        LOGGER.warning("%s: cannot reach %s, which reaches this node; is that address right?", self._name, tried)
 
     def warn_of_former_authors(self) -> None:
         """Only a node with the authority's key can vouch for the members of a former authority."""

@@ -32,6 +32,7 @@ from knhk_mesh.settings import Settings
 from knhk_mesh.telemetry.readings import Reader, Readings
 from knhk_mesh.telemetry.tally import Tally
 from knhk_mesh.transport import LinkReport, Transport
+from knhk_mesh.transport.timers import Timer
 
 
 class Calls(Protocol):
@@ -98,7 +99,7 @@ class NodeServer:
             failed=self._journal_failed,
             ended=partial(self._thread_safe, self._journal_ended.set),
         )
-        self._timers: dict[str, asyncio.TimerHandle] = {}
+        self._timers: dict[str, Timer] = {}
         self._requests: dict[int, asyncio.Future[Result | None]] = {}  # None: the node ended without an answer
         self._waits: set[int] = set()  # the requests without a time limit, for which a stop does not wait
         self._leaving: asyncio.Task[None] | None = None
@@ -121,12 +122,13 @@ class NodeServer:
 
     async def start(self) -> None:
         """Listen to the peers and start the node.  Raises TransportError.  Call `stop` even then."""
-        admission_log = AdmissionLog(self.node)
+        admission_log = AdmissionLog(self.node, self.settings)
         admission_log.warn_of_former_authors()
         if self._transport is not None:
             self._transport.receive_messages(self._receive)
             self._transport.report_to(admission_log)
             self._find_seeds(self._transport)
+            self._look_for_copy(self._transport)
             await self._transport.start()
         self._call(self._calls.start)
         self._is_started = True
@@ -135,7 +137,16 @@ class NodeServer:
         discovery = self.settings.config.discovery
         for seed in discovery.seeds if discovery is not None else ():
             if seed.agent_id == UNKNOWN_AGENT:
-                transport.find_seed(seed.addr, partial(self._found_seed, seed.addr))
+                transport.find_seed(seed.addr, self._found_seed)
+
+    def _look_for_copy(self, transport: Transport) -> None:
+        """If the journal has another address for this node, the node has moved, or its original still runs there."""
+        discovery, config = self.node.discovery, self.settings.config.discovery
+        if discovery is None or config is None:
+            return
+        former = discovery.table.records.get(self.node.agent_id)
+        if former is not None and former.address != config.advertise:
+            transport.look_for_copy(self.settings.via.get(former.address, former.address))
 
     def _found_seed(self, address: str, agent: AgentId) -> None:
         assert self.node.discovery is not None
@@ -350,11 +361,11 @@ class NodeServer:
         former = self._timers.pop(effect.timer, None)
         if former is not None:
             former.cancel()
-        self._timers[effect.timer] = self._loop.call_at(effect.at / 1e9, self._fire, effect)
+        self._timers[effect.timer] = Timer(self._loop, effect.at / 1e9, partial(self._fire, effect))
 
     def _fire(self, effect: SetTimer) -> None:
         del self._timers[effect.timer]
-        if time.monotonic_ns() < effect.at:  # the loop's clock is a float and may be slightly early
+        if time.monotonic_ns() < effect.at:  # a time in seconds is a float, and may be slightly early
             self._set_timer(effect)
             return
         self._call(self._calls.timer, effect.timer)

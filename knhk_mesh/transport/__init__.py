@@ -5,6 +5,9 @@ direction does not affect the other.  Both ends are authenticated by the agents'
 have the same protocol version (`handshake`).  Frames are dropped when there is no connection or the queue is full.
 Gossip repairs the loss, and an old frame would be useless.
 
+A name may have several IP addresses.  A node listens on all of them (`listening`), and dials each (`names`, `race`).
+`join_watch` and `copies` find out why nodes do not work together, and tell the `Observer`.
+
 The counters of a transport:
 
     dialled, connected, accepted    own attempts, successful own attempts, authenticated connections of peers
@@ -13,6 +16,8 @@ The counters of a transport:
      -disconnected                  frames that were in the queue when their connection ended
     silent, closed, unreachable     ended connections and attempts: nothing was received, the other end closed it,
      attempt-timeout                no program listens there, the attempt took too long
+    unknown-name, no-route          attempts that failed because the name was not found, or the host cannot be reached
+    own-key                         a dialler that has this node's key: a copy of its data folder
     wrong-certificate               the other end does not have the key of the dialled peer
     other-version                   the other end has another version of the protocol
     bad-address                     a discovered peer has advertised an address that cannot exist
@@ -113,6 +118,21 @@ class Instance(NamedTuple):
     """The IP address at which this node has seen it.  Empty for this node itself."""
 
 
+class Destination(NamedTuple):
+    """A seed or a peer, and what has come of dialling it.  For a seed, `peer` is UNKNOWN_AGENT."""
+
+    peer: AgentId
+    address: str
+    tried: dict[str, str]
+    """The last outcome at each "ip:port", or at `address` if its name is not found.  `process.join_log` lists them."""
+    was_reached: bool = False
+    """Whether this node has ever had a connection to the peer at this address."""
+    has_dialled: bool = False
+    """Whether the peer has ever had a connection to this node."""
+    is_dialling: bool = False
+    """Whether it has one now."""
+
+
 class Observer:
     """Is told why this node does not work with others.  A subclass overrides these methods, which do nothing."""
 
@@ -127,6 +147,15 @@ class Observer:
 
     def copies(self, agent: AgentId, first: Instance, second: Instance) -> None:
         """Two processes with the key `agent` run at once.  One may be this node.  This is told again and again."""
+
+    def cannot_join(self, destinations: list[Destination]) -> None:
+        """No peer has had connections in both directions yet.  This is told a few times at most."""
+
+    def joined(self) -> None:
+        """The node has joined, after `cannot_join`."""
+
+    def cannot_dial_back(self, destination: Destination) -> None:
+        """A peer dials this node, but has never been reached at its address.  This is told once."""
 
 
 class Transport(Protocol):
@@ -151,8 +180,11 @@ class Transport(Protocol):
     def set_peers(self, addresses: Mapping[AgentId, str]) -> None:
         """Dial exactly these peers from now on."""
 
-    def find_seed(self, address: str, found: Callable[[AgentId], None]) -> None:
-        """Call `found` with the agent that listens at `address`, and again if another one takes its place."""
+    def find_seed(self, address: str, found: Callable[[str, AgentId], None]) -> None:
+        """Call `found` with each agent that listens at `address`.  `seed_finder.SeedFinder` has the details."""
+
+    def look_for_copy(self, address: str) -> None:
+        """Ask for a few seconds whether another process with this node's key listens at `address`."""
 
     def send_message(self, peer: AgentId, frame: bytes) -> bool:
         """Queue `frame` for `peer`.  Returns False if it was dropped; `counters` then has the reason."""

@@ -88,6 +88,7 @@ class Acceptor:
     ) -> None:
         self.sink: Sink = lambda peer, frame: None
         self.observer = Observer()
+        self.ever_accepted: set[AgentId] = set()
         self._own = own
         self._copies = CopyDetector()
         self._me = me
@@ -135,6 +136,7 @@ class Acceptor:
     def replace_others(self, accepted: Accepted, peer: AgentId) -> None:
         """The peer uses this connection.  Close its others."""
         self._counters["accepted"] += 1
+        self.ever_accepted.add(peer)
         others = [one for one in self._peers[peer] if one is not accepted]
         self._peers[peer] = [accepted]
         for one in others:
@@ -146,12 +148,22 @@ class Acceptor:
         channel = accepted.channel
         if reason == "stranger":
             self.observer.has_refused(channel.claimed)
+        elif reason == "own-key":
+            self.found_copy(accepted.instance)
         elif reason == "other-version":
             assert channel.other is not None
             address = channel.other.address or accepted.connection.remote_host
             self.observer.other_version(channel.claimed, address, channel.other.version)
         self.forget(accepted)
         accepted.connection.close()
+
+    def found_copy(self, other: Instance) -> None:
+        """A process has proven this node's own key."""
+        if other.id != self._own.instance:
+            self.observer.copies(self._me, Instance(self._own.instance, self._own.address), other)
+
+    def is_connected(self, peer: AgentId) -> bool:
+        return peer in self._peers
 
     def count(self, reason: str) -> None:
         self._counters[reason] += 1

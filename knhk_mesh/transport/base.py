@@ -7,25 +7,30 @@ import secrets
 import time
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from random import Random, SystemRandom
 
 from knhk_mesh.admission import Admission
 from knhk_mesh.effects import RandomSource
 from knhk_mesh.errors import ConfigError
-from knhk_mesh.identity import AgentId, Signer
-from knhk_mesh.transport import LinkReport, Observer, Sink, TransportConfig, TransportError
+from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
+from knhk_mesh.transport import Destination, LinkReport, Observer, Sink, TransportConfig, TransportError
 from knhk_mesh.transport.acceptor import Acceptor
 from knhk_mesh.transport.carrier import DialledConnection, Handler, split_address
+from knhk_mesh.transport.channel import DiallerChannel
 from knhk_mesh.transport.dialler import Dialler
 from knhk_mesh.transport.handshake import INSTANCE_BYTES, PROTOCOL_VERSION, Introduction
-from knhk_mesh.transport.seed_finder import SeedFinder
+from knhk_mesh.transport.join_watch import JoinWatch
+from knhk_mesh.transport.names import Names
+from knhk_mesh.transport.race import Race
+from knhk_mesh.transport.seed_finder import FinderContext, Found, SeedFinder
 
 TICK_S = 0.025
 DRAIN_STEP_S = 0.005
 STARVED_NS = 100_000_000
 """If the time between two ticks is longer than this, the process gets too little processor time."""
+COPY_ROUNDS_MAX = 10
 
 
 class BaseTransport(ABC):
@@ -81,7 +86,27 @@ class BaseTransport(ABC):
         )
         self._diallers = {agent: self._make_dialler(agent, address) for agent, address in peers}
         self._agent = signer.agent_id
+        self._names = Names()
+        self._finder_context = FinderContext(
+            agent=signer.agent_id,
+            instance=own.instance,
+            config=self._config,
+            names=self._names,
+            connect=self._connect,
+            channel_to_own_key=partial(
+                DiallerChannel,
+                signer,
+                network=network,
+                peer=self._agent,
+                config=self._config,
+                admission=admission,
+                own=own,
+            ),
+            found_copy=self._acceptor.found_copy,
+        )
         self._finders: list[SeedFinder] = []
+        self._copy_finders: list[SeedFinder] = []
+        self._watching: asyncio.Task[None] | None = None
         self._unflushed: dict[Dialler, None] = {}
         self._ticker: asyncio.TimerHandle | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -97,12 +122,20 @@ class BaseTransport(ABC):
         """Start to accept connections.  If it raises OSError, no socket is left open."""
 
     @abstractmethod
-    def _dial(self, peer: AgentId, address: str, handler: Handler) -> DialledConnection:
-        """Start a connection to the peer at `address`, without waiting.  `handler` is not called during this call."""
+    def _connect(self, peer: AgentId, target: str, handler: Handler) -> DialledConnection:
+        """Start a connection to the peer at "ip:port", without waiting.  `handler` is not called during this call."""
+
+    @abstractmethod
+    async def _has_other_transport(self, target: str) -> bool:
+        """Whether "ip:port" answers over the transport that this is not."""
 
     @abstractmethod
     async def _unlisten(self) -> None:
         """Stop accepting, and wait for the cleanup of the connections.  All of them are closed already."""
+
+    def _dial(self, peer: AgentId, address: str, handler: Handler) -> Race:
+        """Like `_connect`, for "host:port"."""
+        return Race(peer, address, handler, lookup=self._names.look_up(address), connect=self._connect)
 
     def receive_messages(self, sink: Sink) -> None:
         """Pass every received frame to `sink`.  Call it before `start`."""
@@ -124,6 +157,8 @@ class BaseTransport(ABC):
             problem = (error.strerror or str(error)).strip().lower()
             raise TransportError(f"listen: {self._listen_on} cannot be had: {problem}") from None
         self._tick()
+        watch = JoinWatch(self._survey, self._acceptor.observer, self._has_other_transport)
+        self._watching = self._loop.create_task(watch.run())
 
     def _tick(self) -> None:
         assert self._loop is not None
@@ -135,19 +170,39 @@ class BaseTransport(ABC):
         for dialler in self._diallers.values():
             dialler.tick(now, starved=starved)
         for finder in self._finders:
-            if self._has_found(finder):
-                finder.end()
-            else:
-                finder.tick(now)
+            finder.tick(now, asks=not self._has_found(finder))
+        for finder in self._copy_finders:
+            finder.tick(now, asks=not finder.agents and finder.rounds < COPY_ROUNDS_MAX)
 
     def _has_found(self, finder: SeedFinder) -> bool:
-        if finder.agent in self._diallers:
-            return self._diallers[finder.agent].connected
-        return finder.agent == self._agent
+        """Whether a node at the seed's address is connected.  If this node is there itself, any peer will do."""
+        agents = finder.agents.values()
+        if self._agent in agents:
+            return any(dialler.connected for dialler in self._diallers.values())
+        return any(self._diallers[agent].connected for agent in agents if agent in self._diallers)
 
-    def find_seed(self, address: str, found: Callable[[AgentId], None]) -> None:
-        """Call `found` with the agent that listens at `address`, and again if another one takes its place."""
-        self._finders.append(SeedFinder(address, config=self._config, dial=self._dial, found=found))
+    def find_seed(self, address: str, found: Found) -> None:
+        """Call `found` with each agent that listens at `address`.  `SeedFinder` has the details."""
+        self._finders.append(SeedFinder(address, self._finder_context, found))
+
+    def look_for_copy(self, address: str) -> None:
+        """Ask for a few seconds whether another process with this node's key listens at `address`."""
+        self._copy_finders.append(SeedFinder(address, self._finder_context, lambda address, agent: None))
+
+    def _survey(self) -> list[Destination]:
+        """The seeds and the peers.  A seed is left out if it is this node, or if a peer is dialled at its address."""
+        dialled = {dialler.address for dialler in self._diallers.values()}
+        destinations = [
+            Destination(UNKNOWN_AGENT, finder.address, dict(finder.tried))
+            for finder in self._finders
+            if finder.address not in dialled and not finder.is_only_this_node
+        ]
+        for peer, dialler in self._diallers.items():
+            has_dialled, is_dialling = peer in self._acceptor.ever_accepted, self._acceptor.is_connected(peer)
+            destinations.append(
+                Destination(peer, dialler.address, dialler.tried, dialler.was_connected, has_dialled, is_dialling)
+            )
+        return destinations
 
     def set_peers(self, addresses: Mapping[AgentId, str]) -> None:
         """Dial exactly these peers from now on.  A connection stays if its peer's address is unchanged."""
@@ -207,10 +262,17 @@ class BaseTransport(ABC):
                 self._ticker = None
             for dialler in self._diallers.values():
                 dialler.end()
-            for finder in self._finders:
+            for finder in (*self._finders, *self._copy_finders):
                 finder.end()
             self._acceptor.end()
-            await self._unlisten()
+            if self._watching is not None:
+                self._watching.cancel()
+            try:
+                await self._unlisten()
+            finally:
+                await self._names.end()
+            if self._watching is not None:
+                await asyncio.wait([self._watching])
 
     async def _drain(self, drain_s: float) -> None:
         if self._ticker is None:

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import socket
 from typing import Protocol
 
 from knhk_mesh.identity import AgentId
+
+Address = tuple[str, int] | tuple[str, int, int, int]
+"""An address in the form of the socket module, for IPv4 or IPv6."""
 
 
 class Connection(Protocol):
@@ -24,6 +28,12 @@ class DialledConnection(Connection, Protocol):
     """The end that has dialled.  Once its handler is `opened`, `agent` is the key that the other end has proven."""
 
     agent: AgentId
+
+
+class NamedConnection(DialledConnection, Protocol):
+    """A connection to a name, which may have several IP addresses.  `race.Race` explains `tried`."""
+
+    tried: dict[str, str]
 
 
 class Handler(Protocol):
@@ -53,6 +63,15 @@ def split_address(address: str) -> tuple[str, int]:
     except UnicodeError:
         raise ValueError(f"{address} is not host:port: no host has such a name") from None
     return host, int(port)
+
+
+def reason_of(error: OSError) -> str:
+    """The reason for `Handler.closed` if a connection cannot be established because of `error`."""
+    return "unreachable" if isinstance(error, ConnectionError) else "no-route"
+
+
+def family_of(address: Address) -> socket.AddressFamily:
+    return socket.AF_INET if len(address) == 2 else socket.AF_INET6
 
 
 def join_address(host: str, port: int) -> str:

@@ -191,8 +191,8 @@ class AcceptorChannel:
     Only `members` may dial, or with an `admission` all agents that its authority has admitted.
 
     `peer` is the dialler after its authentication, and `claimed` the id that it has sent.  `other` is its introduction,
-    if its proof holds.  `total` counts the bytes received since then.  `failed` is stranger, bad-proof, other-version
-    or oversized.
+    if its proof holds.  `total` counts the bytes received since then.  `failed` is stranger, bad-proof, own-key,
+    other-version or oversized.
     """
 
     def __init__(
@@ -254,6 +254,8 @@ class AcceptorChannel:
         self.other = read_proof(proof, network=self._network, acceptor=self._me, greeting=self.hello)
         if self.other is None:
             self.failed = "bad-proof"
+        elif dialler == self._me:
+            self.failed = "own-key"
         elif self.other.version != self._version:
             self.failed = "other-version"
         else:

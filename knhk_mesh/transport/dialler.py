@@ -17,11 +17,12 @@ from knhk_mesh.admission import Admission
 from knhk_mesh.effects import RandomSource
 from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.transport import LinkReport, Observer, TransportConfig
-from knhk_mesh.transport.carrier import Connection, Handler
+from knhk_mesh.transport.carrier import Handler, NamedConnection
 from knhk_mesh.transport.channel import DiallerChannel
 from knhk_mesh.transport.handshake import ANONYMOUS, Introduction
+from knhk_mesh.transport.race import OPENED
 
-Dial = Callable[[AgentId, str, Handler], Connection]
+Dial = Callable[[AgentId, str, Handler], NamedConnection]
 """Start a connection to the peer at "host:port", without waiting.  The handler is never called during this call."""
 REFUSALS_MIN = 3
 """An acceptor refuses a proof by closing the connection.  A peer that stops at that moment looks the same, but once."""
@@ -33,7 +34,7 @@ class Attempt:
     def __init__(self, dialler: Dialler, channel: DiallerChannel, now: int) -> None:
         self.channel = channel
         self.begun = now
-        self.connection: Connection | None = None
+        self.connection: NamedConnection | None = None
         self._dialler = dialler
 
     def opened(self) -> None:
@@ -44,6 +45,10 @@ class Attempt:
         now = time.monotonic_ns()
         out = self.channel.receive(now, data)
         assert self.connection is not None
+        if self.channel.has_other_version:
+            assert self.channel.other is not None
+            dialler = self._dialler
+            dialler.observer.other_version(dialler.peer, dialler.address, self.channel.other.version)
         if self.channel.failed is not None:
             self.connection.close()
             self.closed(self.channel.failed)
@@ -61,7 +66,8 @@ class Dialler:
     """Keeps a connection to one peer, and sends frames on it.
 
     Call `tick` many times a second.  It dials again and closes dead connections.  `counters` counts such events.
-    `observer` learns if the peer keeps refusing this node's proof, or has another protocol version.
+    `observer` learns if the peer keeps refusing this node's proof, or has another protocol version.  `tried` has
+    the outcome at each IP address in the last attempt that failed.
     """
 
     def __init__(
@@ -81,6 +87,8 @@ class Dialler:
     ) -> None:
         self.peer = peer
         self.address = address
+        self.tried: dict[str, str] = {}
+        self.was_connected = False
         self._signer = signer
         self._network = network
         self._admission = admission
@@ -153,6 +161,7 @@ class Dialler:
         elif attempt.channel.connected:
             assert self._current is None  # the other attempts were closed when the first connected
             self._current = attempt
+            self.was_connected = True
             self._connected_at = now
             self._refusals = 0
             self._counters["connected"] += 1
@@ -170,17 +179,12 @@ class Dialler:
         """
         channel = attempt.channel
         if channel.has_other_version:
-            assert channel.other is not None
             reason = "other-version"
-            self.observer.other_version(self.peer, self.address, channel.other.version)
         self._counters[reason] += 1
         lasted = time.monotonic_ns() - self._config.backoff_max_ns
         if attempt is not self._current:
             self._attempts.remove(attempt)
-            if reason == "closed" and channel.greeted:
-                self._refusals += 1
-                if self._refusals == REFUSALS_MIN:
-                    self.observer.refused_by(self.peer, self.address)
+            self._note_failure(attempt, reason)
             if reason != "attempt-timeout" and attempt.begun <= lasted:
                 # The attempt hung until the other side ended it.  A relay does that when its link is repaired.
                 self._next_attempt = None
@@ -193,6 +197,16 @@ class Dialler:
         if self._connected_at <= lasted:
             self._backoff = self._config.backoff_min_ns
             self._next_attempt = None
+
+    def _note_failure(self, attempt: Attempt, reason: str) -> None:
+        if reason == "closed" and attempt.channel.greeted:
+            reason = "refused-proof"
+            self._refusals += 1
+            if self._refusals == REFUSALS_MIN:
+                self.observer.refused_by(self.peer, self.address)
+        assert attempt.connection is not None
+        tried = attempt.connection.tried
+        self.tried = {target: reason if outcome == OPENED else outcome for target, outcome in tried.items()}
 
     @property
     def connected(self) -> bool:

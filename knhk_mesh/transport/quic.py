@@ -3,15 +3,14 @@
 aioquic's asyncio classes process one datagram in each turn of the event loop.  This module reads up to DRAIN_MAX
 datagrams, processes all of them, and then sends the answers.  There is one unidirectional stream in each direction.
 The dialler's has the frames, the acceptor's has the greeting and the acknowledgements.
-
-Do not use it with uvloop.  The clock of uvloop has steps of a millisecond, so aioquic's timers fire too early again and
-again.
 """
 
 from __future__ import annotations
 
 import asyncio
+import socket
 import ssl
+import time
 from collections import Counter
 from typing import Any
 
@@ -25,15 +24,18 @@ from aioquic.quic.events import (
     ProtocolNegotiated,
     QuicEvent,
 )
-from aioquic.quic.packet import QuicPacketType, QuicProtocolVersion, pull_quic_header
+from aioquic.quic.packet import QuicPacketType, QuicProtocolVersion, encode_quic_version_negotiation, pull_quic_header
 
 from knhk_mesh.identity import AgentId
 from knhk_mesh.transport import TransportConfig
 from knhk_mesh.transport.acceptor import Acceptor
 from knhk_mesh.transport.base import BaseTransport
-from knhk_mesh.transport.carrier import DialledConnection, Handler, join_address, split_address
+from knhk_mesh.transport.carrier import Address, DialledConnection, Handler, join_address, reason_of, split_address
 from knhk_mesh.transport.certificate import agent_of, is_certificate_of, make_certificate
-from knhk_mesh.transport.datagrams import Address, DatagramSocket, resolve
+from knhk_mesh.transport.datagrams import Ancillary, Datagram, DatagramSocket, Send, connected_socket
+from knhk_mesh.transport.listening import bind_all
+from knhk_mesh.transport.names import socket_address
+from knhk_mesh.transport.other_transport import accepts_tcp
 from knhk_mesh.transport.quic_end import QuicEnd
 
 ALPN = "knhk"
@@ -59,32 +61,28 @@ class QuicTransport(BaseTransport):
         # No authority signs the certificates.  The certificate is compared with the agent id after the handshake.
         self._dialling = QuicConfiguration(is_client=True, verify_mode=ssl.CERT_NONE, **limits)
         self._accepting = QuicConfiguration(is_client=False, certificate=certificate, private_key=key, **limits)
-        self._listener: _Listener | None = None
-        self._resolving: set[asyncio.Task[None]] = set()
+        self._listeners: list[_Listener] = []
 
     @property
     def address(self) -> str:
         """The address "host:port", after `start`."""
-        assert self._listener is not None
-        return join_address(*self._listener.socket.address[:2])
+        return join_address(*self._listeners[0].socket.address[:2])
 
     async def _listen(self, host: str, port: int) -> None:
-        self._listener = _Listener(await resolve(host, port), self._accepting, self._acceptor, self.counters)
+        for bound in await bind_all(host, port, socket.SOCK_DGRAM):
+            self._listeners.append(_Listener(bound, self._accepting, self._acceptor, self.counters))
 
-    def _dial(self, peer: AgentId, address: str, handler: Handler) -> DialledConnection:
+    def _connect(self, peer: AgentId, target: str, handler: Handler) -> DialledConnection:
         dialled = _Dialled(peer, handler, self.counters)
-        # The lookup of a name takes time, and may return another address each time.
-        task = asyncio.get_running_loop().create_task(dialled.begin(address, self._dialling))
-        self._resolving.add(task)
-        task.add_done_callback(self._resolving.discard)
+        asyncio.get_running_loop().call_soon(dialled.begin, target, self._dialling)
         return dialled
 
+    async def _has_other_transport(self, target: str) -> bool:
+        return await accepts_tcp(target)
+
     async def _unlisten(self) -> None:
-        if self._listener is not None:
-            self._listener.socket.close()
-        for task in self._resolving:
-            task.cancel()
-        await asyncio.gather(*self._resolving, return_exceptions=True)
+        for listener in self._listeners:
+            listener.socket.close()
 
 
 def _limits(config: TransportConfig) -> dict[str, Any]:
@@ -100,30 +98,29 @@ def _limits(config: TransportConfig) -> dict[str, Any]:
 
 
 class _Listener:
-    """The socket that accepts connections.  It finds the connection of a datagram by its QUIC connection id."""
+    """A socket that accepts connections.  It finds the connection of a datagram by its QUIC connection id."""
 
     def __init__(
-        self, address: Address, configuration: QuicConfiguration, acceptor: Acceptor, counters: Counter[str]
+        self, bound: socket.socket, configuration: QuicConfiguration, acceptor: Acceptor, counters: Counter[str]
     ) -> None:
         self._configuration = configuration
         self._acceptor = acceptor
         self._counters = counters
         self._ends: dict[bytes, QuicEnd] = {}
-        self.socket = DatagramSocket(counters, self._readable)
-        self.socket.bind(address)
+        self.socket = DatagramSocket(bound, counters, self._readable)
 
-    def _readable(self, datagrams: list[tuple[bytes, Address]]) -> None:
+    def _readable(self, datagrams: list[Datagram]) -> None:
         touched: dict[QuicEnd, None] = {}
-        now = asyncio.get_running_loop().time()
-        for data, address in datagrams:
-            end = self._end_for(data)
+        now = time.monotonic()
+        for data, address, ancillary in datagrams:
+            end = self._end_for(data, address, ancillary)
             if end is not None:
                 end.take_in(data, address, now)
                 touched[end] = None
         for end in touched:
             end.pump()
 
-    def _end_for(self, data: bytes) -> QuicEnd | None:
+    def _end_for(self, data: bytes, sender: Address, ancillary: Ancillary) -> QuicEnd | None:
         """The connection that a datagram belongs to.
 
         It is created if the datagram starts one.  None for other datagrams.
@@ -136,16 +133,21 @@ class _Listener:
         end = self._ends.get(header.destination_cid)
         if end is not None:
             return end
-        if (
-            header.packet_type != QuicPacketType.INITIAL
-            or len(data) < SMALLEST_MAX_DATAGRAM_SIZE
-            or header.version not in self._configuration.supported_versions
-        ):
-            self._counters["unknown-connection"] += 1
-            return None
-        return self._begin(header.destination_cid) if self._acceptor.has_room() else None
+        versions = self._configuration.supported_versions
+        send = self.socket.answering(ancillary)
+        # A short header has no version, and the version 0 is itself a list of versions.
+        may_be_first = len(data) >= SMALLEST_MAX_DATAGRAM_SIZE and bool(header.version)
+        if may_be_first and header.version in versions and header.packet_type == QuicPacketType.INITIAL:
+            return self._begin(header.destination_cid, send) if self._acceptor.has_room() else None
+        self._counters["unknown-connection"] += 1
+        if may_be_first and header.version not in versions:  # RFC 9000, 6.1; `other_transport` asks like this
+            answer = encode_quic_version_negotiation(
+                source_cid=header.destination_cid, destination_cid=header.source_cid, supported_versions=versions
+            )
+            send(answer, sender)
+        return None
 
-    def _begin(self, chosen_id: bytes) -> QuicEnd:
+    def _begin(self, chosen_id: bytes, send: Send) -> QuicEnd:
         """Create a connection.  The dialler uses `chosen_id` until it learns the id that this node chooses."""
         quic = QuicConnection(configuration=self._configuration, original_destination_connection_id=chosen_id)
         own: set[bytes] = {chosen_id, quic.host_cid}
@@ -169,7 +171,7 @@ class _Listener:
         end = QuicEnd(
             quic,
             streams=(DIALLER_STREAM, ACCEPTOR_STREAM),
-            send=self.socket.send_to,
+            send=send,
             on_event=on_event,
             on_close=on_close,
             handler=_Nobody(),
@@ -204,21 +206,16 @@ class _Dialled:
         self._end: QuicEnd | None = None
         self._is_closed = False
 
-    async def begin(self, address: str, configuration: QuicConfiguration) -> None:
-        """Look up the address and send the first datagram.
-
-        Without an address or route, `closed` is called with "unreachable".
-        """
+    def begin(self, target: str, configuration: QuicConfiguration) -> None:
+        """Send the first datagram to "ip:port"."""
+        if self._is_closed:
+            return
         try:
-            to = await resolve(*split_address(address))
-            if self._is_closed:
-                return
-            self._socket = DatagramSocket(self._counters, self._readable)
-            self._socket.connect(to)
-        except OSError:
-            if not self._is_closed:
-                self.close()
-                self._handler.closed("unreachable")
+            to = socket_address(*split_address(target))
+            self._socket = DatagramSocket(connected_socket(to), self._counters, self._readable, self._bounced)
+        except OSError as error:
+            self.close()
+            self._handler.closed(reason_of(error))
             return
         end = QuicEnd(
             QuicConnection(configuration=configuration),
@@ -232,14 +229,19 @@ class _Dialled:
         self._end = end
         self._to = to
         self.remote_host = to[0]
-        end.quic.connect(to, asyncio.get_running_loop().time())
+        end.quic.connect(to, time.monotonic())
         end.pump()
 
-    def _readable(self, datagrams: list[tuple[bytes, Address]]) -> None:
+    def _bounced(self, error: OSError) -> None:
+        """Nobody has signed an ICMP message, so it ends only a connection on which nothing was received yet."""
+        if self._end is not None and not self._end.has_heard:
+            self._end.fail(reason_of(error))
+
+    def _readable(self, datagrams: list[Datagram]) -> None:
         end = self._end
         if end is not None:
-            now = asyncio.get_running_loop().time()
-            for data, _ in datagrams:  # the socket is connected, so all datagrams are from that address
+            now = time.monotonic()
+            for data, _, _ in datagrams:  # the socket is connected, so all datagrams are from that address
                 end.take_in(data, self._to, now)
             end.pump()
 
@@ -264,5 +266,3 @@ class _Dialled:
         self._is_closed = True
         if self._end is not None:
             self._end.close()
-        elif self._socket is not None:
-            self._socket.close()

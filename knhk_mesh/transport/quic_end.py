@@ -7,6 +7,7 @@ the answers.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
@@ -14,8 +15,8 @@ from typing import Any
 from aioquic.quic.connection import QuicConnection
 from aioquic.quic.events import ConnectionTerminated, HandshakeCompleted, QuicEvent, StreamDataReceived
 
-from knhk_mesh.transport.carrier import Handler
-from knhk_mesh.transport.datagrams import Address
+from knhk_mesh.transport.carrier import Address, Handler
+from knhk_mesh.transport.timers import Timer
 
 
 class QuicEnd:
@@ -44,18 +45,18 @@ class QuicEnd:
         self._on_close = on_close
         self._counters = counters
         self._loop = asyncio.get_running_loop()
-        self._timer: asyncio.TimerHandle | None = None
+        self._timer: Timer | None = None
         self._chunks: list[bytes] = []
         self._pumping = False
         self._transmitting: asyncio.Handle | None = None
         self._is_made = False
-        self._has_heard = False
+        self.has_heard = False
         self.is_closed = False
 
     def take_in(self, data: bytes, address: Address, now: float) -> None:
         """Process a datagram.  Call `pump` afterwards."""
         if not self.is_closed:
-            self._has_heard = True
+            self.has_heard = True
             self.remote_host = self.remote_host or address[0]
             self._guarded(self.quic.receive_datagram, data, address, now)
 
@@ -93,7 +94,7 @@ class QuicEnd:
         if self.is_closed:
             return
         self.is_closed = True
-        if self._has_heard:  # otherwise the message could reach another program on that port as a first datagram
+        if self.has_heard:  # otherwise the message could reach another program on that port as a first datagram
             self._say_so()
         for handle in (self._timer, self._transmitting):
             if handle is not None:
@@ -103,7 +104,7 @@ class QuicEnd:
     def _say_so(self) -> None:
         try:
             self.quic.close()
-            for data, address in self.quic.datagrams_to_send(self._loop.time()):
+            for data, address in self.quic.datagrams_to_send(time.monotonic()):
                 self._send(data, address)
         except Exception:  # the connection ends here, whatever its state
             self._counters["broken"] += 1
@@ -151,7 +152,7 @@ class QuicEnd:
             self._transmitting = None
         if self.is_closed:
             return
-        for data, address in self._guarded(self.quic.datagrams_to_send, self._loop.time()) or ():
+        for data, address in self._guarded(self.quic.datagrams_to_send, time.monotonic()) or ():
             self._send(data, address)
         if not self.is_closed:
             self._set_timer()
@@ -162,16 +163,18 @@ class QuicEnd:
         if at is None:
             return
         if self._timer is not None:
-            if self._timer.when() <= at:
+            if self._timer.at <= at:
                 return
             self._timer.cancel()
-        self._timer = self._loop.call_at(at, self._fire, at)
+        self._timer = Timer(self._loop, at, self._fire)
 
-    def _fire(self, at: float) -> None:
+    def _fire(self) -> None:
+        assert self._timer is not None
+        now = max(self._timer.at, time.monotonic())
         self._timer = None
         due = self.quic.get_timer()
-        if due is not None and due <= max(at, self._loop.time()):
-            self._guarded(self.quic.handle_timer, max(at, self._loop.time()))
+        if due is not None and due <= now:
+            self._guarded(self.quic.handle_timer, now)
             self.pump()
         else:
             self._set_timer()

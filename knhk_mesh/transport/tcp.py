@@ -13,7 +13,7 @@ import socket
 import ssl
 import tempfile
 from contextlib import suppress
-from typing import Any
+from typing import Any, cast
 
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, PrivateFormat
@@ -21,14 +21,18 @@ from cryptography.hazmat.primitives.serialization import BestAvailableEncryption
 from knhk_mesh.identity import UNKNOWN_AGENT, AgentId
 from knhk_mesh.transport.acceptor import Acceptor
 from knhk_mesh.transport.base import BaseTransport
-from knhk_mesh.transport.carrier import DialledConnection, Handler, join_address, split_address
+from knhk_mesh.transport.carrier import DialledConnection, Handler, join_address, reason_of, split_address
 from knhk_mesh.transport.certificate import agent_of, is_certificate_of, make_certificate
+from knhk_mesh.transport.listening import bind_all
+from knhk_mesh.transport.other_transport import answers_quic
 
 ALPN = "knhk"
 BACKLOG = 64
 ACCEPT_TURNS = 4
 """Turns of the event loop until asyncio has reported a connection that it has accepted."""
 READ_BYTES = 256 * 1024
+WRITE_BUFFER_BYTES = (1 << 31) - 1
+"""No limit, in effect.  It is the most that uvloop takes."""
 RECORD_BYTES = 16 * 1024
 """The most data that TLS encrypts in one piece, and that one read returns."""
 
@@ -40,7 +44,7 @@ class TcpTransport(BaseTransport):
         super().__init__(seed=seed, **options)
         self._accepting = server_context(seed)
         self._dialling = client_context()
-        self._server: asyncio.Server | None = None
+        self._servers: list[asyncio.Server] = []
         self._address = ""
         self._shared = _Shared()
         self._tasks: set[asyncio.Task[None]] = set()
@@ -53,27 +57,38 @@ class TcpTransport(BaseTransport):
 
     async def _listen(self, host: str, port: int) -> None:
         loop = asyncio.get_running_loop()
-        self._server = await loop.create_server(self._accept, host, port, backlog=BACKLOG)
-        self._address = join_address(*self._server.sockets[0].getsockname()[:2])
+        listeners = await bind_all(host, port, socket.SOCK_STREAM)
+        self._address = join_address(*listeners[0].getsockname()[:2])
+        try:
+            for listener in listeners:
+                self._servers.append(await loop.create_server(self._accept, sock=listener, backlog=BACKLOG))
+        except BaseException:
+            for listener in listeners[len(self._servers) :]:
+                listener.close()
+            await self._unlisten()
+            raise
+
+    async def _has_other_transport(self, target: str) -> bool:
+        return await answers_quic(target)
 
     def _accept(self) -> asyncio.BaseProtocol:
         end = _End(self._accepting, self._shared, server_side=True)
         end.acceptor = self._acceptor
         return end
 
-    def _dial(self, peer: AgentId, address: str, handler: Handler) -> DialledConnection:
+    def _connect(self, peer: AgentId, target: str, handler: Handler) -> DialledConnection:
         end = _End(self._dialling, self._shared, server_side=False)
         end.handler, end.pinned = handler, peer
-        task = asyncio.get_running_loop().create_task(_connect(end, address))
+        task = asyncio.get_running_loop().create_task(_open(end, target))
         end.task = task
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return end
 
     async def _unlisten(self) -> None:
-        if self._server is not None:
-            server, self._server = self._server, None
-            await _close_server(server)
+        if self._servers:
+            servers, self._servers = self._servers, []
+            await _close_servers(servers)
         self._acceptor.end()  # connections that arrived in those turns
         for end in list(self._shared.ends):
             end.close()
@@ -84,26 +99,28 @@ class TcpTransport(BaseTransport):
             await asyncio.sleep(0)
 
 
-async def _close_server(server: asyncio.Server) -> None:
-    """Accept no more, and close the server once asyncio has reported the connections that it has accepted.
+async def _close_servers(servers: list[asyncio.Server]) -> None:
+    """Accept no more, and close the servers once asyncio has reported the connections that it has accepted.
 
-    If the server were closed first, asyncio would neither report nor close such a connection.
+    If a server were closed first, asyncio would neither report nor close such a connection.
     """
     try:
-        for listener in server.sockets:
-            with suppress(NotImplementedError):  # the default loop of Windows has no readers
-                asyncio.get_running_loop().remove_reader(listener.fileno())
+        for server in servers:
+            for listener in server.sockets:
+                with suppress(NotImplementedError):  # the default loop of Windows has no readers
+                    asyncio.get_running_loop().remove_reader(listener.fileno())
         for _ in range(ACCEPT_TURNS):
             await asyncio.sleep(0)
     finally:
-        server.close()
+        for server in servers:
+            server.close()
 
 
-async def _connect(end: _End, address: str) -> None:
+async def _open(end: _End, target: str) -> None:
     try:
-        await asyncio.get_running_loop().create_connection(lambda: end, *split_address(address))
-    except OSError:
-        end.fail("unreachable")
+        await asyncio.get_running_loop().create_connection(lambda: end, *split_address(target))
+    except OSError as error:
+        end.fail(reason_of(error))
 
 
 class _Shared:
@@ -142,7 +159,7 @@ class _End(asyncio.BufferedProtocol):
 
         An accepted connection is closed instead if too many others have not authenticated yet.
         """
-        assert isinstance(transport, asyncio.Transport)
+        transport = cast(asyncio.Transport, transport)  # those of uvloop are no subclasses
         remote = transport.get_extra_info("peername")
         if remote:  # a connection that was reset at once has none
             self.remote_host = remote[0]
@@ -157,7 +174,7 @@ class _End(asyncio.BufferedProtocol):
             transport.abort()
             return
         transport.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        transport.set_write_buffer_limits(high=1 << 62)
+        transport.set_write_buffer_limits(high=WRITE_BUFFER_BYTES)
         self._advance()
 
     def get_buffer(self, sizehint: int) -> memoryview:

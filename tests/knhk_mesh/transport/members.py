@@ -128,7 +128,7 @@ class Raw:
 async def raw_dial(dialler: Member, to: Member, *, number: int) -> Raw:
     """A connection to `to` that has been greeted."""
     raw = Raw()
-    raw.connection = dialler.transport._dial(IDS[number], to.transport.address, raw)
+    raw.connection = dialler.transport._connect(IDS[number], to.transport.address, raw)
     await until(lambda: len(raw.got) >= 40 or raw.ended)
     return raw
 

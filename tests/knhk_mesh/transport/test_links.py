@@ -107,7 +107,7 @@ def test_a_kernel_that_takes_no_datagram_now_and_then_ends_nothing():
         for error in (errno.ECONNREFUSED, errno.ENOBUFS, errno.EAGAIN, errno.EPERM):
             one, two = full_mesh("quic", 2, **PATIENT)
             async with started(one, two):
-                listener = two.transport._listener.socket
+                listener = two.transport._listeners[0].socket
                 listener._socket = Full(listener._socket, error)
                 await until(one.connected)
                 for number in range(50):
@@ -155,7 +155,7 @@ def test_what_comes_on_another_stream_ends_the_connection():
             raw.connection._end.quic.send_stream_data(6, b"elsewhere")
             raw.connection.write(b"\0\0\0\5frame")
             await until(lambda: raw.ended and one.counters["bad-stream"] == 1)
-            assert not one.transport._acceptor._peers and not one.transport._listener._ends
+            assert not one.transport._acceptor._peers and not one.transport._listeners[0]._ends
 
     asyncio.run(run())
 
@@ -174,7 +174,7 @@ def test_a_dialler_that_stops_our_stream_ends_its_connection():
             await asyncio.sleep(0.1)
             raw.connection.write(b"\0\0\0\0")
             await until(lambda: raw.ended and one.counters["broken"] == 1)
-            assert not one.transport._listener._ends
+            assert not one.transport._listeners[0]._ends
 
     asyncio.run(run())
 

@@ -72,7 +72,7 @@ def kept(member: Member) -> int:
     known = len(acceptor._strangers) + sum(len(ones) for ones in acceptor._peers.values())
     if hasattr(transport, "_shared"):
         return known + len(transport._shared.ends) + len(transport._tasks)
-    return known + len(transport._listener._ends) + len(transport._resolving)
+    return known + sum(len(listener._ends) for listener in transport._listeners)
 
 
 @asynccontextmanager
@@ -273,7 +273,7 @@ def test_garbage_is_garbage_to_every_connection_there_is(kind):
                 if kind == "tcp":
                     sender.send(choose.randbytes(100_000))
                 else:  # to ids that are known, and with the beginnings of packets of all kinds
-                    ids = list(one.transport._listener._ends)
+                    ids = list(one.transport._listeners[0]._ends)
                     for number in range(1000):
                         first = choose.choice([0x40, 0x41, 0xC0, 0xD0, 0xE0, 0xF0, 0xC3])
                         version = b"" if first < 0x80 else choose.choice([b"\0\0\0\1", bytes(4), b"\x6b\x33\x43\xcf"])
