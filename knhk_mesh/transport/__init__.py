@@ -71,6 +71,8 @@ class TransportConfig(msgspec.Struct, frozen=True, kw_only=True):
     """The longest time between the starts of two attempts.  The first attempt that connects is used."""
     attempt_life_ns: int = 3000 * MILLISECOND
     attempts_max: int = 8
+    dial_sockets_max: int = 128
+    """The sockets that all attempts have together.  Each unconnected peer gets an equal share, at least one."""
     strangers_max: int = 64
     """The most connections that have not authenticated yet."""
     proof_timeout_ns: int = 3000 * MILLISECOND

@@ -72,13 +72,14 @@ class BaseTransport(ABC):
             own=own,
             admission=admission,
         )
-        random = random or Random(SystemRandom().getrandbits(256))
+        self._random = random or Random(SystemRandom().getrandbits(256))
+        self._sockets_each = self._config.dial_sockets_max
         self._make_dialler = partial(
             Dialler,
             signer=signer,
             network=network,
             config=self._config,
-            random=random,
+            random=self._random,
             dial=self._dial,
             counters=self.counters,
             admission=admission,
@@ -135,7 +136,16 @@ class BaseTransport(ABC):
 
     def _dial(self, peer: AgentId, address: str, handler: Handler) -> Race:
         """Like `_connect`, for "host:port"."""
-        return Race(peer, address, handler, lookup=self._names.look_up(address), connect=self._connect)
+        lookup = self._names.look_up(address)
+        return Race(
+            peer,
+            address,
+            handler,
+            lookup=lookup,
+            connect=self._connect,
+            sockets_max=self._sockets_each,
+            random=self._random,
+        )
 
     def receive_messages(self, sink: Sink) -> None:
         """Pass every received frame to `sink`.  Call it before `start`."""
@@ -167,8 +177,10 @@ class BaseTransport(ABC):
         starved = now - self._ticked_at > STARVED_NS
         self._ticked_at = now
         self._acceptor.tick(now)
+        unconnected = sum(not dialler.connected for dialler in self._diallers.values())
+        self._sockets_each = max(1, self._config.dial_sockets_max // max(1, unconnected))
         for dialler in self._diallers.values():
-            dialler.tick(now, starved=starved)
+            dialler.tick(now, starved=starved, sockets_max=self._sockets_each)
         for finder in self._finders:
             finder.tick(now, asks=not self._has_found(finder))
         for finder in self._copy_finders:

@@ -31,9 +31,10 @@ class DialledConnection(Connection, Protocol):
 
 
 class NamedConnection(DialledConnection, Protocol):
-    """A connection to a name, which may have several IP addresses.  `race.Race` explains `tried`."""
+    """A connection to a name, which may have several IP addresses.  `race.Race` explains the fields."""
 
     tried: dict[str, str]
+    sockets: int
 
 
 class Handler(Protocol):

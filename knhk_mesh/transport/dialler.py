@@ -2,6 +2,7 @@
 
 Attempts start at most `backoff_max_ns` apart, even while earlier ones are running.  So a repaired link is found soon.
 An attempt lasts longer than that, so that a slow link can be connected, too.  The first attempt that connects is used.
+While many peers are dead, each has fewer attempts at once, because a process may have as few as 256 file descriptors.
 
 A connection on which nothing is received is closed, because QUIC and TCP need seconds to recover after a long
 interruption.
@@ -108,11 +109,11 @@ class Dialler:
         self._sent = 0
         self._dropped = 0
 
-    def tick(self, now: int, *, starved: bool = False) -> None:
+    def tick(self, now: int, *, starved: bool = False, sockets_max: int | None = None) -> None:
         """Send pings, close silent connections and late attempts, and start new attempts.
 
         While the process is `starved` of processor time, no attempt is added to running ones.  More handshakes would
-        only slow down all of them.
+        only slow down all of them.  Nor is one added if all would then have more than `sockets_max` sockets.
         """
         current = self._current
         if current is not None:
@@ -125,10 +126,15 @@ class Dialler:
             return
         for attempt in [one for one in self._attempts if now - one.begun >= self._config.attempt_life_ns]:
             self._give_up(attempt, "attempt-timeout")
-        if starved and self._attempts:
+        if self._attempts and (starved or not self._has_room(sockets_max)):
             return
         if self._next_attempt is None or now >= self._next_attempt:
             self._begin(now)
+
+    def _has_room(self, sockets_max: int | None) -> bool:
+        """Whether one more attempt fits, if it is as wide as the widest one that runs."""
+        widths = [attempt.connection.sockets for attempt in self._attempts if attempt.connection is not None]
+        return sockets_max is None or sum(widths) + max(widths) <= sockets_max
 
     def _begin(self, now: int) -> None:
         if len(self._attempts) >= self._config.attempts_max:

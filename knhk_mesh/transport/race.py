@@ -2,6 +2,9 @@
 
 The addresses are dialled in turn, as in Happy Eyeballs (RFC 8305).  The next one starts when one fails, or after a
 short delay.  So a dead address costs only that delay, and another program at the first address does not hide the peer.
+
+If sockets are scarce, only some addresses are dialled at once.  Each race then begins at a random one, so that dead
+addresses cannot keep the others from their turn.
 """
 
 from __future__ import annotations
@@ -10,6 +13,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 
+from knhk_mesh.effects import RandomSource
 from knhk_mesh.identity import AgentId
 from knhk_mesh.transport.carrier import DialledConnection, Handler
 
@@ -27,16 +31,27 @@ class Race:
     """A connection to `peer` at `address`.  `lookup` gives the IP addresses of that.
 
     `tried` has what has happened at each of them so far: OPENED, or the reason of the failure.  Until the name is
-    found, it has one entry for `address` itself.
+    found, it has one entry for `address` itself.  `sockets` is the most that are open at once.
     """
 
     def __init__(
-        self, peer: AgentId, address: str, handler: Handler, *, lookup: asyncio.Future[list[str]], connect: Connect
+        self,
+        peer: AgentId,
+        address: str,
+        handler: Handler,
+        *,
+        lookup: asyncio.Future[list[str]],
+        connect: Connect,
+        sockets_max: int,
+        random: RandomSource,
     ) -> None:
         self.agent = peer
         self.remote_host = ""
         self.tried = {address: "slow-lookup"}
+        self.sockets = 1
         self.handler = handler
+        self._sockets_max = sockets_max
+        self._random = random
         self._address = address
         self._connect = connect
         self._lookup = lookup
@@ -58,6 +73,9 @@ class Race:
             return
         self.tried = {}
         self._waiting.extend(targets)
+        self.sockets = min(len(targets), self._sockets_max)
+        if self.sockets < len(targets):
+            self._waiting.rotate(int(self._random.random() * len(targets)))
         self._delay_s = min(DELAY_S, ALL_STARTED_S / len(targets))
         self._start_next()
 
@@ -66,7 +84,7 @@ class Race:
         target = self._waiting.popleft()
         self.tried[target] = "attempt-timeout"  # unless anything else happens
         self._running[target] = self._connect(self.agent, target, _Leg(self, target))
-        if self._waiting:
+        if self._waiting and len(self._running) < self.sockets:
             self._timer = asyncio.get_running_loop().call_later(self._delay_s, self._start_next)
 
     def won(self, target: str) -> None:

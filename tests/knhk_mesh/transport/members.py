@@ -6,6 +6,7 @@ import asyncio
 import socket
 import time
 from contextlib import AsyncExitStack, asynccontextmanager
+from pathlib import Path
 
 from harness.backends.local.ports import free_ports
 from knhk_mesh.identity import Signer
@@ -80,6 +81,10 @@ async def started(*members: Member):
             stack.push_async_callback(member.transport.stop, 0.0)
             await member.transport.start()
         yield
+
+
+def open_files() -> int:
+    return sum(1 for _ in Path("/proc/self/fd").iterdir()) if Path("/proc/self/fd").is_dir() else 0
 
 
 def free_addresses(count: int) -> list[str]:

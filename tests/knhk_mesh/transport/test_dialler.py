@@ -22,7 +22,7 @@ class Wire:
 
     def __init__(self, handler, at: int) -> None:
         self.handler, self.at, self.sent, self.is_closed = handler, at, b"", False
-        self.tried = {}
+        self.tried, self.sockets = {}, 1
 
     def write(self, data: bytes) -> None:
         self.sent += data

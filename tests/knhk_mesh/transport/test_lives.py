@@ -13,7 +13,6 @@ import socket
 import ssl
 import threading
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
-from pathlib import Path
 
 import pytest
 from aioquic.quic.configuration import QuicConfiguration
@@ -30,6 +29,7 @@ from tests.knhk_mesh.transport.members import (
     Member,
     free_addresses,
     full_mesh,
+    open_files,
     proof_for,
     raw_dial,
     started,
@@ -39,10 +39,6 @@ from tests.knhk_mesh.transport.members import (
 STRANGERS = 200
 SLACK_S = 1.5
 """More than any of the times that are promised: two noisy cores are no stop-watch."""
-
-
-def open_files() -> int:
-    return sum(1 for _ in Path("/proc/self/fd").iterdir()) if Path("/proc/self/fd").is_dir() else 0
 
 
 def play(test) -> None:
