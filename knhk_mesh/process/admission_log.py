@@ -80,12 +80,13 @@ class AdmissionLog(Observer):
     def copies(self, agent: AgentId, first: Instance, second: Instance) -> None:
         if not self._copies.allows((agent, frozenset([first.id, second.id]))):
             return
+        # The copy that has started first stays cut off until its next start, because peers dial the newest address.
         places = [first.address, second.address]
         if first.address == second.address:  # the configuration was copied, too
             places = [f"{copy.address} (host {copy.host or 'of this node'})" for copy in (first, second)]
         message = (
-            "%s: two copies of the data folder of %s are running, with the same key: at %s and at %s;"
-            " stop one, and give it an empty folder"
+            "%s: two copies of the data folder of %s are running, with the same key: at %s and at %s; peers reach only one."
+            " Stop both, run each alone until its writes have spread, and then give one an empty folder"
         )
         LOGGER.warning(message, self._name, node_name(agent), *places)
 
