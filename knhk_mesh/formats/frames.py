@@ -67,16 +67,20 @@ _HEAD = struct.Struct(">8sQ32s")
 Counter64 = Annotated[int, msgspec.Meta(ge=0)]
 """An unsigned 64-bit integer, the largest of msgpack."""
 
+RosterTag = Annotated[bytes, msgspec.Meta(min_length=TAG_BYTES, max_length=TAG_BYTES)]
 Voting = Literal["enrolling", "votes", "abstains"]
 
 
 class Standing(msgspec.Struct, array_like=True, forbid_unknown_fields=True, gc=False, frozen=True):
-    """What a voter says of itself.  `quorum/epoch_change.py` explains `has_begun` and `former_epoch`."""
+    """What a voter says of itself.  `quorum/epoch_change.py` explains `has_begun` and `former_roster`.
 
-    epoch: Counter64
+    A roster is named by a hash of its epoch and its voters.
+    """
+
+    roster: RosterTag
     voting: Voting
     has_begun: bool
-    former_epoch: Counter64 | None
+    former_roster: RosterTag | None
 
 
 class Push(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="push", gc=False, frozen=True):

@@ -62,6 +62,8 @@ class CatchUp:
         self._nonce: bytes | None = None  # nonce of the running round
         # member that has answered -> ids of its frontier that are not accepted here yet
         self._lacking: dict[AgentId, list[bytes]] = {}
+        self.has_counted_outsiders = False
+        """Whether a node of another roster has answered in this round.  The round then proves nothing."""
         self._served: list[Waiter] = []
         self._next: list[Waiter] = []
 
@@ -82,6 +84,7 @@ class CatchUp:
             return False
         self._nonce = self._random.getrandbits(8 * PROBE_BYTES).to_bytes(PROBE_BYTES, "big")
         self._lacking.clear()
+        self.has_counted_outsiders = False
         self._served, self._next = self._next, []
         return True
 
@@ -94,13 +97,14 @@ class CatchUp:
             return []
         return [(peer, self._nonce) for peer in self._peers if self._lacking.get(peer, True)]
 
-    def answered(self, peer: AgentId, nonce: bytes, frontier: Sequence[bytes]) -> list[bytes]:
+    def answered(self, peer: AgentId, nonce: bytes, frontier: Sequence[bytes], *, is_outsider: bool = False) -> list[bytes]:
         """Store the frontier (newest accepted commits) that `peer` sent.  Returns the ids that this node must request.
 
         An answer with an old nonce is ignored.
         """
         if nonce != self._nonce or peer not in self._peers:
             return []
+        self.has_counted_outsiders |= is_outsider
         self._lacking[peer] = [one for one in frontier if not self._accepted(one)]
         return self._lacking[peer]
 

@@ -23,7 +23,7 @@ from typing import NamedTuple
 from knhk_mesh.formats.certificates import Roster
 from knhk_mesh.formats.frames import Frontier, Standing
 from knhk_mesh.identity import AgentId
-from knhk_mesh.quorum.roster_history import StoredRoster, short_ids
+from knhk_mesh.quorum.roster_history import StoredRoster, roster_tag, short_ids
 
 FIRST_EPOCH = 1
 
@@ -47,16 +47,14 @@ class EpochChange:
         self._former = former
         self._accepted = accepted
         self._answers: dict[AgentId, _Answer] = {}
+        self.tag = roster_tag(roster)
+        self.former_tag = None if former is None else roster_tag(former)
         self.has_begun = roster.epoch <= FIRST_EPOCH if former is None else former.epoch == roster.epoch
         self.settle()
 
-    @property
-    def former_epoch(self) -> int | None:
-        return None if self._former is None else self._former.epoch
-
     def answered(self, peer: AgentId, frame: Frontier) -> list[bytes]:
         """Store the frontier of another voter.  Returns the ids that this node must request."""
-        if frame.standing is None or frame.standing.epoch != self._roster.epoch:
+        if frame.standing is None or frame.standing.roster != self.tag:
             return []
         known = self._answers.get(peer)
         # The first frontier is enough.  While clients write on, this node might never have the newest.
@@ -74,7 +72,7 @@ class EpochChange:
         elif self._former is not None:
             self.has_begun = len(self._witnesses(self._former)) >= self._former.witnesses
         else:
-            without_past = [peer for peer, standing in reached.items() if standing.former_epoch is None]
+            without_past = [peer for peer, standing in reached.items() if standing.former_roster is None]
             self.has_begun = 1 + len(without_past) == len(self._roster.members)
 
     def obstacle(self) -> str:
@@ -96,5 +94,5 @@ class EpochChange:
 
     def _witnesses(self, former: StoredRoster) -> set[AgentId]:
         reached = self._reached().items()
-        peers = {peer for peer, standing in reached if standing.former_epoch == former.epoch}
+        peers = {peer for peer, standing in reached if standing.former_roster == self.former_tag}
         return {self._me, *peers} & set(former.members)

@@ -17,7 +17,7 @@ from typing import Literal
 
 from knhk_mesh.config import VOTE_BYTES, NodeConfig
 from knhk_mesh.effects import Changes, Event, Instant, RandomSource, Record, Reply, Send
-from knhk_mesh.errors import BadCertificate, InvalidRequest, NoQuorum, Overloaded
+from knhk_mesh.errors import BadCertificate, InvalidRequest, NoQuorum, Overloaded, VotersDiffer
 from knhk_mesh.formats.certificates import Certificate
 from knhk_mesh.formats.commits import DEPENDENCIES_MAX, Commit, Verify, commit_id
 from knhk_mesh.formats.frames import (
@@ -182,24 +182,23 @@ class Member:
         return sorted([*own, *self.others.not_voting])
 
     def _standing(self) -> Standing | None:
-        change, roster = self._change, self._config.roster
-        if change is None or roster is None:
+        change = self._change
+        if change is None:
             return None
         voting: Voting = "enrolling"
         if self.enrolment.abstains:
             voting = "abstains"
         elif self.enrolment.may_vote and change.has_begun:
             voting = "votes"
-        return Standing(roster.epoch, voting, change.has_begun, change.former_epoch)
+        return Standing(change.tag, voting, change.has_begun, change.former_tag)
 
     @property
     def _open_change(self) -> EpochChange | None:
         """The change of epoch, as long as this voter has not begun the new one."""
         return self._change if self._change is not None and not self._change.has_begun else None
 
-    def _is_of_this_epoch(self, standing: Standing | None) -> bool:
-        roster = self._config.roster
-        return standing is not None and roster is not None and standing.epoch == roster.epoch
+    def _has_this_roster(self, standing: Standing | None) -> bool:
+        return standing is not None and self._change is not None and standing.roster == self._change.tag
 
     # Clients
 
@@ -259,8 +258,12 @@ class Member:
             return [Reply(request, Refusal("overloaded: too many reads wait for a quorum", Overloaded))]
 
         def done(complete: bool, _: int) -> list[Reply]:
-            late = Refusal("cut off: no quorum of members answered in time", NoQuorum)
-            return [Reply(request, answer() if complete else late)]
+            if not complete:
+                return [Reply(request, Refusal("cut off: no quorum of members answered in time", NoQuorum))]
+            if self.catch_up.has_counted_outsiders:
+                why = "too few voters have this node's list of voters and its epoch; give each voter the same"
+                return [Reply(request, Refusal(why, VotersDiffer))]
+            return [Reply(request, answer())]
 
         begins = self.catch_up.begin(now.monotonic, done)
         return [*(self._ask() if begins else ()), *self._settle(now)]
@@ -337,7 +340,8 @@ class Member:
             self._recovering = False
             # the reconciliation belongs to this recovery, not to an earlier one
             if complete and self.detector.status(later).since == since:
-                records = self._rosters.caught_up() if self._rosters is not None else []
+                has_all = not self.catch_up.has_counted_outsiders
+                records = self._rosters.caught_up() if self._rosters is not None and has_all else []
                 return [*records, *self.detector.handle_recovery(later)]
             return []
 
@@ -362,11 +366,11 @@ class Member:
             case Ask(nonce=nonce):
                 return self._tell_frontier(now, peer, nonce)
             case Frontier():
-                wanted = self._take_frontier(peer, frame)
+                wanted = self._take_frontier(now, peer, frame)
                 return [*([self._gossip.pull(peer, wanted)] if wanted else ()), *self._settle(now)]
-            case _ if self._open_change is not None or (self.others is not None and self.others.has_other_epoch(peer)):
-                # Votes count in one epoch only.  The sender is not to blame while an operator restarts the voters.
-                self._validator.rejected["other-epoch"] += 1
+            case _ if self._open_change is not None or (self.others is not None and self.others.has_other_roster(peer)):
+                # Votes count under one roster only.  The sender is not to blame while an operator restarts the voters.
+                self._validator.rejected["other-roster"] += 1
                 return []
             case Propose():
                 return self._proposed(now, peer, frame)
@@ -375,14 +379,24 @@ class Member:
             case Certificates():
                 return self._keep(now, peer, frame)
 
-    def _take_frontier(self, peer: AgentId, frame: Frontier) -> list[bytes]:
-        """Returns the ids that this node must request.  Only a voter that has begun this epoch counts for a quorum."""
+    def _take_frontier(self, now: Instant, peer: AgentId, frame: Frontier) -> list[bytes]:
+        """Returns the ids that this node must request.
+
+        Only a voter that has begun the epoch of this roster counts for a quorum.  But a node that has no quorum
+        without voters of another roster still ends its recovery with them.  Otherwise a program that waits for
+        "healthy" would never get the `VotersDiffer` that explains the mistake.
+        """
         if self._open_change is not None:
             return self._open_change.answered(peer, frame)
-        has_begun = frame.standing is not None and frame.standing.has_begun
-        if self.voter is not None and not (has_begun and self._is_of_this_epoch(frame.standing)):
+        if self.others is None:
+            return self.catch_up.answered(peer, frame.nonce, frame.ids)
+        if self._has_this_roster(frame.standing):
+            assert frame.standing is not None
+            return self.catch_up.answered(peer, frame.nonce, frame.ids) if frame.standing.has_begun else []
+        status = self.detector.status(now.monotonic)
+        if status.reachable - len(self.others.not_voting) >= status.required:
             return []
-        return self.catch_up.answered(peer, frame.nonce, frame.ids)
+        return self.catch_up.answered(peer, frame.nonce, frame.ids, is_outsider=True)
 
     def on_sampled_probe(self, now: Instant, peer: AgentId, frame: Probe | Echo) -> list[Send]:
         """Process a probe or an echo of a peer that is no voter.  It enrols no peer, and counts for no quorum."""
@@ -418,7 +432,7 @@ class Member:
         if self.others is None:
             return []
         out: Changes = [*self.others.heard(peer, echo.standing)]
-        if self._is_of_this_epoch(echo.standing):
+        if self._has_this_roster(echo.standing):
             assert self._replica.incarnation is not None
             out += self.enrolment.told(peer, echo.enrolled, self._replica.incarnation)
         return out

@@ -11,6 +11,7 @@ from knhk_mesh.effects import Event
 from knhk_mesh.formats.certificates import Roster
 from knhk_mesh.formats.frames import Standing
 from knhk_mesh.identity import AgentId
+from knhk_mesh.quorum.roster_history import roster_tag
 
 
 def lost_journal(epoch: int) -> str:
@@ -23,6 +24,7 @@ class OtherVoters:
 
     def __init__(self, roster: Roster) -> None:
         self._epoch = roster.epoch
+        self._tag = roster_tag(roster)
         self._standings: dict[AgentId, Standing | None] = {}
         self._reported: dict[AgentId, str] = {}
         self.not_voting: dict[AgentId, str] = {}
@@ -43,17 +45,15 @@ class OtherVoters:
 
     def votes(self, peer: AgentId) -> bool:
         standing = self._standings.get(peer)
-        return standing is not None and standing.epoch == self._epoch and standing.voting == "votes"
+        return standing is not None and standing.roster == self._tag and standing.voting == "votes"
 
-    def has_other_epoch(self, peer: AgentId) -> bool:
+    def has_other_roster(self, peer: AgentId) -> bool:
         standing = self._standings.get(peer)
-        return standing is not None and standing.epoch != self._epoch
+        return standing is not None and standing.roster != self._tag
 
     def _reason(self, standing: Standing | None) -> str | None:
-        if standing is None:
-            return "runs without a list of voters, and does not vote"
-        if standing.epoch != self._epoch:
-            return f"has another epoch than {self._epoch}, and does not vote in this one; give all voters the same"
+        if standing is None or standing.roster != self._tag:
+            return f"does not vote with this node, because it lacks this node's list of voters or epoch {self._epoch}"
         if standing.voting == "abstains":
             return lost_journal(self._epoch)
         return None

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
+from hashlib import blake2b
 from itertools import takewhile
 
 import msgspec
@@ -19,6 +20,7 @@ import msgspec
 from knhk_mesh.effects import Record
 from knhk_mesh.errors import ConfigError, RosterRefused
 from knhk_mesh.formats.certificates import Certificate, Roster, read_statement
+from knhk_mesh.formats.frames import TAG_BYTES
 from knhk_mesh.identity import AgentId
 from knhk_mesh.quorum.enrolment import read_enrolment
 
@@ -37,6 +39,12 @@ class StoredRoster(msgspec.Struct, frozen=True, array_like=True):
     def witnesses(self) -> int:
         """So many of these voters share a member with each quorum, and so have all stable writes between them."""
         return self.faulty + 1
+
+
+def roster_tag(roster: Roster | StoredRoster) -> bytes:
+    """The name of a roster in frames.  The epoch's number would not do: an operator can give two lists the same."""
+    named = msgspec.msgpack.encode([roster.epoch, roster.faulty, roster.members])
+    return blake2b(named, digest_size=TAG_BYTES, person=b"knhk.roster").digest()
 
 
 class RosterHistory:

@@ -1,7 +1,7 @@
 """A signature that does not cover the dependencies: whoever passes a commit on may take its past away."""
 
 SHOWS = "campaign forgers.toml"
-SEED = 30
+SEED = 16
 SHOWS_LOCAL = "forgers.toml"
 
 

@@ -8,4 +8,4 @@ def plant():
     from knhk_mesh.quorum.catch_up import CatchUp
 
     answered = CatchUp.answered
-    CatchUp.answered = lambda self, peer, nonce, frontier: answered(self, peer, self._nonce, frontier)
+    CatchUp.answered = lambda self, peer, nonce, ids, **options: answered(self, peer, self._nonce, ids, **options)

@@ -1,7 +1,7 @@
 """A quorum read that is answered with what this node has, as if nobody else knew more."""
 
 SHOWS = "campaign quorum-reads.toml"
-SEED = 7
+SEED = 6
 SHOWS_LOCAL = "quorum-reads.toml"
 
 

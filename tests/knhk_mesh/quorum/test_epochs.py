@@ -154,6 +154,19 @@ def test_a_voter_that_has_not_caught_up_since_it_lost_its_journal_vouches_for_no
     assert shell.settle_down().quorum_read(D).value == [0, 1]
 
 
+def test_new_voters_that_ran_with_a_forgotten_epoch_vouch_for_nothing():
+    shell = with_a_write_that_d_lacks()
+    shell.start("ef", voters="cdef", epoch=1)
+    shell.start("d", voters="cdef", epoch=2)
+    shell.wait()
+    assert isinstance(shell.quorum_read(E), Refusal)
+    shell.start("ef", voters="cdef", epoch=2)
+    shell.wait()
+    assert all(isinstance(shell.quorum_read(number), Refusal) for number in (D, E, F))
+    shell.start("c", voters="cdef", epoch=2)
+    assert shell.settle_down().quorum_read(E).value == [0, 1]
+
+
 def test_a_new_mesh_may_start_in_any_epoch():
     shell = Voters("a")
     shell.stop("a")
