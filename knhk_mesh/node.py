@@ -53,7 +53,7 @@ from knhk_mesh.peer_registry.registry import PeerRegistry
 from knhk_mesh.peer_registry.selection import PeerInfo
 from knhk_mesh.quorum.ballots import ASKED_A_PEER_MAX
 from knhk_mesh.quorum.member import Member, MemberFrame
-from knhk_mesh.quorum.voter_lists import VoterLists
+from knhk_mesh.quorum.voter_lists import HeardLists, VoterLists
 from knhk_mesh.requests import (
     CertificateOf,
     Command,
@@ -86,7 +86,7 @@ TOLD_EVERY_ROUNDS = 10
 EFFECTS_A_CALL_MAX = 4096
 """The most effects that one call can add before the node notices that its disk has stalled."""
 HAS_LEFT = "this node has left the mesh; restart it to join again"
-KNOWN_RECORDS = ("incarnation", "commit", "enrolled", "vote", "certificate", "peer", "roster")
+KNOWN_RECORDS = ("incarnation", "commit", "enrolled", "vote", "certificate", "peer", "roster", "voters")
 
 
 class Node:
@@ -175,6 +175,9 @@ class Node:
         self.member.recover(journal.without_commits)
         self.discovery: Discovery | None = None
         self._voter_lists: VoterLists | None = None
+        self._heard_lists = HeardLists(journal.without_commits)
+        if config.roster is not None and not self.member.has_been_voter:
+            self._heard_lists.check(config.roster)
         if config.discovery is not None:
             if config.roster is not None and config.discovery.authority is not None:
                 self._voter_lists = VoterLists(config.roster)
@@ -287,6 +290,8 @@ class Node:
         out = self.discovery.on_frame(now, peer, frame)
         if isinstance(frame, Hello) and self._voter_lists is not None:
             out += self._voter_lists.heard(peer, frame.voters_tag)
+        elif isinstance(frame, Hello):
+            out += self._heard_lists.heard(frame.voters_tag)
         return out
 
     def _on_member_frame(self, now: Instant, peer: AgentId, frame: MemberFrame) -> list[Effect]:

@@ -97,7 +97,9 @@ class CatchUp:
             return []
         return [(peer, self._nonce) for peer in self._peers if self._lacking.get(peer, True)]
 
-    def answered(self, peer: AgentId, nonce: bytes, frontier: Sequence[bytes], *, is_outsider: bool = False) -> list[bytes]:
+    def answered(
+        self, peer: AgentId, nonce: bytes, frontier: Sequence[bytes], *, is_outsider: bool = False
+    ) -> list[bytes]:
         """Store the frontier (newest accepted commits) that `peer` sent.  Returns the ids that this node must request.
 
         An answer with an old nonce is ignored.

@@ -174,6 +174,11 @@ class Member:
         return "no roster" if standing is None else standing.voting
 
     @property
+    def has_been_voter(self) -> bool:
+        """Whether this node has a roster, and had one before its start."""
+        return self._rosters is not None and self._rosters.was_stored
+
+    @property
     def not_voting(self) -> list[AgentId]:
         """The voters that will not vote until an operator acts, ascending.  This node may be one of them."""
         if self.others is None:

@@ -55,6 +55,7 @@ class RosterHistory:
         self._me = me
         self._present = StoredRoster(roster.epoch, roster.faulty, roster.members, is_complete=False)
         self._last: StoredRoster | None = None
+        self.was_stored = False
         self.complete: StoredRoster | None = None
 
     def recover(self, records: Sequence[Record]) -> None:
@@ -70,6 +71,7 @@ class RosterHistory:
             if one.is_complete:
                 self.complete = one
         if self._last is not None:
+            self.was_stored = True
             self._check_after(self._last)
         if self.complete is not None and self.complete.epoch + 1 == self._roster.epoch:
             self._check_witnesses(self.complete)

@@ -16,17 +16,20 @@ Groups that never hear each other cannot know it.  A node without voters sends n
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from hashlib import blake2b
 
-from knhk_mesh.effects import Event
-from knhk_mesh.errors import VotersDiffer
+from knhk_mesh.effects import Event, Record
+from knhk_mesh.errors import RosterRefused, VotersDiffer
 from knhk_mesh.formats.certificates import Roster
 from knhk_mesh.identity import AgentId
+from knhk_mesh.quorum.epoch_change import FIRST_EPOCH
 from knhk_mesh.requests import Refusal
 
 COUNT_BYTES = 2
 HASH_BYTES = 14
+HEARD_KIND = "voters"
+HEARD_MAX = 16
 
 
 def tag_of(roster: Roster) -> bytes:
@@ -70,3 +73,28 @@ class VoterLists:
     def _reason(self, peer: AgentId) -> str:
         lengths = f"its list has {self._differing[peer]}, and this node's has {len(self._roster.members)}"
         return f"node {peer.hex()[:8]} has other voters ({lengths}); give each voter the same list"
+
+
+class HeardLists:
+    """The lists of voters that a node has heard of while it had no voters itself.
+
+    If such nodes later start as voters of a first epoch, they could be a quorum that lacks the mesh's stable writes.
+    """
+
+    def __init__(self, records: Iterable[Record]) -> None:
+        self._tags = {record.data for record in records if record.kind == HEARD_KIND}
+
+    def heard(self, tag: bytes) -> list[Record]:
+        """Take the tag in a hello.  Returns a record for a new one."""
+        if len(tag) != COUNT_BYTES + HASH_BYTES or tag in self._tags or len(self._tags) >= HEARD_MAX:
+            return []
+        self._tags.add(tag)
+        return [Record(HEARD_KIND, tag)]
+
+    def check(self, roster: Roster) -> None:
+        """Raise RosterRefused if `roster` claims to be the first of a mesh that has had others."""
+        if roster.epoch <= FIRST_EPOCH and self._tags and tag_of(roster) not in self._tags:
+            raise RosterRefused(
+                "voters: differ from those that this node has met in its mesh; "
+                "to change the voters, restart each with the new list and the next epoch"
+            )

@@ -61,3 +61,22 @@ def test_a_voter_without_its_journal_is_shown_and_the_next_epoch_repairs_or_repl
             assert await c.read("s", "gset", quorum=True) == [1, 2, 3]
 
     run(program())
+
+
+@real_nodes
+def test_a_node_of_a_mesh_with_voters_becomes_a_voter_only_in_the_next_epoch(tmp_path):
+    listens = dict(zip("ab", addresses(2), strict=True))
+
+    async def program():
+        plain = Mesh(listen=listens["b"], seeds=[listens["a"]], data=tmp_path / "b", transport="tcp")
+        async with running([*voters(tmp_path, "a", listens), plain]) as (a, b):
+            await b.wait_until_caught_up()
+            await b.stop()
+            await stable_write(a, 1)
+        with pytest.raises(ConfigError, match="differ from those that this node has met"):
+            await voters(tmp_path, "b", listens)[0].start()
+        async with running(voters(tmp_path, "ab", listens, epoch=2)) as (a, b):
+            await b.wait_until("healthy")
+            assert await b.read("s", "gset", quorum=True) == [1]
+
+    run(program())
