@@ -85,8 +85,9 @@ class AdmissionLog(Observer):
         if first.address == second.address:  # the configuration was copied, too
             places = [f"{copy.address} (host {copy.host or 'of this node'})" for copy in (first, second)]
         message = (
-            "%s: two copies of the data folder of %s are running, with the same key: at %s and at %s; peers reach only one."
-            " Stop both, run each alone until its writes have spread, and then give one an empty folder"
+            "%s: two copies of the data folder of %s are running, with the same key: at %s and at %s;"
+            " peers reach only one. Stop both, run each alone until its writes have spread, and then give one an"
+            " empty folder"
         )
         LOGGER.warning(message, self._name, node_name(agent), *places)
 
