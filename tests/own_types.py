@@ -1,4 +1,8 @@
-"""The reference mesh's data types as the laws see them: each replica has a state and a clock."""
+"""The reference mesh's data types as the laws see them: each replica has a state and a clock.
+
+As on a node, only `prepare` and `apply` change the state, and each operation is applied once.  But an operation may
+come before its past here, which a node's log would prevent.
+"""
 
 from hashlib import blake2b
 from typing import Any
@@ -36,7 +40,7 @@ def replica_of(name: str) -> type[Replica]:
     class Own(Replica):
         def __init__(self, me):
             super().__init__(me)
-            self.state, self.clock = kind(), 0
+            self.state, self.clock, self.operations = kind(), 0, {}
 
         def requests(self, fresh):
             return REQUESTS[name]
@@ -46,17 +50,19 @@ def replica_of(name: str) -> type[Replica]:
             self.clock += 1
             author = bytes([self.me])
             stamp = Stamp(self.clock, author, (blake2b(author + b"%d" % self.clock, digest_size=32).digest(), 0))
-            delta = kind.delta(action, self.state.prepare(action, value), stamp)
-            self.state.absorb(delta)
-            return delta, self.clock
+            message = {stamp: (action, self.state.prepare(action, value))}
+            self.hear(message)
+            return message
 
         def hear(self, message):
-            state, clock = message
-            self.state.absorb(state)
-            self.clock = max(self.clock, clock)
+            for stamp, (action, value) in message.items():
+                if stamp not in self.operations:
+                    self.operations[stamp] = action, value
+                    self.state.apply(action, value, stamp)
+                    self.clock = max(self.clock, stamp.clock)
 
         def tell(self):
-            return kind().join(self.state), self.clock
+            return dict(self.operations)
 
         def value(self):
             value = self.state.value()

@@ -1,6 +1,6 @@
 """A grow-only set whose merge keeps the larger set, and not the union of both."""
 
-SHOWS = "property tests/checkers/laws/test_laws.py -k gset"
+SHOWS = "property tests/knhk_mesh/crdt/test_crdt_laws.py -k gset"
 
 
 def plant():

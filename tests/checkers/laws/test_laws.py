@@ -21,13 +21,13 @@ def test_every_type_of_the_mesh_keeps_the_laws(name):
 BUGS = [
     ("ewflag", "ewflag_disable_wins"),
     ("gcounter", "gcounter_keeps_the_last_amount"),
-    ("gset", "gset_keeps_the_larger_set"),
+    ("gset", "gset_drops_late_adds"),
     ("lwwregister", "register_takes_the_last_to_arrive"),
     ("mvregister", "mvregister_keeps_replaced_values"),
     ("ormap", "ormap_remove_takes_unseen_updates"),
     ("orset", "remove_takes_unseen_dots"),
     ("orset", "removal_forgotten"),
-    ("pncounter", "snapshot_counts_twice"),
+    ("pncounter", "counter_dots_from_the_clock"),
     ("rwset", "rwset_add_wins"),
     ("twopset", "twopset_element_comes_back"),
 ]

@@ -149,7 +149,16 @@ def draw_states(data: st.DataObject, name: str, count: int) -> list[CrdtType]:
     return [state_of(name, part_of(run, data.draw(SUBSETS, label="known"))) for _ in range(count)]
 
 
-# Operations and deltas
+@pytest.mark.smoke
+@every_type
+@given(data=st.data())
+def test_operations_give_one_state_in_any_order_also_if_they_are_forged(name, data):
+    run = data.draw(OPERATIONS[name])
+    expected, state = state_of(name, run), state_of(name, data.draw(st.permutations(run + run[::2])))
+    assert (state.encode(), state.value()) == (expected.encode(), expected.value())
+
+
+# Deltas and joins.  Nodes use only `apply`: see test_replicas.py
 
 
 @pytest.mark.smoke
