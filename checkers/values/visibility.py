@@ -2,6 +2,7 @@
 
 Every read names its heads, the last commits that its value was computed from.  It includes these commits and all that
 they depend on.  The authors reported what is in their commits, so the checker can compute the value again.
+It compares these reports with what the clients have sent and read.
 
     `wrong-value`         a read does not show the value that the included commits give
     `went-backwards`      a read does not include a commit that an earlier read of the node included
@@ -10,6 +11,10 @@ they depend on.  The authors reported what is in their commits, so the checker c
                           remove.  An earlier one that another operation may have replaced first does not count
     `batch-out-of-order`  the commit of a request with several operations has another effect than they have one after
                           the other
+    `unrequested-write`   the commits of correct nodes have a write more often than clients have sent it.  A write that
+                          was refused does not count as sent
+    `write-not-in-commit` a write was acknowledged with a commit that does not contain it, although it would change the
+                          object
 
 `went-backwards` and `own-write-unseen` break "monotonic reads" and "read your writes" (Terry et al., "Session
 guarantees", PDIS 1994).  A read that began before another read of its node was answered may be older.  After the loss
@@ -17,8 +22,7 @@ of a disk, the node's earlier reads and writes no longer count.
 
 Unknown: no read names heads, or most reads name commits that no author reported.
 
-Cannot see: a read that names too few heads and shows their value; an update inside a map that fails to replace an
-update of an earlier commit.
+Cannot see: a read that names too few heads and shows their value.
 
 For maintainers: `checkers.types` defines the operations, and shares no code with the mesh.  Complexity: O(1) a commit
 and node, O(size) a read of a set.
@@ -27,22 +31,19 @@ and node, O(size) a read of a set.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
 from operator import itemgetter
 from typing import Any
 
 from msgspec import Struct
 
 from checkers.checker import Checker, Options
-from checkers.evidence.commits import Commit
 from checkers.evidence.elements import SetState
 from checkers.evidence.evidence import Evidence, in_order
 from checkers.evidence.operations import Operation
 from checkers.evidence.views import Graph, View
 from checkers.evidence.wipes import Wipe
 from checkers.types import TYPES
-from checkers.types.fold import Dot
-from checkers.values import batches
+from checkers.values import batches, replacing, requested
 from checkers.verdict import Anomaly, CheckResult, result
 
 NAME = "visibility"
@@ -50,7 +51,8 @@ NAME = "visibility"
 
 def check(evidence: Evidence, options: Options) -> CheckResult:
     """Invalid with any anomaly.  Unknown if no read could be checked."""
-    left = [*_seen_and_left(evidence)]  # first, so that its tables are freed before the judge makes its own
+    # These come first, so that their tables are freed before the judge makes its own.
+    of_commits = [*replacing.seen_and_left(evidence), *requested.differences(evidence)]
     judge = _Judge(evidence)
     for one in in_order(evidence.wipes.told, evidence.operations):
         if isinstance(one, Wipe):
@@ -58,7 +60,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         elif one.ok and one.invoke.object in judge.types:
             judge.on_operation(one)
     judge.judge_values([*judge.views])
-    judge.anomalies += [*left, *batches.out_of_order(evidence)]
+    judge.anomalies += [*of_commits, *batches.out_of_order(evidence)]
     anomalies = sorted(judge.anomalies, key=lambda one: one.events[-1])
     notes = [f"{count} reads {why} were skipped" for why, count in judge.passed_over.items() if count]
     unknown = [] if judge.checked else ["no read named commits by which it could be checked"]
@@ -82,50 +84,6 @@ class _Written(Struct, gc=False):
     place: int
     operation: dict[str, Any]
     data: dict[str, Any]
-
-
-def _seen_and_left(evidence: Evidence) -> Iterator[Anomaly]:
-    """Find the operations that leave an earlier one in force, such as a remove that does not name an add.
-
-    An operation is suspected if its commit depends on the earlier one.  It is cleared if another operation names the
-    earlier one, and does not depend on the suspected one.
-    """
-    commits, types = evidence.commits, {entry.name: entry.type for entry in evidence.header.objects}
-    named: dict[Dot, list[Commit]] = {}
-    in_force: dict[tuple[str, Any], dict[Dot, Commit]] = {}
-    suspected: list[tuple[Commit, dict[str, Any], Dot]] = []
-    for commit in commits:
-        for place, operation in enumerate(commit.data["operations"]):
-            if types.get(operation["object"]) != operation["type"]:
-                continue
-            kind, action = TYPES[operation["type"]], operation["action"]
-            if action not in kind.replaces and action not in kind.replaced:
-                continue
-            earlier = in_force.setdefault((operation["object"], kind.key(kind.asked(operation))), {})
-            if action in kind.replaces:
-                for id, at in operation["value"][1]:
-                    named.setdefault((id, at), []).append(commit)
-                    earlier.pop((id, at), None)
-                if earlier and commits.position(commit.id):
-                    past = commits.reach(commit.parents)
-                    for dot in [dot for dot in earlier if _has(past, commits.position(dot[0]))]:
-                        suspected.append((commit, operation, dot))
-                        del earlier[dot]
-            if action in kind.replaced and (commit.id, place) not in named:
-                earlier[commit.id, place] = commit
-    nodes = {entry.agent: entry.index for entry in evidence.header.nodes}
-    for commit, operation, dot in suspected:
-        own, first = commits.position(commit.id), commits.get(dot[0])
-        if first and all(_has(commits.reach([one.id]), own) for one in named.get(dot, ())):
-            node, name = nodes[commit.author], operation["object"]
-            said = f"{name}: node {node} had seen commit {dot[0][:12]}, and its {operation['action']} in commit "
-            said += f"{commit.id[:12]} does not name operation {dot[1]} of it"
-            yield Anomaly("seen-and-left", said, [first.number, commit.number], {"nodes": [node], "object": name})
-
-
-def _has(past: tuple[int, ...] | None, position: tuple[int, int] | None) -> bool:
-    """Whether the commit at `position` is known to be in `past`, which has the length of each chain."""
-    return past is not None and position is not None and past[position[0]] >= position[1]
 
 
 class _Judge:
@@ -266,7 +224,15 @@ class _Judge:
 CHECKER = Checker(
     name=NAME,
     check=check,
-    anomalies=("wrong-value", "went-backwards", "own-write-unseen", "seen-and-left", batches.ANOMALY),
+    anomalies=(
+        "wrong-value",
+        "went-backwards",
+        "own-write-unseen",
+        replacing.ANOMALY,
+        batches.ANOMALY,
+        requested.UNREQUESTED,
+        requested.NOT_COMMITTED,
+    ),
     usual=lambda run: not run.types.isdisjoint(TYPES),
     offers="visibility",
 )

@@ -275,7 +275,7 @@ class Script:
     def plan(self) -> Plan:
         """Return the plan of all steps so far."""
         self._update_plan()
-        plan = with_last_writes(replace(self._runner.plan, checks=self._checks()), self._where.subject)
+        plan = with_last_writes(replace(self._runner.plan, checks=self._checks()))
         plan = with_claims(plan, self._where.subject)
         plan = with_protocol_checks(plan, self._where.subject)
         plan = with_invariants(plan, self._where.subject)

@@ -265,7 +265,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     plan = replace(plan, keeps_size=subject.has_byzantine_quorums)
     if subject.data_files:
         plan = replace(plan, damage=Damage(files=subject.data_files, majority=subject.needs_majority))
-    plan = with_last_writes(plan, subject)
+    plan = with_last_writes(plan)
     plan = with_durable_keys(plan, subject)
     plan = with_claims(plan, subject)
     plan = with_stops_under_skew(plan, subject)
@@ -330,9 +330,9 @@ def _missing_tolerance(planned: PlannedFault, plan: Plan, subject: Subject) -> s
     return "" if word in subject.tolerates else word
 
 
-def with_last_writes(plan: Plan, subject: Subject) -> Plan:
-    """Add the checker for the types that only `visibility` would judge.  It must know every write from the clients."""
-    if "visibility" in subject.offers or any(check.name == last_writes.NAME for check in plan.checks):
+def with_last_writes(plan: Plan) -> Plan:
+    """Add the checker for the types that only the nodes' own reports would judge.  It must know every write."""
+    if any(check.name == last_writes.NAME for check in plan.checks):
         return plan
     if strategy_seats(plan) or plan.expect.anomalies:  # Byzantine nodes make writes that no client has sent
         return plan

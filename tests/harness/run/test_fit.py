@@ -118,10 +118,11 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
     assert options(fitted("baseline", only("gset")), "availability") == {"ok_min": 1.0}
     assert options(fitted("kills", only("gset")), "availability") == {"ok_min": 0.3, "calm_ok_min": 0.6}
     written = compile_campaign(read_campaign(bundled()["baseline"]), 0, source="baseline")
-    assert fitted("baseline", SIMULATOR) == written
+    assert replace(fitted("baseline", SIMULATOR), start_date=written.start_date) == written
     assert fitted("baseline", Where("local", planted("leak", tmp_path, "local"))) == written
     assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {
         "absent_actions",
+        "start_date",
         "awaits_backlog",
         "fault_writes",
         "settings",
