@@ -1,6 +1,6 @@
 """Register: every read shows a value that was written, and a write replaces what its node had seen before.
 
-    `unwritten`          a read shows a value that no client had begun to write when the read ended
+    `unwritten`          a read shows a value that no client or Byzantine node had begun to write when the read ended
     `overwritten`        a node shows a value again that its own later write has replaced
     `unequal-registers`  the final reads of the core nodes differ
 
@@ -22,6 +22,7 @@ from bisect import bisect_left
 from typing import Any, NamedTuple
 
 from checkers.checker import Checker, ObjectOptions
+from checkers.evidence.byzantine_writes import byzantine_writes
 from checkers.evidence.differences import canonical, differences, grouped
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
@@ -62,7 +63,8 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
         reads = [one for one in operations if one.ok and not one.writes]
         figures["reads"] += len(reads)
         figures["writes"] += len(writes)
-        anomalies += _judge_reads(evidence, name, operations, writes)
+        all_writes = [*writes, *byzantine_writes(evidence, name, "lwwregister")]
+        anomalies += _judge_reads(evidence, name, operations, all_writes)
         finals = {one.node: one for one in reads if one.invoke.final and one.node in evidence.header.core}
         missing = evidence.unread(name, finals)
         if missing:
@@ -112,7 +114,10 @@ def _judge_reads(evidence: Evidence, name: str, operations: list[Operation], wri
         if len(wrote) > 1 and any(write.node != one.node for write in wrote):
             continue
         newer = acknowledged[one.node].before(one.invoke.t) if one.node in acknowledged else None
-        known_by = 0 if value is None else max(seen.setdefault((one.node, key), one.complete.t), last[key])
+        known_by = 0 if value is None else seen.setdefault((one.node, key), one.complete.t)
+        is_one_byzantine_write = len(wrote) == 1 and wrote[0].node not in evidence.correct  # it is over once shown
+        if wrote and not is_one_byzantine_write:
+            known_by = max(known_by, last[key])
         if newer is None:
             continue
         is_earlier_in_batch = len(wrote) == 1 and wrote[0].node == one.node and wrote[0].comes_before(newer)

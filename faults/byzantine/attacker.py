@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from knhk_mesh.crdt.write_time import WriteTime
 from knhk_mesh.effects import Effect, Event, Instant, RandomSource, Send
 from knhk_mesh.errors import BadFrame
 from knhk_mesh.formats.commits import (
@@ -26,6 +27,7 @@ from knhk_mesh.node import Node
 
 LIARS = "liars"
 """The gset that Byzantine nodes write to.  No client writes to it."""
+REGISTERS_MAX = 4
 CHOICES_MAX = 300
 """After so many random choices of peers, a strategy stays with its victims.  Some harm needs a long attack."""
 
@@ -112,6 +114,11 @@ class Attacker:
         self._written += 1
         return Operation(LIARS, "gset", "add", f"{self.node.agent_id.hex()[:8]}/{self._written}")
 
+    def register_writes(self) -> list[Operation]:
+        """Operations that write a new value to each of the first few registers that the node has seen."""
+        names = [name for type, name in self.node.replica.state.data if type == "lwwregister"]
+        return [Operation(name, "lwwregister", "write", self.write().value) for name in names[:REGISTERS_MAX]]
+
     def tell(self, *commits: Commit) -> None:
         """Report signed commits to the harness, because correct nodes may accept them."""
         self.told.extend(committed(commit) for commit in commits)
@@ -144,12 +151,15 @@ class Chain:
         beside: Sequence[Commit] = (),
         clock_ahead: int = 1,
         proof: Proof | None = None,
+        also: Sequence[Operation] = (),
+        time: WriteTime = (),
     ) -> Commit:
         """A commit for the next slot of the chain.  It is valid unless an argument makes it invalid.
 
         `deps` defaults to some of the newest accepted commits.  `beside` are more dependencies, which the node need not
-        have accepted.  The commit's clock is `clock_ahead` above the greatest clock among its dependencies.  Call
-        `advance` to extend the chain with the commit.
+        have accepted.  The commit's clock is `clock_ahead` above the greatest clock among its dependencies.  `also`
+        are further operations, and `time` is that of their writes to registers.  Call `advance` to extend the chain
+        with the commit.
         """
         attacker, tip = self._attacker, self._tip
         log = attacker.node.replica.log
@@ -166,8 +176,9 @@ class Chain:
             prev=tip.id if tip else NO_COMMIT,
             deps=[one for one in deps if tip is None or one != tip.id],
             clock=max(0, floor + clock_ahead),
-            operations=[attacker.write()],
+            operations=[attacker.write(), *also],
             proof=proof,
+            time=time,
         )
 
     def advance(self, commit: Commit) -> None:

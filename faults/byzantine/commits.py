@@ -18,6 +18,7 @@ from typing import Any
 import msgspec
 
 from faults.byzantine.attacker import Attacker, Chain, Strategy
+from knhk_mesh.crdt.write_time import CLOCKS_MAX, MICROSECONDS_MAX
 from knhk_mesh.effects import Effect, Instant, Send
 from knhk_mesh.errors import BadCommit, BadFrame
 from knhk_mesh.formats.commits import (
@@ -107,7 +108,12 @@ class BadSignature(Strategy):
 
 
 class Clocks(Strategy):
-    """Sends commits with a clock that is too low, too high, or as high as allowed."""
+    """Sends commits with a clock that is too low, too high, or as high as allowed.
+
+    They also write to the clients' registers, with extreme times.  A later write must still replace their values.
+    """
+
+    TIMES = ((MICROSECONDS_MAX,) * CLOCKS_MAX, (MICROSECONDS_MAX,), (0,), ())
 
     def __init__(self, attacker: Attacker) -> None:
         super().__init__(attacker)
@@ -118,7 +124,9 @@ class Clocks(Strategy):
         attacker = self.attacker
         most = CLOCK_ALLOWANCE_MS << 16
         ahead = (-1, most + 1, most)[int(attacker.random.random() * 3)]
-        commit = self._chain.next(now, clock_ahead=ahead)
+        writes = attacker.register_writes()
+        time = self.TIMES[int(attacker.random.random() * len(self.TIMES))] if writes else ()
+        commit = self._chain.next(now, clock_ahead=ahead, also=writes, time=time)
         if ahead == most:
             attacker.tell(commit)
             self._chain.advance(commit)

@@ -14,6 +14,7 @@ from checkers.history import CheckEntry
 from checkers.queue import job_effects
 from checkers.queue import runs as queue
 from checkers.service import invariants
+from checkers.values import later_writes
 from faults.descriptions import redescribed
 from faults.kinds import acts_like
 from faults.kinds.custom import Custom
@@ -183,7 +184,16 @@ def with_claims(plan: Plan, subject: Subject) -> Plan:
     if subject.claims_fresh_reads:
         plan = _with_defaults(plan, "set_full", fresh_reads=True)
         plan = _with_defaults(plan, "counter", fresh_reads=True)
-    return plan
+    return _with_later_writes(plan, subject)
+
+
+def _with_later_writes(plan: Plan, subject: Subject) -> Plan:
+    """Only a subject that offers timestamps claims the order of real time.  A Lamport clock would break it."""
+    if later_writes.OFFER not in subject.offers or any(check.name == later_writes.NAME for check in plan.checks):
+        return plan
+    if not any(entry.type in later_writes.JUDGED for entry in plan.objects):
+        return plan
+    return replace(plan, checks=(*plan.checks, CheckEntry(later_writes.NAME)))
 
 
 def _with_prompt_resends(plan: Plan) -> Plan:

@@ -13,7 +13,7 @@ from harness.plan.limits import FRAME_BYTES
 
 Offer = Literal[
     "events", "visibility", "clock", "peers", "ticks", "failpoints", "stable", "byzantine", "telemetry", "work",
-    "discovery", "members", "leader", "member-changes", "compaction", "decisions",
+    "discovery", "members", "leader", "member-changes", "compaction", "decisions", "timestamps",
 ]  # fmt: skip
 NO_SMALL_FRAMES = f"knhk_mesh needs frames of at least {FRAME_BYTES.ge} bytes"
 
@@ -80,7 +80,7 @@ CLASS = SubjectKind(
     "class",
     "a Python class",
     "the class",
-    offers=("discovery", "members", "leader", "compaction", "decisions"),
+    offers=("discovery", "members", "leader", "compaction", "decisions", "timestamps"),
     triggers=("persist", "send"),
     in_python=True,
     hosted=True,
@@ -89,7 +89,7 @@ SERVER = SubjectKind(
     "server",
     "an unmodified program",
     "the adapter",
-    offers=("discovery", "members", "leader", "member-changes", "clock", "compaction", "decisions"),
+    offers=("discovery", "members", "leader", "member-changes", "clock", "compaction", "decisions", "timestamps"),
     takes=("objects", "integers"),
     triggers=(),
     round_s=1.0,

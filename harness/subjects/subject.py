@@ -310,6 +310,7 @@ REFERENCE = Subject(
         "work",
         "discovery",
         "members",
+        "timestamps",
     ),
     tolerates=("strangers", "byzantine"),
     directory=ROOT,

@@ -75,7 +75,7 @@ OFFERED: dict[str, Probe] = {
     "stable": offered.stable,
 }
 """Probes for what a subject may offer, by the names in `offers`."""
-TRIED_ELSEWHERE = ("peers",)
+TRIED_ELSEWHERE = ("peers", "timestamps")
 ENDING_S = 0.2
 """A node that breaks off an answer may need this long to end."""
 
