@@ -5,11 +5,12 @@
 `plan/compiler.py`, `run/runner.py` and `checkers/compose.py` do these three steps.  ARCHITECTURE.md shows the layers of
 the folders, and the way of one run.  These parts lie beside the folders of code:
 
-    project.py   the settings of a user's project
-    node.py      what the author of a Python class without I/O sees
-    moved.py     the import paths of earlier releases
-    campaigns/   the bundled campaigns
-    corpus/      the bugs that the reference mesh once had, as regression tests
+    project.py       the settings of a user's project
+    node.py          what the author of a Python class without I/O sees
+    moved.py         the import paths of earlier releases
+    campaigns/       the bundled campaigns
+    corpus/          the bugs that the reference mesh once had, as regression tests
+    embedded_mesh/   the public `Mesh` as a subject, with its own campaigns
 
 An import does not always give the file of that name.  These are all the import hooks:
 
