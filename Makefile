@@ -21,7 +21,7 @@ INSTALLED := $(VENV)/.installed
 MISSING := $(shell test -x $(VENV_PYTHON) || echo environment)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup campaign simulated handful mutants local quorum nightly examples known-bugs scoreboard verdicts suites machines guests engines images acceptance order containers docker toxiproxy test test-all test-times check lint types layers branches format docs clean environment
+.PHONY: help setup campaign simulated embedded handful mutants local quorum nightly examples known-bugs scoreboard verdicts suites machines guests engines images acceptance order containers docker toxiproxy test test-all test-times check lint types layers branches format docs clean environment
 
 help: ## this list
 	@echo "make [target] [PYTHON=python3.12] [ARGS='options for pytest']"
@@ -44,6 +44,10 @@ campaign: $(INSTALLED)-run ## run fault campaigns for about a minute: as many as
 
 simulated: $(INSTALLED)-parallel ## run more seeds of every campaign in the simulator (pytest harness/)
 	$(VENV_PYTHON) -m pytest harness/ -n 2 $(ARGS)
+
+# The power losses are in a folder of their own. `make simulated` and `make local` run them, on processes.
+embedded: $(INSTALLED)-run ## make 204 simulated runs of the public Mesh, with its real transports and journal (ARGS="--jobs 4")
+	$(VENV_PYTHON) -m harness sweep harness/embedded_mesh/campaigns/*.toml --subject harness/embedded_mesh/subject.toml --seeds 0-33 $(ARGS)
 
 handful: $(INSTALLED)-parallel toxiproxy ## run a few basic campaigns on local processes
 	$(VENV_PYTHON) -m pytest harness/ --knhk-backend local -k "$(LOCAL_HANDFUL)" $(ARGS)

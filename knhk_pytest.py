@@ -1,8 +1,10 @@
-"""The pytest plugin.  Each seed of a campaign is a test item.  `pytest harness/` runs all bundled campaigns.
+"""The pytest plugin.  Each seed of a campaign is a test item.  `pytest harness/` runs all bundled campaigns,
+and those of the public `Mesh`.
 
     --knhk-backend sim       where the nodes run: sim, local or docker
     --knhk-subject FILE      the mesh to test (default: the project's, else the reference mesh)
-    --knhk-seeds N           number of seeds for each campaign (default: 5 in the simulator, 1 on real nodes)
+    --knhk-seeds N           number of seeds for each campaign (default: 5 in the simulator, 1 on real nodes;
+                             2 for the public `Mesh` in the simulator)
     --knhk-seed 0            the first seed
     --knhk-store DIR         directory for runs with an unexpected verdict (default: store)
     --knhk-replay PATH       run this stored plan instead of the campaigns

@@ -7,6 +7,9 @@ cannot do what the campaign needs, or if all its seeds were left out.  If the wh
 fails, because a test run that runs nothing must not pass.  With --knhk-allow-skips, these items are skipped.  Bad input
 gives one line with the place.
 
+The campaigns of `harness.embedded_mesh` have their own subject, the public `Mesh`.  They run whenever the reference
+mesh is tested.  If no backend is named, each has its own; a missing one then only skips the campaign.
+
 Each item's report carries its ledger.  After the last item, `conclude` judges them together, as it judges a sweep.  A
 reason that no item has shown, such as a campaign whose seeds were all left out, becomes one more failed test.
 """
@@ -24,6 +27,7 @@ import pytest
 from faults.kinds import KINDS, kind_of
 from faults.kinds.link import LinkSpec
 from harness.backends.registry import BACKENDS, has_virtual_time, refusal, where_else
+from harness.embedded_mesh import places as embedded
 from harness.explain import summary
 from harness.explain.render import outcome_line
 from harness.fit.fit import Where, plan_for, transports_for
@@ -59,6 +63,8 @@ from harness.support.output import plain, plain_lines
 
 SEEDS_SIMULATED = 5
 SEEDS_REAL = 1
+SEEDS_EMBEDDED = 2
+"""A simulated run of the public `Mesh` takes seconds, because it has real transports."""
 ITEMS_MAX = 20
 """The most items for one campaign over one transport.  If there are more seeds, each item runs several."""
 _SEEDS = re.compile(r"\[(?:[a-z]+-)?(\d{1,18})(?:-(\d{1,18}))?\]$")
@@ -144,9 +150,23 @@ def campaign_file(path: Path, parent: pytest.Collector) -> pytest.Collector | No
     """Return the collector for a campaign's file; None for a large one, unless the file or its folder was named."""
     if path.resolve().parent == LARGE and not any(map(parent.session.isinitpath, (path, path.parent))):
         return None
+    if embedded.is_embedded(path) and not _tests_public_mesh(path, parent.config):
+        return None
     if str(path).isprintable():
         return CampaignFile.from_parent(parent, path=path)
     return CampaignFile.from_parent(parent, path=path, nodeid=plain(path.name))  # pytest prints the id
+
+
+def _tests_public_mesh(campaign: Path, config: pytest.Config) -> bool:
+    """Whether the options ask for this campaign of the public `Mesh`.  Processes can run each of them."""
+    try:
+        subject = where_of_options(config).subject.file
+    except BadInput:  # the other campaigns say it
+        return False
+    if config.getoption("--knhk-replay"):
+        return subject == embedded.SUBJECT
+    backends = (None, "local", embedded.backend_of(campaign))
+    return subject in (None, embedded.SUBJECT) and config.getoption("--knhk-backend") in backends
 
 
 def corpus_file(path: Path, parent: pytest.Collector) -> pytest.Collector | None:
@@ -184,14 +204,21 @@ def where_of_options(config: pytest.Config, transport: str | None = None) -> Whe
     return where_to(backend or project.backend(file), file or project.subject, transport)
 
 
+def _where_of_campaign(path: Path, config: pytest.Config, transport: str | None = None) -> Where:
+    """Raises BadInput."""
+    if embedded.is_embedded(path):
+        return where_to(config.getoption("--knhk-backend") or embedded.backend_of(path), embedded.SUBJECT)
+    return where_of_options(config, transport)
+
+
 def store_of(config: pytest.Config) -> Path:
     return Path(config.getoption("--knhk-store") or project_of(config).store)
 
 
-def require_backend(config: pytest.Config, where: Where) -> None:
-    """Fail the test if its backend is missing.  With --knhk-allow-skips, skip it."""
+def require_backend(config: pytest.Config, where: Where, *, is_optional: bool = False) -> None:
+    """Fail the test if its backend is missing.  If the backend is optional, or with --knhk-allow-skips, skip it."""
     if problem := BACKENDS[where.backend].setup_obstacle(where.subject):
-        if config.getoption("--knhk-allow-skips"):
+        if is_optional or config.getoption("--knhk-allow-skips"):
             pytest.skip(plain(f"the {where.backend} backend is not here: {problem}"))
         message = f"the {where.backend} backend was asked for and is not here: {problem}"
         pytest.fail(plain(f"{message}; --knhk-allow-skips makes it a skip"), pytrace=False)
@@ -217,7 +244,7 @@ class CampaignFile(pytest.File):
         name = self.path.stem
         try:
             campaign = read_campaign(self.path)
-            where = where_of_options(self.config)
+            where = _where_of_campaign(self.path, self.config)
             plan_for(campaign, option("--knhk-seed"), where, source=self.path.name)
         except BadInput as error:
             raise self.CollectError(plain(str(error))) from None
@@ -228,8 +255,12 @@ class CampaignFile(pytest.File):
             yield ReplayItem.from_parent(self, name=plain(name))
             return
         simulated = has_virtual_time(where.backend)
-        for transport in (None,) if simulated else transports_for(campaign, where):
-            for seeds in self._batches(SEEDS_SIMULATED if simulated else SEEDS_REAL):
+        count = SEEDS_SIMULATED if simulated else SEEDS_REAL
+        transports = (None,) if simulated else transports_for(campaign, where)
+        if embedded.is_embedded(self.path):  # the seed draws the transport
+            count, transports = min(count, SEEDS_EMBEDDED), (None,)
+        for transport in transports:
+            for seeds in self._batches(count):
                 title = plain(_title(name, transport, seeds))
                 nodeid = f"{self.nodeid}::{title}"  # without it, --lf of pytest 9.2 misreads the bracket
                 yield CampaignItem.from_parent(self, name=title, nodeid=nodeid, transport=transport, seeds=seeds)
@@ -300,8 +331,10 @@ class CampaignItem(_Item):
         With -x, stop at the first of them that is not unknown.
         """
         option = self.config.getoption
-        where = where_of_options(self.config, self._transport)
-        require_backend(self.config, where)
+        where = _where_of_campaign(self.path, self.config, self._transport)
+        require_backend(
+            self.config, where, is_optional=embedded.is_embedded(self.path) and not option("--knhk-backend")
+        )
         coverage, ledger = Coverage(), Ledger()
         result = sweep_campaign(
             self.path,

@@ -3,7 +3,8 @@
 A night must also find a canary, which is a known bug.  Otherwise a night without failures would prove nothing.
 
 The reference mesh begins with the acceptance test (`harness.nightly.acceptance`).  The canary and the known bugs
-follow, and then the sweeps (`harness.nightly.night_sweeps`).  All outcomes go into one ledger, which gives the result.
+follow, and then the sweeps (`harness.nightly.night_sweeps`), of which one tests the public `Mesh`.  All outcomes go
+into one ledger, which gives the result.
 
 Each night has its own store, beside those of earlier nights, and one line in nights.jsonl.  The report compares the
 lines.
@@ -36,6 +37,7 @@ from harness.nightly.known_bugs import part_of, returned_bugs, untested_failures
 from harness.nightly.latest import unlink_latest
 from harness.nightly.night_ledger import add_checks, add_laws
 from harness.nightly.night_sweeps import NightSweeps
+from harness.nightly.public_mesh import plan_public_sweep, repeat_public_failures
 from harness.nightly.record import LAWS, examples_in
 from harness.nightly.record import NAME as NAME
 from harness.nightly.record import NIGHTS as NIGHTS
@@ -133,15 +135,20 @@ def run_night(
     canary_part = _canary(bugs)
     known = KnownFailures(project, subject, store, ledger, coverage, until - seconds * SHARE_MIN, takes_over=True)
     checks = [canary_part, part_of(repeat_corpus(known))]
-    of_earlier_nights = repeat_stored(known, [other for other in stores_of_nights(nights) if other != store])
+    earlier_stores = [other for other in stores_of_nights(nights) if other != store]
+    of_earlier_nights = repeat_stored(known, earlier_stores)
     if of_earlier_nights.lines:
         checks.append(part_of(of_earlier_nights))
     for options in (real, simulated):
         backends = {where.backend for _, where in options.campaigns}
         options.earlier = [failure for failure in known.failing_again if failure.where.backend in backends]
+    if subject is None and (of_public_mesh := repeat_public_failures(known, earlier_stores)).lines:
+        checks.append(part_of(of_public_mesh))
 
     sweeps = NightSweeps(store, first_seed, acceptance, coverage, until, seconds * SHARE_MIN, on_dask=bool(dask))
     sweeps.on_real_nodes(real, share=REAL_SHARE if simulated.campaigns else 1.0)
+    if subject is None:
+        sweeps.of_public_mesh(plan_public_sweep(seconds, _backends(backend), jobs))
     if any(map(has_virtual_time, _backends(backend))):
         sweeps.in_simulator(simulated, with_laws=subject is None, earlier_examples=examples_in(earlier))
     elif subject is None:

@@ -15,6 +15,7 @@ from pathlib import Path
 from harness.nightly.acceptance import AcceptanceResult
 from harness.nightly.night_laws import ONLY_REFERENCE, begin_laws, end_laws, read_properties
 from harness.nightly.outside_load import LoadMeter, outside_share
+from harness.nightly.public_mesh import PUBLIC_MESH, PublicSweep
 from harness.nightly.record import LAWS, MachineLoad, Part, Properties
 from harness.outcome.ledger import Ledger
 from harness.search.coverage import Coverage
@@ -79,6 +80,14 @@ class NightSweeps:
         if self.acceptance.spent_s and self._left_s() >= 2 * AFTER_ACCEPTANCE_S:
             for_s = max(for_s, AFTER_ACCEPTANCE_S)
         self._sweep("real nodes", options, for_s)
+
+    def of_public_mesh(self, sweep: PublicSweep) -> None:
+        """Its runs can fail the night.  But they are no evidence for a claim of the reference mesh's own nodes."""
+        self._sweep(PUBLIC_MESH, sweep.options, sweep.seconds)
+        self.parts += sweep.left_out
+        if totals := self.by_name.get(PUBLIC_MESH):
+            totals.ledger.evidence.clear()
+            totals.ledger.actions.clear()
 
     def in_simulator(self, options: SweepOptions, *, with_laws: bool, earlier_examples: Mapping[str, int]) -> None:
         """Use all the time that is left.  The property tests of the laws run beside the sweep."""

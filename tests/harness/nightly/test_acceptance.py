@@ -9,6 +9,7 @@ import pytest
 
 from harness.backends.registry import BACKENDS
 from harness.cli.parser import main
+from harness.embedded_mesh.places import SUBJECT
 from harness.nightly import acceptance, night, night_sweeps, stored_nights
 from harness.nightly.record import NIGHTS, Night, Part
 from harness.plan.bundled import CAMPAIGNS, bundled, campaign_file
@@ -42,7 +43,8 @@ def sweeps(monkeypatch):
     begun = []
 
     def sweep_for(seconds, options, **_):
-        begun.append(({where.backend for _, where in options.campaigns}, seconds))
+        if options.campaigns[0][1].subject.file != SUBJECT:  # test_public_mesh.py is about that sweep
+            begun.append(({where.backend for _, where in options.campaigns}, seconds))
         return totals_with("baseline")
 
     docker = BACKENDS["docker"]._replace(setup_obstacle=lambda subject: "docker: no engine")
