@@ -6,6 +6,8 @@ memory.  SHOWS says how the bug is found, in one of two ways:
     property  tests/test_x.py::test_y     tests that must fail
     campaign  name.toml                   a campaign that must end invalid within the seeds
 
+A campaign of `harness.embedded_mesh` runs with its own subject, the public `Mesh`.
+
 If the first seed does not find the bug, SEED names the seed that found it last.  That seed runs first.  If it no longer
 finds the bug, the other seeds run, and the output gives the new value.
 
@@ -38,6 +40,7 @@ from pathlib import Path
 import msgspec
 
 from harness.dev.launcher import LAUNCHER, Launcher, last_line
+from harness.embedded_mesh.places import SUBJECT, backend_of, embedded_campaigns, is_embedded
 from harness.fit.fit import Where
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import Transport
@@ -258,8 +261,18 @@ def run_real_mutants(
 
 def _hunt_real(directory: Path, bug: PlantedBug, backend: str, seeds: int, transport: Transport | None) -> Hunt:
     where = campaign_of(directory, bug.where)
+    if is_embedded(where):
+        return _hunt_embedded_on_processes(directory, bug, backend, seeds)
     subject = planted(bug.name, directory, backend)
     result = sweep_campaign(where, seeds=range(seeds), where=Where(backend, subject, transport), until_caught=True)
+    return _judge_sweep(result, bug)
+
+
+def _hunt_embedded_on_processes(directory: Path, bug: PlantedBug, backend: str, seeds: int) -> Hunt:
+    """The launcher starts the harness here, because the nodes of an asyncio program have no command to replace."""
+    result = sweep_planted(Launcher(directory), bug, seeds, "--backend", backend)
+    if isinstance(result, str):
+        return Hunt(bug, caught_by=None, seeds=None, trouble=result)
     return _judge_sweep(result, bug)
 
 
@@ -320,7 +333,12 @@ def sweep_planted(launcher: Launcher, bug: PlantedBug, seeds: int, *options: str
     """Sweep the bug's campaign until it is caught.  Return the result, or why there is none."""
     campaign = campaign_of(launcher.directory, bug.where)
     sweep = ["sweep", str(campaign), "--seeds", f"{first}-{first + seeds - 1}", "--until-caught"]
-    return launcher.decoded(bug.name, [*sweep, *options], SweepResult)
+    return launcher.decoded(bug.name, [*sweep, *_where_to_run(campaign), *options], SweepResult)
+
+
+def _where_to_run(campaign: Path) -> tuple[str, ...]:
+    """Return the options of a sweep that give the campaign its subject and its backend."""
+    return ("--subject", str(SUBJECT), "--backend", backend_of(campaign)) if is_embedded(campaign) else ()
 
 
 def _judge_sweep(result: SweepResult, bug: PlantedBug) -> Hunt:
@@ -340,11 +358,11 @@ def _judge_sweep(result: SweepResult, bug: PlantedBug) -> Hunt:
 
 
 def campaign_of(directory: Path, name: str) -> Path:
-    """Return the campaign that a bug names: one beside the bugs, or a bundled one."""
+    """Return the campaign that a bug names: one beside the bugs, a bundled one, or one of the public `Mesh`."""
     own = directory / "campaigns" / name
     if own.is_file():
         return own
-    if path := (bundled() | large()).get(Path(name).stem):
+    if path := (bundled() | large() | embedded_campaigns()).get(Path(name).stem):
         return path
     raise BadInput(str(directory), "SHOWS", f"no campaign {name}")
 
@@ -360,11 +378,12 @@ def _false_alarms(
     where = {campaign_of(launcher.directory, bug.where) for bug in bugs if bug.path == "campaign"}
     if everything:
         where |= set(bundled().values())
-    paths = sorted(where)
+    paths = sorted(path for path in where if not is_embedded(path))
     checks = [
         partial(_failing_campaigns, launcher, paths[at : at + BATCH], seeds, jobs if len(paths) <= BATCH else 1)
         for at in range(0, len(paths), BATCH)
     ]
+    checks += [partial(_failing_campaigns, launcher, [path], seeds, 1) for path in sorted(filter(is_embedded, where))]
     checks += [partial(_failing_tests, launcher, tests) for tests in properties]
     for alarms in launcher.each(lambda check: list(check()), checks, jobs, "unchanged mesh"):
         yield from alarms
@@ -379,7 +398,7 @@ def _failing_tests(launcher: Launcher, tests: str) -> Iterator[str]:
 def _failing_campaigns(launcher: Launcher, paths: Sequence[Path], seeds: int, jobs: int) -> Iterator[str]:
     """Sweep the campaigns in one process.  If that ends early, another one takes the campaigns that are left."""
     sweep = ["harness", "sweep", *map(str, paths), "--seeds", f"0-{seeds - 1}", "--jobs", str(jobs), "--json"]
-    done = launcher.run(NOTHING, sweep)
+    done = launcher.run(NOTHING, [*sweep, *_where_to_run(paths[0])])
     lines = done.stdout.splitlines()
     for at, path in enumerate(paths):
         try:

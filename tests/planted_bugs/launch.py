@@ -4,7 +4,10 @@
     python tests/planted_bugs/launch.py <bug | nothing> harness <arguments>
     python tests/planted_bugs/launch.py <bug | nothing> node <arguments of knhk_mesh>
 
-The bug is planted before the mesh is used, in memory only.  A node also gets the failpoints that the environment
+The bug is planted before the mesh is used, in memory only.  It also reaches the nodes of the public `Mesh` as a
+subject, which have processes of their own: see _nodes/sitecustomize.py.
+
+A node also gets the failpoints that the environment
 asks for: KNHK_FAILPOINTS="persist:17,send:3" makes it stand still, as by SIGSTOP, right after its 17th journal write
 and its 3rd frame, with the name of the failpoint in the file "failpoint" beside its configuration.
 """
@@ -20,6 +23,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent.parent))
 COMMANDS = ("pytest", "harness", "node")
+BUG_VARIABLE = "KNHK_PLANTED_BUG"
 
 
 def plant(name: str) -> None:
@@ -38,6 +42,12 @@ def plant(name: str) -> None:
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     module.plant()
+
+
+def plant_in_node_processes(name: str) -> None:
+    if name != "nothing":
+        os.environ[BUG_VARIABLE] = name
+        os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(HERE / "_nodes"), os.environ.get("PYTHONPATH")]))
 
 
 def set_failpoints(wanted: list[str], directory: Path) -> None:
@@ -97,6 +107,7 @@ def main() -> int:
     name, command, arguments = sys.argv[1], sys.argv[2], sys.argv[3:]
     if command != "node":
         gc.set_threshold(20_000)  # as `python -m harness` does
+        plant_in_node_processes(name)
     plant(name)
     if command != "node":  # which has its own
         from harness.support.ending import end_as_interrupted
