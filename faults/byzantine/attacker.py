@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from knhk_mesh.crdt.write_time import WriteTime
 from knhk_mesh.effects import Effect, Event, Instant, RandomSource, Send
 from knhk_mesh.errors import BadFrame
 from knhk_mesh.formats.commits import (
@@ -152,7 +151,7 @@ class Chain:
         clock_ahead: int = 1,
         proof: Proof | None = None,
         also: Sequence[Operation] = (),
-        time: WriteTime = (),
+        time: tuple[int, ...] = (),
     ) -> Commit:
         """A commit for the next slot of the chain.  It is valid unless an argument makes it invalid.
 

@@ -18,7 +18,6 @@ from typing import Any
 import msgspec
 
 from faults.byzantine.attacker import Attacker, Chain, Strategy
-from knhk_mesh.crdt.write_time import CLOCKS_MAX, MICROSECONDS_MAX
 from knhk_mesh.effects import Effect, Instant, Send
 from knhk_mesh.errors import BadCommit, BadFrame
 from knhk_mesh.formats.commits import (
@@ -113,7 +112,8 @@ class Clocks(Strategy):
     They also write to the clients' registers, with extreme times.  A later write must still replace their values.
     """
 
-    TIMES = ((MICROSECONDS_MAX,) * CLOCKS_MAX, (MICROSECONDS_MAX,), (0,), ())
+    TIMES = ((2**53,) * 4, (2**53,), (0,), ())
+    """The greatest time that a commit may have, the greatest single clock, the least one, and no time."""
 
     def __init__(self, attacker: Attacker) -> None:
         super().__init__(attacker)
