@@ -62,7 +62,8 @@ class BaseTransport(ABC):
             except ValueError as error:
                 raise ConfigError(f"{field}: {error}") from None
         signer = Signer(seed)
-        own = Introduction(PROTOCOL_VERSION, secrets.token_bytes(INSTANCE_BYTES), advertise or listen)
+        shown = listen if advertise in ("", listen) else f"{advertise} (listens on {listen})"
+        own = Introduction(PROTOCOL_VERSION, secrets.token_bytes(INSTANCE_BYTES), shown)
         self._acceptor = Acceptor(
             signer.agent_id,
             network=network,

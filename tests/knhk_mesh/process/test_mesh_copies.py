@@ -52,6 +52,25 @@ def test_a_copy_whose_seed_is_the_original_needs_no_third_node(tmp_path, caplog,
 
 
 @real_nodes
+@pytest.mark.parametrize("transport", ["tcp", *nightly("quic")])
+def test_copies_that_advertise_one_address_are_told_apart(tmp_path, caplog, transport):
+    at = addresses(3)
+
+    async def program():
+        original = node(tmp_path / "a", transport, at[1], at[0])
+        shutil.copytree(tmp_path / "a", tmp_path / "copy")
+        copy = node(tmp_path / "copy", transport, at[2], at[0], advertise=at[1])
+        async with node(tmp_path / "peer", transport, at[0]) as peer, original, copy:
+            await until(lambda: copies_named(caplog, peer, original, at[1], f"{at[1]} (listens on {at[2]})"))
+            # On two machines, even `listen` may be the same.
+            first, second = Instance(b"1", "db:1", "192.0.2.1"), Instance(b"2", "db:1", "192.0.2.2")
+            peer._server._transport._acceptor.observer.copies(bytes.fromhex(copy.id), first, second)
+            assert copies_named(caplog, peer, original, "db:1 (host 192.0.2.1)", "db:1 (host 192.0.2.2)")
+
+    run(program())
+
+
+@real_nodes
 @each_transport
 def test_restarts_and_moves_there_and_back_are_no_copies(tmp_path, caplog, transport):
     at = addresses(3)
