@@ -4,7 +4,7 @@
 
 `a_commit` divides the counts by the commits that may have been made, `a_message` by the frames that the nodes sent.
 The nodes name their counts.  In the simulator equal plans give equal counts, so a budget holds on any machine.  Counts
-without a budget are only reported.
+without a budget are only reported.  In the simulator, `bytes_sent` is at least what the harness has counted itself.
 
 Unknown: a budget is set, and a correct node did not report the count, or ended before its last report.  If the reported
 part already exceeds the budget, the result is invalid.  But it is unknown if the machine had no idle processor for at
@@ -32,7 +32,7 @@ from checkers.verdict import Anomaly, CheckResult, Doubt, result
 NAME = "work"
 LATE_FACTOR = 2
 """Late answers cause repeated messages.  They explain at most this multiple of a budget."""
-MESSAGES = "frames_sent"
+MESSAGES, BYTES = "frames_sent", "bytes_sent"
 
 
 class WorkOptions(Options, frozen=True, kw_only=True):
@@ -85,6 +85,8 @@ def check(evidence: Evidence, options: WorkOptions) -> CheckResult:
     told = [*evidence.told("work")]
     nodes = {node: _Counts(one for one in told if one.node == node) for node in sorted(evidence.correct)}
     total = sum((one.total for one in nodes.values()), Counter[str]())
+    if measured := _bytes_in_simulator(evidence):
+        total[BYTES] = max(total[BYTES], measured)
     units = {"commit": PossibleCommits(evidence).total, "message": total[MESSAGES]}
     busy = evidence.starvation(Span(0, evidence.end))
     anomalies = []
@@ -111,6 +113,14 @@ def check(evidence: Evidence, options: WorkOptions) -> CheckResult:
         "counts": dict(sorted(total.items())),
     }
     return result(NAME, anomalies, unknown=unknown, figures=figures)
+
+
+def _bytes_in_simulator(evidence: Evidence) -> int:
+    """Return what the simulator has carried for the correct nodes.  Real traffic also has the bytes of a transport."""
+    if evidence.header.backend != "sim":
+        return 0
+    last = {event.node: event.data.get("bytes") for event in evidence.told("traffic")}
+    return sum(last.get(node) or 0 for node in evidence.correct)
 
 
 def _is_count(value: object) -> bool:

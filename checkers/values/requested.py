@@ -21,7 +21,7 @@ from checkers.types import TYPES
 from checkers.verdict import Anomaly
 from checkers.words import short
 
-UNREQUESTED, NOT_COMMITTED = "unrequested-write", "write-not-in-commit"
+UNREQUESTED, NOT_COMMITTED, WRONG_EFFECT = "unrequested-write", "write-not-in-commit", "wrong-effect"
 Write = tuple[str, str, Any]
 """An object, an action and a client's value."""
 
@@ -37,24 +37,26 @@ def differences(evidence: Evidence) -> Iterator[Anomaly]:
         if op.object in types and op.writes and op.outcome != "fail":
             write = op.object, op.action, _frozen(op.value)
             requests[write] += 1
-            if op.ok and op.complete.commit and _always_changes(types[op.object], op.action):
+            if op.ok and op.complete.commit:
                 acknowledged[op.complete.commit].append((write, op))
     for commit in evidence.commits:
         node = nodes[commit.author]
         if node not in evidence.correct:
             continue
-        committed = [*_writes_of(commit, types)]
-        for write in committed:
+        counts_of_names: dict[Write, set[int]] = defaultdict(set)
+        for write, names in _writes_of(commit, types):
+            counts_of_names[write].add(names)
             requests[write] -= 1
             if requests[write] < 0:
                 yield _unrequested(node, commit, write)
-        in_commit = set(committed)
         for write, op in acknowledged.get(commit.id, ()):
-            if write not in in_commit:
-                message = f"{op.object}: node {op.node} acknowledged {op.action} {short(op.value)} with commit "
-                message += f"{commit.id[:12]}, which does not contain it"
-                events = sorted([commit.number, op.number])
-                yield Anomaly(NOT_COMMITTED, message, events, {"nodes": [op.node], "object": op.object})
+            counts = counts_of_names.get(write)
+            replaced = op.result.get("dots") if isinstance(op.result, dict) else None
+            if counts is None and _always_changes(types[op.object], op.action):
+                yield _wrong_answer(NOT_COMMITTED, op, commit, "which does not contain it")
+            elif counts is not None and isinstance(replaced, int) and replaced not in counts:
+                problem = f"in which it takes away {min(counts)} earlier operations; the answer says {replaced}"
+                yield _wrong_answer(WRONG_EFFECT, op, commit, problem)
 
 
 def _always_changes(type: str, action: str) -> bool:
@@ -62,14 +64,23 @@ def _always_changes(type: str, action: str) -> bool:
     return action in TYPES[type].replaced and action != "disable"
 
 
-def _writes_of(commit: Commit, types: dict[str, str]) -> Iterator[Write]:
+def _writes_of(commit: Commit, types: dict[str, str]) -> Iterator[tuple[Write, int]]:
+    """Yield each write, with the number of earlier operations that it names."""
     for operation in commit.data["operations"]:
         if types.get(operation["object"]) == operation["type"]:
-            yield operation["object"], operation["action"], _frozen(TYPES[operation["type"]].asked(operation))
+            kind, action = TYPES[operation["type"]], operation["action"]
+            names = len(operation["value"][1]) if action in kind.names_seen else 0
+            yield (operation["object"], action, _frozen(kind.asked(operation))), names
 
 
 def _frozen(value: Any) -> Any:
     return tuple(map(_frozen, value)) if isinstance(value, list | tuple) else value
+
+
+def _wrong_answer(name: str, op: Operation, commit: Commit, problem: str) -> Anomaly:
+    message = f"{op.object}: node {op.node} acknowledged {op.action} {short(op.value)} with commit {commit.id[:12]}"
+    events = sorted([commit.number, op.number])
+    return Anomaly(name, f"{message}, {problem}", events, {"nodes": [op.node], "object": op.object})
 
 
 def _unrequested(node: int, commit: Commit, write: Write) -> Anomaly:

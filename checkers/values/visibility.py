@@ -15,6 +15,8 @@ It compares these reports with what the clients have sent and read.
                           was refused does not count as sent
     `write-not-in-commit` a write was acknowledged with a commit that does not contain it, although it would change the
                           object
+    `wrong-effect`        the answer to a write says that it took away another number of earlier operations than it
+                          names in its commit
 
 `went-backwards` and `own-write-unseen` break "monotonic reads" and "read your writes" (Terry et al., "Session
 guarantees", PDIS 1994).  A read that began before another read of its node was answered may be older.  After the loss
@@ -232,6 +234,7 @@ CHECKER = Checker(
         batches.ANOMALY,
         requested.UNREQUESTED,
         requested.NOT_COMMITTED,
+        requested.WRONG_EFFECT,
     ),
     usual=lambda run: not run.types.isdisjoint(TYPES),
     offers="visibility",

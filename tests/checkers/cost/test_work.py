@@ -156,3 +156,12 @@ def test_a_write_after_the_final_reads_is_a_commit_too():
     book.add(0, "last")
     book.events[-2] = msgspec.structs.replace(book.events[-2], process="observer0.recovery")
     assert book.judge("work", a_commit={"bytes_sent": 30}).validity == "valid"
+
+
+@pytest.mark.parametrize(("backend", "validity"), [("sim", "invalid"), ("local", "valid")])
+def test_the_simulator_counts_the_bytes_that_a_node_leaves_out(backend, validity):
+    book = worked(*ALL)
+    book.header = msgspec.structs.replace(book.header, backend=backend)
+    for node in range(3):
+        tell(book, node, "traffic", bytes=200)
+    assert book.judge("work", a_commit={"bytes_sent": 30}).validity == validity

@@ -71,6 +71,16 @@ def test_a_write_is_committed_at_most_as_often_as_it_was_sent(sent, anomalies):
     assert run.anomalies() == anomalies
 
 
+@pytest.mark.parametrize(("effect", "anomalies"), [({"dots": 1}, []), (None, []), ({"dots": 0}, ["wrong-effect"])])
+def test_an_answer_says_how_much_the_commit_takes_away(effect, anomalies):
+    run = Run()
+    run.write("a", 0, ("update", ENABLE, []))
+    run.commit("b", 0, ("remove", "k", [["a", 0]]), deps=["a"])
+    run.request(0, "remove", "k", "b")
+    run.events[-1] = replace(run.events[-1], value=effect)
+    assert run.anomalies() == anomalies
+
+
 def test_a_remove_that_changes_nothing_may_be_left_out():
     run = Run()
     run.request(0, "remove", "k", "a")
