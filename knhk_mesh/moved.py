@@ -92,4 +92,8 @@ NAMES = {
     "knhk_mesh.topology": dict.fromkeys(
         ("LIKENESS", "NANOSECONDS_A_MS", "SPREAD_MAX", "TopologyManager"), "knhk_mesh.topology.manager"
     ),
+    "knhk_mesh.transport.channel": dict.fromkeys(
+        ("DOMAIN", "NONCE_BYTES", "PROOF_BYTES", "proof_message"), "knhk_mesh.transport.handshake"
+    ),
+    "knhk_mesh.transport.datagrams": {"resolve": "knhk_mesh.transport.names"},
 }

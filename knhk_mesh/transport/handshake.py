@@ -71,7 +71,7 @@ def make_proof(signer: Signer, own: Introduction, *, network: str, acceptor: Age
     """The dialler's answer to `greeting`, without an admission."""
     introduction = _INTRODUCTION.pack(MARK, own.version, own.instance, own.address.encode(errors="replace"))
     statement = signer.agent_id + introduction
-    return statement + signer.sign(_signed(DOMAIN, acceptor, statement, greeting, network))
+    return statement + signer.sign(proof_message(network, acceptor, statement, greeting[len(MAGIC) :]))
 
 
 def proof_size(received: bytes | bytearray) -> int:
@@ -85,7 +85,8 @@ def read_proof(proof: bytes, *, network: str, acceptor: AgentId, greeting: bytes
     statement, signature = proof[:-SIGNATURE_BYTES], proof[-SIGNATURE_BYTES:]
     is_marked = len(proof) == PROOF_BYTES
     domain = DOMAIN if is_marked else UNMARKED_DOMAIN
-    if not verify(dialler, _signed(domain, acceptor, statement, greeting, network), signature):
+    message = proof_message(network, acceptor, statement, greeting[len(MAGIC) :], domain)
+    if not verify(dialler, message, signature):
         return None
     if not is_marked:
         return Introduction(UNMARKED_VERSION)
@@ -94,6 +95,9 @@ def read_proof(proof: bytes, *, network: str, acceptor: AgentId, greeting: bytes
     return Introduction(version, instance, address if address.isprintable() else "")
 
 
-def _signed(domain: bytes, acceptor: AgentId, statement: bytes, greeting: bytes, network: str) -> bytes:
-    """The bytes that the dialler signs.  All parts but the network's name have a fixed length."""
-    return domain + acceptor + statement + greeting[len(MAGIC) :] + network.encode()
+def proof_message(network: str, acceptor: AgentId, dialler: bytes, nonce: bytes, domain: bytes = DOMAIN) -> bytes:
+    """The bytes that the dialler signs.  All parts but the network's name have a fixed length.
+
+    `dialler` is the proof before its signature, and `nonce` the greeting after its magic.
+    """
+    return domain + acceptor + dialler + nonce + network.encode()
