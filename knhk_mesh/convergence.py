@@ -112,6 +112,12 @@ class Convergence:
         """Forget the wait of a client that has given up."""
         self._waits.pop(request, None)
 
+    def abandon_all(self) -> list[int]:
+        """Forget all waits, and return the numbers of their requests."""
+        requests = list(self._waits)
+        self._waits.clear()
+        return requests
+
     def round(self, now: int) -> Changes:
         """Ask again, because frames may be lost and peers may have received more.  Call it in each gossip round."""
         return [*self.settle(now), *self._ask(now)]

@@ -49,6 +49,7 @@ from knhk_mesh.identity import AgentId, Signer, verify
 from knhk_mesh.ledger.prepare import prepare_operations
 from knhk_mesh.ledger.replica import OpenCommit, Replica
 from knhk_mesh.output_commit import OutputCommit
+from knhk_mesh.partition import ContactDetector
 from knhk_mesh.peer_registry.registry import PeerRegistry
 from knhk_mesh.peer_registry.selection import PeerInfo
 from knhk_mesh.quorum.ballots import ASKED_A_PEER_MAX
@@ -230,15 +231,22 @@ class Node:
         if not self._probing:
             self.member.detector.state = "healthy"  # without probes nothing is detected
         else:
-            knows_peers = self.registry.peer_count() > 0 or (self.discovery is not None and self.discovery.has_seeds)
-            out += self.member.start(now, knows_peers=knows_peers)
+            out += self.member.start(now, knows_peers=self._knows_peers)
             self._next_probe = now.monotonic + int(self._random.random() * self.config.probe_interval_ns)
             out.append(SetTimer(PROBE_TIMER, self._next_probe))
         return self._release(out)
 
+    @property
+    def _knows_peers(self) -> bool:
+        return self.registry.peer_count() > 0 or (self.discovery is not None and self.discovery.has_seeds)
+
     def leave(self, now: Instant) -> list[Effect]:
         """Tell the peers that this node leaves, and refuse writes from now on.  Does nothing with static peers."""
-        return self._release(self.discovery.leave(now)) if self.discovery is not None else []
+        if self.discovery is None:
+            return []
+        # The peers will not answer any more, so open waits could never end.
+        refusals = [Reply(request, Refusal(HAS_LEFT)) for request in self.convergence.abandon_all()]
+        return self._release([*self.discovery.leave(now), *refusals])
 
     def abandon(self, now: Instant, request: int) -> list[Effect]:
         """Forget the wait with this number, if it is still open.  It then gets no Reply."""
@@ -341,6 +349,8 @@ class Node:
             self._next_round = _following(self._next_round, self.config.gossip_interval_ns, now)
             return self._release([*out, SetTimer(GOSSIP_TIMER, self._next_round)])
         if timer == PROBE_TIMER:
+            if isinstance(self.member.detector, ContactDetector) and not self._knows_peers:
+                self.member.detector.expect_no_peers()
             out = [
                 *self.member.on_timer(now, stalled=self._stalled, may_recover=not self._must_compare_voters(now)),
                 *self.topology.rebalance_topology(now.monotonic),

@@ -179,6 +179,10 @@ class ContactDetector(PartitionDetector):
     def expect_peers(self) -> None:
         self._quorum_size = 2  # this node and one peer
 
+    def expect_no_peers(self) -> None:
+        """Call this if the node's seeds have turned out to be the node itself."""
+        self._quorum_size = 1
+
     def reached(self, peer: AgentId, sent_at: int) -> None:
         self.expect_peers()
         self._proven[peer] = max(self._proven.get(peer, sent_at), sent_at)

@@ -68,6 +68,8 @@ class Discovery:
         self.revision = 0
         self.left = False
         self.unvouched: set[AgentId] = set()
+        self.own_seeds: list[str] = []
+        """The seeds that the transport has found to be only this node, under another name."""
         self._voters_tag = voters_tag
         self._admitted: set[AgentId] = set()  # the peers that have not left and are not retired
         self._same_table: set[AgentId] = set()  # the peers that have once had the same table as this node
@@ -83,11 +85,13 @@ class Discovery:
         self._turns: deque[AgentId] = deque()
         self._differing: dict[AgentId, None] = {}
         self._found_seeds: dict[str, AgentId] = {}  # by address
+        self._outdated_since: dict[AgentId, int] = {}  # peer -> since when its hellos have had only older records
 
     @property
     def has_seeds(self) -> bool:
         """Whether this node was told of another member.  The list of seeds may name this node, too."""
-        return any(seed.agent_id != self._me and seed.addr != self._own.advertise for seed in self._own.seeds)
+        own_addresses = {self._own.advertise, *self.own_seeds}
+        return any(seed.agent_id != self._me and seed.addr not in own_addresses for seed in self._own.seeds)
 
     def recover(self, records: Iterable[Record]) -> None:
         """Load the peers from the journal, and retire those of a former authority.  Raises ConfigError."""
@@ -198,12 +202,25 @@ class Discovery:
             return [outbox.send(peer, Peers(outbox.session, outbox.next(peer), records))] if records else []
         out = self._merge(now, peer, [frame.record])
         if peer in self.routes:
-            self._route(peer, self.table.records[peer].address)
+            self._route(peer, self._address_of(now, peer, frame.record))
             if frame.table_digest == self.table.digest():
                 self._same_table.add(peer)
             else:
                 self._differing[peer] = None
         return out
+
+    def _address_of(self, now: Instant, peer: AgentId, greeted_with: PeerRecord) -> str:
+        """Where to dial a peer that has sent a hello.  That is the address in its newest record, with one exception.
+
+        A copy of the peer's data folder may have signed that record, and have stopped since.  The peer itself then
+        keeps greeting with an older one.  Once it is dialled, it learns of the copy's record and signs a newer one.
+        """
+        newest = self.table.records[peer]
+        if greeted_with.agent != peer or greeted_with.version >= newest.version:
+            self._outdated_since.pop(peer, None)
+            return newest.address
+        since = self._outdated_since.setdefault(peer, now.monotonic)
+        return greeted_with.address if now.monotonic - since > self._config.peer_timeout_ns else newest.address
 
     def _merge(self, now: Instant, source: AgentId, records: Iterable[PeerRecord]) -> Changes:
         out: Changes = []

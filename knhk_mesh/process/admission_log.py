@@ -80,7 +80,6 @@ class AdmissionLog(Observer):
     def copies(self, agent: AgentId, first: Instance, second: Instance) -> None:
         if not self._copies.allows((agent, frozenset([first.id, second.id]))):
             return
-        # The copy that has started first stays cut off until its next start, because peers dial the newest address.
         places = [first.address, second.address]
         if first.address == second.address:  # the configuration was copied, too
             places = [f"{copy.address} (host {copy.host or 'of this node'})" for copy in (first, second)]

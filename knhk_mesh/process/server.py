@@ -368,4 +368,6 @@ class NodeServer:
         if time.monotonic_ns() < effect.at:  # a time in seconds is a float, and may be slightly early
             self._set_timer(effect)
             return
+        if self.node.discovery is not None and self._transport is not None:
+            self.node.discovery.own_seeds = self._transport.own_seeds()
         self._call(self._calls.timer, effect.timer)

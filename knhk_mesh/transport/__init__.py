@@ -185,6 +185,10 @@ class Transport(Protocol):
     def find_seed(self, address: str, found: Callable[[str, AgentId], None]) -> None:
         """Call `found` with each agent that listens at `address`.  `seed_finder.SeedFinder` has the details."""
 
+    def own_seeds(self) -> list[str]:
+        """The addresses of the seeds that stand for no other node than this one."""
+        ...
+
     def look_for_copy(self, address: str) -> None:
         """Ask for a few seconds whether another process with this node's key listens at `address`."""
 

@@ -198,6 +198,10 @@ class BaseTransport(ABC):
         """Call `found` with each agent that listens at `address`.  `SeedFinder` has the details."""
         self._finders.append(SeedFinder(address, self._finder_context, found))
 
+    def own_seeds(self) -> list[str]:
+        """The addresses of the seeds that stand for no other node than this one."""
+        return [finder.address for finder in self._finders if finder.is_only_this_node]
+
     def look_for_copy(self, address: str) -> None:
         """Ask for a few seconds whether another process with this node's key listens at `address`."""
         self._copy_finders.append(SeedFinder(address, self._finder_context, lambda address, agent: None))
