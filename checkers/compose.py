@@ -37,6 +37,7 @@ from checkers.queue import runs as queue
 from checkers.quorum import quorum
 from checkers.service import (
     assertions,
+    audit,
     availability,
     commands,
     crashes,
@@ -131,6 +132,7 @@ _ALL = (
     resources.CHECKER,
     telemetry.CHECKER,
     ticks.CHECKER,
+    audit.CHECKER,
 )
 CHECKERS: dict[str, Checker] = {one.name: one for one in _ALL}
 """The checkers by the names that campaigns use, in the order of the report."""

@@ -69,6 +69,7 @@ from harness.fit.draws import drawn_campaign, is_costly, why_impossible
 from harness.fit.draws.draw import Draw
 from harness.fit.draws.settings import with_drawn_settings
 from harness.fit.draws.size import has_odd_size
+from harness.fit.draws.waits import with_waits
 from harness.fit.failover import with_failover_check
 from harness.fit.fitting import Fitting
 from harness.fit.images import with_images
@@ -128,6 +129,7 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
         run = drawn_campaign(_drawn(campaign, seed, source), draw)
     plan = _plan_of_run(run, seed, where, source, outline)
     plan = replace(plan, unsuited=why_impossible(campaign, draw) or plan.unsuited)
+    plan = with_waits(plan, campaign, draw)
     return with_drawn_settings(_with_start_date(plan, where), campaign, draw)
 
 

@@ -313,6 +313,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     subject_keys: SubjectKeys | None = None
     """The same for the other keys that a run may advise."""
     settings: tuple[Setting, ...] = ()
+    waits: bool = False
+    """Whether some simulated nodes of the reference mesh wait for their peers during the load, for the audit."""
     fault_writes: dict[str, tuple[tuple[str, Any, float | None], ...]] | None = None
     """By object, the (action, value, seen) of the writes for scenes or an ambush: `harness.run.reactive.real_load`."""
 

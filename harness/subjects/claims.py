@@ -368,7 +368,14 @@ TABLE = (
         Claim(
             "byzantine",
             "a Byzantine node cannot break the correct ones",
-            ("opening-twins", "opening-altered-frames", "flawed-commits", "flawed-frames", "flawed-records"),
+            (
+                "opening-twins",
+                "opening-altered-frames",
+                "flawed-commits",
+                "flawed-frames",
+                "flawed-records",
+                "greedy-peers",
+            ),
             Needs(faults=("byzantine",)),
             checkers=("acceptance", "selection"),
             in_swarms=("opening-twins", "opening-altered-frames"),

@@ -184,6 +184,8 @@ class SimulatorBackend:
             self.loop.at(at, tell_heaps, self.hosts)
         if self._plan.quick_disks_after_load:
             self.loop.at(self._plan.load_ns, self.set_quick_disks, True)
+        if isinstance(self._mesh, ReferenceMesh):
+            self._mesh.begin_audit(self.loop)
         self._guard(self._boot)
 
     def _boot(self) -> None:
@@ -442,6 +444,8 @@ class SimulatorBackend:
                 self.hosts[node].tell(IDLE, {})
         if self.invariants is not None and not self.ended:
             self.invariants.report()
+        if isinstance(self._mesh, ReferenceMesh):
+            self._mesh.finish_audit()
         done()
 
     def inject(self, planned: PlannedFault, done: FaultDone) -> None:

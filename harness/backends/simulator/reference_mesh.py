@@ -12,7 +12,10 @@ from msgspec.structs import replace
 
 from faults.byzantine import Liar
 from harness.backends.backend import Answer, Op
-from harness.backends.simulator.host import MakeNode, Mesh
+from harness.backends.simulator.audit.followed import Parts
+from harness.backends.simulator.audit.run_audit import RunAudit
+from harness.backends.simulator.host import Host, MakeNode, Mesh
+from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.signatures import Signatures, SimulatedSigner
 from harness.plan.bounds import EPOCH
 from harness.plan.plan import Plan, PlannedCluster, strategy_seats
@@ -40,6 +43,7 @@ from knhk_mesh.requests import (
     StatusReport,
     Value,
     View,
+    Wait,
     Write,
     Written,
 )
@@ -66,19 +70,39 @@ class ReferenceMesh(Mesh):
         self._liars = strategy_seats(plan)
         self._opener = memoised_opener(signatures.verify)
         self._verify = signatures.verify
+        self._make_signer = partial(SimulatedSigner, signatures=signatures)
+        self._hosts: dict[int, Host] = {}
+        self._audit = RunAudit(plan, self._signers, self._tell)
+
+    def make_host(self, number: int, make_node: MakeNode, **machine: Any) -> Host:
+        host = Host(number, make_node, **machine)
+        self._hosts.setdefault(number, host)  # a stranger's host comes later
+        return host
+
+    def _tell(self, number: int, name: str, data: dict[str, Any]) -> None:
+        self._hosts[number].tell(name, data)
+
+    def begin_audit(self, loop: Loop) -> None:
+        for at, number, wait in self._audit.planned_waits():
+            loop.at(at, self._begin_wait, number, wait)
+
+    def _begin_wait(self, number: int, wait: Wait) -> None:
+        """The audit judges the answer.  A node gets one wait at a time, so that clients' requests still have room."""
+        host = self._hosts[number]
+        if isinstance(host.node, Node) and not host.paused and not len(host.node.convergence):
+            host.request(wait, lambda result: None)
+
+    def finish_audit(self) -> None:
+        running = [number for number, host in self._hosts.items() if host.node is not None]
+        self._audit.finish(running, self._hosts[0].instant())
 
     def make_node(self, number: int, random: Random, records: list[Record]) -> Node | Liar:
         """Return node `number`, made from the records on its disk.  If the plan says so, it is a Byzantine node."""
         signer = self._signers[number]
         admission = admit(self._authority, network_id(NETWORK), signer.agent_id) if self._cluster.seeds else None
-        node = Node(
-            replace(node_config(self._cluster, self.agents, number, self._roster, admission), **self._settings),
-            signer,
-            random=random,
-            opener=self._opener,
-            verify=self._verify,
-            records=records,
-        )
+        config = replace(node_config(self._cluster, self.agents, number, self._roster, admission), **self._settings)
+        parts = Parts(config, signer, self._opener, self._verify, self._make_signer)
+        node = self._audit.make_node(number, parts, random, records)
         return Liar(node, signer, random=random) if number in self._liars else node
 
     def stranger(self, number: int) -> tuple[bytes, MakeNode]:

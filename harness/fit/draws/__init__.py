@@ -7,6 +7,7 @@ Many bugs need no further kind of fault, but a larger cluster, a longer run, a f
     pressure.py   large states, and more load than a slow disk or link can take
     standing.py   a fault that lasts while the others come and go
     settings.py   the limits and intervals of the reference mesh, and the choices for a subject's `options`
+    waits.py      whether nodes of the reference mesh wait for their peers
     load.py       the load, on the subject's own types
 
 The first three make a run ten times as costly.  So each has a bundled swarm of its own, to which a timed sweep gives a

@@ -75,6 +75,7 @@ def test_the_opening_of_a_lease_has_the_paused_holders_and_that_of_the_mesh_the_
     of_lease = {*OPENING, "opening-single-node", "opening-start", "opening-failover", "opening-skew", "lease"}
     assert opening(example("raft", types=("lease",))) == of_lease
     byzantine = {"acceptance", "flawed-commits", "flawed-frames", "flawed-records", "behind", "opening-twins"}
+    byzantine.add("greedy-peers")
     assert byzantine < opening(Where()) and "opening-leader" not in opening(Where())
 
 

@@ -1,0 +1,39 @@
+"""A restart forgets nothing: a node that is made from the journal knows what the node that wrote it knew."""
+
+from __future__ import annotations
+
+from harness.backends.simulator.audit.broken import expect
+from knhk_mesh.node import Node
+
+
+def check_restart(before: Node, after: Node) -> None:
+    """`after` was made from all records of `before`, and has not started yet."""
+    if before.config.roster != after.config.roster:  # a new epoch begins without enrolments
+        return
+    expected, found = _lasting(before), _lasting(after)
+    for name, value in expected.items():
+        expect(found[name], value, f"a restart keeps {name}")
+
+
+def _lasting(node: Node) -> dict[str, object]:
+    replica, member = node.replica, node.member
+    log = replica.log
+    lasting: dict[str, object] = {
+        "the incarnation": replica.incarnation,
+        "the held commits": log.held.keys(),
+        "the accepted commits": log.accepted.keys(),
+        "the proofs": log.proofs.keys(),
+        "the root": log.root(),
+        "the node's last commit": replica.last_own and replica.last_own.id,
+        "the objects": {key: (state.encode(), state.value()) for key, state in replica.state.data.items()},
+        "the enrolments": member.enrolment._enrolled,
+    }
+    if member.voter is not None and member.ballots is not None:
+        lasting["the votes"] = member.voter._given
+        lasting["the certificates"] = member.ballots.certificates
+        lasting["the certified slots"] = member.ballots._certified.keys()
+    if member._rosters is not None:
+        lasting["the last complete roster"] = member._rosters.complete
+    if node.discovery is not None:
+        lasting["the peer records"] = node.discovery.table.records
+    return lasting
