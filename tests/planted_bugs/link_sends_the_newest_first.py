@@ -1,0 +1,17 @@
+"""A link sends the frames that wait in reverse order."""
+
+SHOWS = (
+    "property tests/knhk_mesh/transport/test_channel_rules.py::test_any_run_loses_nothing_keeps_the_order_and_ends_idle"
+)
+
+
+def plant():
+    from knhk_mesh.transport.channel import DiallerChannel
+
+    take = DiallerChannel.take
+
+    def newest_first(self):
+        self._queue.reverse()
+        return take(self)
+
+    DiallerChannel.take = newest_first
