@@ -1,8 +1,6 @@
 """A link sends the frames that wait in reverse order."""
 
-SHOWS = (
-    "property tests/knhk_mesh/transport/test_channel_rules.py::test_any_run_loses_nothing_keeps_the_order_and_ends_idle"
-)
+SHOWS = "property tests/knhk_mesh/transport/test_frame_order.py"
 
 
 def plant():
