@@ -131,6 +131,7 @@ nav:
           - specification/README.md
           - specification/decisions.md
           - specification/byzantine.md
+          - specification/promises.md
           - specification/checks.md
   - Results:
       - findings.md
