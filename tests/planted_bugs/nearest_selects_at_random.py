@@ -2,7 +2,7 @@
 
 SHOWS = "campaign opening-partition.toml"
 FINDS = "audit/wrong-selection"
-SEED = 16
+SEED = 30
 
 
 def plant():

@@ -2,7 +2,7 @@
 
 SHOWS = "campaign opening-partition.toml"
 FINDS = "audit/wrong-selection"
-SEED = 1
+SEED = 36
 
 
 def plant():

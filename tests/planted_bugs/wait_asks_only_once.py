@@ -2,7 +2,7 @@
 
 SHOWS = "campaign opening-partition.toml"
 FINDS = "audit/wait-never-ends"
-SEED = 2
+SEED = 1
 
 
 def plant():

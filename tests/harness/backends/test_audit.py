@@ -69,8 +69,8 @@ def test_a_drill_reaches_a_quota_that_the_run_does_not(all_drills, monkeypatch):
     assert anomaly.name == "wrong-quota" and anomaly.message.startswith("a copy of node")
 
 
-def test_five_consecutive_seeds_have_all_drills():
-    assert {name for seed in range(7, 12) for name in drills.drills_of("test", seed)} == set(drills.DRILLS)
+def test_six_consecutive_seeds_have_all_drills():
+    assert {name for seed in range(7, 13) for name in drills.drills_of("test", seed)} == set(drills.DRILLS)
 
 
 def test_only_a_plan_with_waits_has_them(monkeypatch):

@@ -7,7 +7,7 @@ drills only make inputs.  No other node hears the copy, and the run stays as it 
     bench.py      the copy, with a clock, a disk and scripted peers
     requests.py   wrong requests, the largest valid ones, and too many
     batches.py    drawn operations of all types, against plain Python values
-    peers.py      floods, replays, new chains, missing pasts, slow and faulty peers
+    peers.py      floods, replays, new chains, missing pasts, forks, and slow, faulty and fickle peers
     waits.py      both waits among three nodes
 """
 
@@ -48,6 +48,8 @@ DRILLS = {
     "slow peers": Drill(peers.slow_peers, Finding.SELECTION),
     "faulty peer": Drill(peers.faulty_peer, Finding.STANDING),
     "waits": Drill(waits.waits, Finding.ENDLESS_WAIT),
+    "fickle voters": Drill(peers.fickle_voters, Finding.VOTE),
+    "forks": Drill(peers.forks, Finding.INDEX),
 }
 
 
@@ -55,7 +57,8 @@ def drills_of(campaign: str, seed: int) -> list[str]:
     """The drills take turns, so a few consecutive seeds have them all.  Each campaign begins at another place."""
     names = list(DRILLS)
     first = crc32(campaign.encode()) + seed * DRILLS_A_RUN
-    return [names[(first + number) % len(names)] for number in range(DRILLS_A_RUN)]
+    places = sorted((first + number) % len(names) for number in range(DRILLS_A_RUN))
+    return [names[place] for place in places]
 
 
 def run_drills(

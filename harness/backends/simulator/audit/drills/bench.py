@@ -113,16 +113,26 @@ class Bench:
             if at <= self.now.monotonic:
                 self._carry_out(self.node.timer(self.now, timer))
 
-    def answer(self, peers: Sequence[AgentId], sent: Sequence[Send]) -> None:
-        """Let `peers` answer the probes and the requests for their frontiers in `sent`, as correct peers would."""
+    def answer(
+        self,
+        peers: Sequence[AgentId],
+        sent: Sequence[Send],
+        *,
+        enrolled: bytes | None = None,
+        frontier: Sequence[bytes] = (),
+    ) -> None:
+        """Let `peers` answer the probes and the requests for their frontiers in `sent`.
+
+        Without `enrolled`, they have enrolled the node's present incarnation.
+        """
         roster = self.node.config.roster
         standing = None if roster is None else Standing(roster_tag(roster), "votes", True, roster_tag(roster))
         for effect in sent:
             frame = self.node.follower.decoded(effect.frame) if effect.peer in peers else None
             if isinstance(frame, Probe):
-                self.send(effect.peer, Echo, frame.nonce, frame.incarnation, standing)
+                self.send(effect.peer, Echo, frame.nonce, frame.incarnation if enrolled is None else enrolled, standing)
             elif isinstance(frame, Ask):
-                self.send(effect.peer, Frontier, frame.nonce, [], standing)
+                self.send(effect.peer, Frontier, frame.nonce, list(frontier), standing)
 
     def take_sent(self) -> list[Send]:
         sent, self.sent = self.sent, []
@@ -142,19 +152,23 @@ class Bench:
         """A new chain of valid commits without operations.  Its incarnation ends with `disk`."""
         incarnation = self.random.randbytes(16 - len(disk)) + disk
         clock = max([self.node.config.network_start_ms << 16, *(dep.clock for dep in deps)])
-        commits: list[Commit] = []
-        for seq in range(length):
-            commit = make_commit(
-                self.signers[author],
-                network=self.node.replica.network,
-                incarnation=incarnation,
-                seq=seq,
-                prev=commits[-1].id if commits else NO_COMMIT,
-                deps=[] if commits else [dep.id for dep in deps],
-                clock=clock + seq + 1,
-            )
-            commits.append(commit)
+        first = self._commit(author, incarnation, 0, NO_COMMIT, [dep.id for dep in deps], clock + 1)
+        return [first, *self.branch(first, length - 1)]
+
+    def branch(self, after: Commit, length: int) -> list[Commit]:
+        """Commits that continue the chain of `after`.  Their clocks are drawn, so each call gives another branch."""
+        commits = []
+        for _ in range(length):
+            clock = after.clock + self.random.randint(1, 1 << 32)
+            after = self._commit(after.author, after.incarnation, after.seq + 1, after.id, [], clock)
+            commits.append(after)
         return commits
+
+    def _commit(
+        self, author: AgentId, incarnation: bytes, seq: int, prev: bytes, deps: list[bytes], clock: int
+    ) -> Commit:
+        signer, network = self.signers[author], self.node.replica.network
+        return make_commit(signer, network=network, incarnation=incarnation, seq=seq, prev=prev, deps=deps, clock=clock)
 
     def _carry_out(self, effects: Sequence[Effect]) -> None:
         for effect in effects:

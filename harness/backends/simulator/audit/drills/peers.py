@@ -1,13 +1,16 @@
-"""Drills in which peers misbehave.  They only make inputs, and the rules judge what the node does."""
+"""Drills in which peers misbehave.  The rules judge what the node does."""
 
 from __future__ import annotations
 
+from harness.backends.simulator.audit.broken import require
 from harness.backends.simulator.audit.drills.bench import PENDING_COMMITS_MAX, Bench
-from harness.backends.simulator.audit.indexes import check_buffers
+from harness.backends.simulator.audit.heads import check_heads, entries_of
+from harness.backends.simulator.audit.indexes import check_buffers, check_indexes
 from knhk_mesh.config import MILLISECOND, PeerConfig
 from knhk_mesh.formats.commits import Commit, WireCommit
 from knhk_mesh.formats.frames import Delta, Propose, Pull, Push, encode_frame
 from knhk_mesh.ledger.replica import DISK_BYTES, INCARNATION_SECONDS, INCARNATIONS_BURST
+from knhk_mesh.requests import ClientOperation, Read
 from knhk_mesh.security import validator as limits
 
 SECOND = 1000 * MILLISECOND
@@ -121,3 +124,43 @@ def faulty_peer(bench: Bench) -> None:
             bench.skip(random.choice((130 * MILLISECOND, 170 * MILLISECOND, 2 * SECOND)))
             bench.send(peer, Push, bench.node.replica.log.root())
         bench.skip(60 * SECOND)
+
+
+def forks(bench: Bench) -> None:
+    """A peer forks its chain, and another peer depends on the second branch.  Then the node's own key has forked.
+
+    The node takes no write afterwards, so this drill comes after the others of its run.
+    """
+    peers, random, log = bench.peers(), bench.random, bench.node.replica.log
+    if len(peers) < 2:
+        return
+    author, other = peers[:2]
+    first = bench.chain(author, 4)
+    second = bench.branch(first[1], random.randint(1, 4))
+    bench.send(author, Delta, [commit.wire for commit in first])
+    bench.send(other, Pull, bytes(32), b"".join(entries_of(second[-1:])), b"", b"", [], False)
+    depending = bench.chain(other, 1, deps=second[-1:])
+    bench.send(other, Delta, [commit.wire for commit in (*second, *depending)])
+    require(all(commit.id in log.accepted for commit in second), "the past of an accepted commit is accepted")
+    for _ in range(3):
+        check_heads(bench.node.replica, random)
+    own = bench.chain(bench.node.agent_id, 2)
+    bench.send(other, Delta, [commit.wire for commit in (*own, *bench.branch(own[0], 1))])
+    bench.write(ClientOperation("drill", "gset", "add", 1))
+    check_indexes(bench.node)
+
+
+def fickle_voters(bench: Bench) -> None:
+    """Voters change what they say of the node's enrolment.  Then their frontiers have a commit that comes late."""
+    peers, node = bench.peers()[:12], bench.node
+    for _ in range(5):
+        bench.take_sent()
+        bench.skip(node.config.probe_interval_ns)
+        sent = bench.take_sent()
+        for peer in peers:
+            bench.answer([peer], sent, enrolled=bench.random.choice((None, None, b"", bytes(16))))
+    for author in peers[:1]:
+        (late,) = bench.chain(author, 1)
+        bench.submit(Read("drill", "gset", "quorum"))
+        bench.answer(peers, bench.take_sent(), frontier=[late.id])
+        bench.send(author, Delta, [late.wire])

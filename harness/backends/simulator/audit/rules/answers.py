@@ -95,7 +95,7 @@ class Answers(Rule):
             if not has_reason:
                 raise Broken("a healthy node takes valid writes", result.reason)
             return
-        require(not must_refuse, "a node that has left takes no write, and one without a quorum no gated write")
+        require(not must_refuse, "a node refuses writes after a leave or its own fork, and gated ones without a quorum")
         commit = node.replica.last_own
         if commit is None or (isinstance(result, Written) and result.commit != commit.id):
             raise Broken("a write is the node's newest commit")
