@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from harness.dev.mutants import read_bugs
+from harness.embedded_mesh.places import embedded_campaigns
 from harness.support.places import ROOT
 
 from . import mutations
@@ -45,11 +46,12 @@ def all_bugs() -> Iterator[Bug]:
         for file in sorted(EXAMPLES.glob(f"{example}/*.toml")):
             if file.name != "subject.toml":
                 yield Bug("small", f"{example}-{file.stem}", partial(_by_file, file))
-    for half, tables in tomllib.loads(mutations.FILE.read_text()).items():
-        for name, table in tables.items():
-            yield Bug(half, name, partial(_mutated, mutations.Mutation(**table)))
+    for half, drawn in mutations.stored().items():
+        for name, mutation in drawn.items():
+            yield Bug(half, name, partial(_mutated, mutation))
     for planted in read_bugs(ROOT / PLANTED):
-        if planted.path and (ROOT / PLANTED / f"{planted.name}.py").is_file():
+        needs_public_mesh = Path(planted.where).stem in embedded_campaigns()
+        if planted.path and not needs_public_mesh and (ROOT / PLANTED / f"{planted.name}.py").is_file():
             yield Bug("mesh", planted.name, partial(_in_mesh, planted.name))
 
 

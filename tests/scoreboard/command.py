@@ -43,11 +43,11 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--seconds", type=_positive, default=120, help="processor seconds for each try")
     parser.add_argument("--jobs", type=_positive, default=processors(), help="tries at a time")
     parser.add_argument("--store", type=Path, default=ROOT / "store" / "scoreboard", help="where the tries are kept")
-    parser.add_argument("--draw", type=int, metavar="SEED", help="only draw new mutations")
+    parser.add_argument("--draw", type=int, metavar="SEED", help="only draw new held-out mutations, for these commits")
     options = parser.parse_args(arguments)
     try:
         if options.draw is not None:
-            mutations.draw(options.draw, options.jobs)
+            mutations.draw(options.draw, options.jobs, _commits(options))
             return EXIT_VALID
         return _score(options)
     except BadInput as error:
@@ -63,9 +63,13 @@ def _positive(text: str) -> int:
     return int(text)
 
 
+def _commits(options: argparse.Namespace) -> list[str]:
+    return [commit_of(revision) for revision in (options.against, options.commit) if revision]
+
+
 def _score(options: argparse.Namespace) -> int:
     wanted = list(product(range(0, options.tries * SEEDS_APART, SEEDS_APART), chosen_bugs(options.bugs)))
-    commits = [commit_of(revision) for revision in (options.against, options.commit) if revision]
+    commits = _commits(options)
     tries = {commit: _stored(options.store / f"{commit}.jsonl", options.seconds) for commit in commits}
     _make_missing(tries, wanted, options)
     times = {

@@ -1,6 +1,5 @@
 import ast
 import json
-import tomllib
 
 import pytest
 
@@ -12,10 +11,33 @@ from tests.scoreboard.sweep import Try
 
 def test_each_mutation_still_fits_the_mesh():
     """After a change to such a line, write the same mutation for the new line."""
-    halves = tomllib.loads(mutations.FILE.read_text())
-    assert [len(half) for half in halves.values()] == [50, 50]
+    halves = mutations.stored()
+    assert len(halves["held-out"]) == mutations.HELD_OUT_COUNT
     for name, mutation in (halves["tuning"] | halves["held-out"]).items():
-        assert (ROOT / mutation["file"]).read_text().count(mutation["old"]) == 1, name
+        assert (ROOT / mutation.file).read_text().count(mutation.old) == 1, name
+
+
+def test_a_draw_holds_out_new_mutations_of_both_commits_that_can_be_imported(tmp_path, monkeypatch):
+    shared = "def start():\n    return b'a' + b'b'\n\n\ndef add(a):\n    return a + 1\n\n\nstart()\n"
+    sources = {"old": shared + "def gone(a):\n    a.pop()\n", "new": shared + "def added(a):\n    a.clear()\n"}
+
+    def unpack(commit, folder, paths):
+        (folder / "knhk_mesh").mkdir(parents=True)
+        (folder / "knhk_mesh" / "__init__.py").touch()
+        (folder / "knhk_mesh" / "node.py").write_text(sources[commit])
+        return folder
+
+    file = tmp_path / "mutations.toml"
+    file.write_text(
+        '[tuning.node-0]\nfile = "knhk_mesh/node.py"\nold = "a.pop()"\nnew = "pass"\n'
+        '[held-out.node-1]\nfile = "knhk_mesh/node.py"\nold = "    return a + 1\\n"\nnew = "    return a + 2\\n"\n'
+    )
+    monkeypatch.setattr(mutations, "FILE", file)
+    monkeypatch.setattr(mutations, "unpack", unpack)
+    monkeypatch.setattr(mutations, "_is_noticed", lambda checkout, mutation: True)
+    mutations.draw(1, 1, ["old", "new"])
+    found = {half: {name: one.new.strip() for name, one in drawn.items()} for half, drawn in mutations.stored().items()}
+    assert found == {"tuning": {"node-1": "return a + 2"}, "held-out": {"node-2": "return (a - 1)"}}
 
 
 def test_a_mutation_changes_one_place_even_among_equal_lines():
