@@ -11,6 +11,7 @@ from knhk_mesh.errors import ConfigError, RosterRefused, StorageError
 from knhk_mesh.formats.commits import open_commit
 from knhk_mesh.identity import Signer
 from knhk_mesh.node import Node
+from knhk_mesh.process.partition_log import LOGGER, node_name
 from knhk_mesh.process.storage import Storage
 from knhk_mesh.settings import Settings
 from knhk_mesh.telemetry.tally import Tally
@@ -29,6 +30,9 @@ def load_node(settings: Settings, tally: Tally) -> Loaded:
     """Open the journal and replay it.  Raises StorageError and RosterRefused; the journal is then closed."""
     signer = Signer(settings.seed)
     storage = Storage(settings.data, agent=signer.agent_id, network=settings.config.network)
+    if storage.suspicion is not None:
+        message = "%s: may have lost writes: %s; it gets back those that its peers have"
+        LOGGER.warning(message, node_name(signer.agent_id), storage.suspicion)
     random = Random(SystemRandom().getrandbits(256))
     try:
         node = Node(

@@ -9,6 +9,10 @@ Schema 1, until 0.5.0, has none.  Its first append adds them, after the node has
 
 The first append also raises the schema's number, because earlier releases would misread the new records.  Schema 2 may
 have commits with dots ahead (`ledger/named_dots.py`).  Schema 3 may have commits with a time, and rosters.
+
+After a crash, the newest records are only in the WAL, a file beside the database.  SQLite cannot tell that this file is
+lost.  So the database has a mark from the first append until `close`.  A mark without a WAL is reported, not refused:
+a tool that opens the database also removes the WAL, and loses nothing.
 """
 
 from __future__ import annotations
@@ -48,6 +52,9 @@ class Storage:
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         except OSError as error:
             raise StorageError(f"{directory}: cannot be made: {error.strerror}") from None
+        was_empty = self.path.exists() and not self._size()
+        had_wal = bool(self._size("-wal"))
+        self._has_marked = False
         self._make_private()
         try:
             self._database = self._open(agent, network.encode())
@@ -59,6 +66,12 @@ class Storage:
         # SQLite's message may quote bytes that are no text
         except (sqlite3.DatabaseError, UnicodeDecodeError) as error:
             raise StorageError(f"{self.path}: is damaged ({one_line(str(error))}); it is kept as it is") from None
+        self.suspicion: str | None = None
+        """Why the journal may lack records that it once had."""
+        if was_empty:
+            self.suspicion = f"{self.path} was an empty file"
+        elif self._was_marked and not had_wal:
+            self.suspicion = f"{self.path} was not closed, and {DATABASE}-wal with its newest records is missing"
 
     def _make_private(self) -> None:
         """Let only the owner read the journal, whatever its directory allows.  SQLite gives new files the same mode.
@@ -115,6 +128,7 @@ class Storage:
                 database.execute(f"PRAGMA application_id={APPLICATION_ID}")
                 database.executemany("INSERT INTO meta VALUES (?, ?)", [("agent", agent), ("network", network)])
             database.execute("COMMIT")
+            self._was_marked = bool(database.execute("SELECT 1 FROM meta WHERE name = 'open'").fetchall())
             self._schema: int = database.execute("PRAGMA user_version").fetchone()[0]
         except BaseException:
             database.close()
@@ -177,8 +191,13 @@ class Storage:
                 self._add_checksums()
             if self._schema != SCHEMA_VERSION:
                 self._database.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
+            if not self._has_marked:
+                self._database.execute("INSERT OR REPLACE INTO meta VALUES ('open', x'')")
             self._database.executemany("INSERT INTO records (kind, data, checksum) VALUES (?, ?, ?)", rows)
             self._database.execute("COMMIT")
+            if not self._has_marked:
+                self._database.execute("PRAGMA wal_checkpoint").fetchall()  # moves the mark out of the WAL
+                self._has_marked = True
         except sqlite3.DatabaseError as error:
             raise WriteFailed(f"{self.path}: cannot be written: {error}") from None
         self._schema = SCHEMA_VERSION
@@ -190,6 +209,9 @@ class Storage:
 
     def close(self) -> None:
         """Close the file and release its lock."""
+        if self._has_marked or self._was_marked:
+            with suppress(sqlite3.Error):  # a disk that has failed; the next start then only warns
+                self._database.execute("DELETE FROM meta WHERE name = 'open'")
         self._database.close()
 
 

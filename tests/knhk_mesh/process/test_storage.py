@@ -150,7 +150,8 @@ def left_by_a_kill(path: Path) -> tuple[bytes, bytes]:
     storage.append(RECORDS[:20])
     storage.close()
     storage = opened(path)
-    storage.append(RECORDS[20:])
+    storage.append(RECORDS[20:21])  # the first append is moved into the database at once
+    storage.append(RECORDS[21:])
     database, wal = ((path / f"{DATABASE}{suffix}").read_bytes() for suffix in ("", "-wal"))
     storage.close()
     assert wal and not (path / f"{DATABASE}-wal").exists()
