@@ -164,10 +164,10 @@ class Convergence:
 
     @property
     def expects_peers(self) -> bool:
-        """Whether this node knows of another member, live or not."""
-        if self._discovery is None:
-            return self._registry.peer_count() > 0
-        return self._discovery.has_seeds or bool(self._discovery.routes)
+        """Whether this node has seeds, or has ever had a peer."""
+        if self._registry.peer_count() > 0:
+            return True
+        return self._discovery is not None and (self._discovery.has_seeds or bool(self._discovery.routes))
 
     def _trusts_silence(self, now: int) -> bool:
         """Whether this node has heard peers for so long that a silent one is away, and not the node itself."""

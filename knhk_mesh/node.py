@@ -26,7 +26,7 @@ from knhk_mesh.crdt import InvalidOperation
 from knhk_mesh.discovery.exchange import Discovery
 from knhk_mesh.effects import Changes, Effect, Event, Instant, RandomSource, Record, Reply, Send, SetTimer
 from knhk_mesh.errors import BadFrame, ConfigError, InvalidRequest, NoQuorum, Overloaded
-from knhk_mesh.formats.commits import Verify, open_commit
+from knhk_mesh.formats.commits import Verify, check_name, open_commit
 from knhk_mesh.formats.frames import (
     Ask,
     Certificates,
@@ -231,14 +231,10 @@ class Node:
         if not self._probing:
             self.member.detector.state = "healthy"  # without probes nothing is detected
         else:
-            out += self.member.start(now, knows_peers=self._knows_peers)
+            out += self.member.start(now, knows_peers=self.convergence.expects_peers)
             self._next_probe = now.monotonic + int(self._random.random() * self.config.probe_interval_ns)
             out.append(SetTimer(PROBE_TIMER, self._next_probe))
         return self._release(out)
-
-    @property
-    def _knows_peers(self) -> bool:
-        return self.registry.peer_count() > 0 or (self.discovery is not None and self.discovery.has_seeds)
 
     def leave(self, now: Instant) -> list[Effect]:
         """Tell the peers that this node leaves, and refuse writes from now on.  Does nothing with static peers."""
@@ -349,7 +345,7 @@ class Node:
             self._next_round = _following(self._next_round, self.config.gossip_interval_ns, now)
             return self._release([*out, SetTimer(GOSSIP_TIMER, self._next_round)])
         if timer == PROBE_TIMER:
-            if isinstance(self.member.detector, ContactDetector) and not self._knows_peers:
+            if isinstance(self.member.detector, ContactDetector) and not self.convergence.expects_peers:
                 self.member.detector.expect_no_peers()
             out = [
                 *self.member.on_timer(now, stalled=self._stalled, may_recover=not self._must_compare_voters(now)),
@@ -523,6 +519,7 @@ class Node:
     def _read(self, what: Read) -> Result:
         state = self.replica.state
         try:
+            check_name(what.object)
             return Value(value=state.shown(what.type, what.object).value(), visible=tuple(state.version))
         except InvalidOperation as error:
             return Refusal(str(error), InvalidRequest)

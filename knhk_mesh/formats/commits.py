@@ -288,9 +288,14 @@ def _open_body(data: bytes) -> _BodyWithTime:
 def check_operation(operation: Operation) -> None:
     """Raise InvalidOperation unless the operation is valid for a known type."""
     kind = type_called(operation.type)
-    if not operation.object or len(operation.object.encode("utf-8", "replace")) > NAME_BYTES_MAX:
-        raise InvalidOperation(f"an object's name has 1 to {NAME_BYTES_MAX} bytes")
+    check_name(operation.object)
     kind.check(operation.action, operation.value)
+
+
+def check_name(name: str) -> None:
+    """Raise InvalidOperation unless an object can have this name."""
+    if not name or len(name.encode("utf-8", "replace")) > NAME_BYTES_MAX:
+        raise InvalidOperation(f"an object's name has 1 to {NAME_BYTES_MAX} bytes")
 
 
 def fits_a_commit(operations: Sequence[Operation], time: WriteTime = ()) -> bool:

@@ -256,13 +256,17 @@ class Mesh:
                 continue
             except NotRunning:
                 if server.stopped:
-                    return
+                    break
                 raise
             encoded = msgspec.json.encode(value)  # a copy, because the caller may change the value
             if encoded != last:
                 last = encoded
                 yield value
             await changed.wait()
+        if last is not None:  # the stop may have overtaken this reader
+            value = server.node.replica.state.shown(type, name).value()
+            if msgspec.json.encode(value) != last:
+                yield value
 
     async def _ask(self, request: Command, expected: type[Answer]) -> Answer:
         result = await self._running().submit(request)

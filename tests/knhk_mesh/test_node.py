@@ -310,3 +310,8 @@ def twin_of(commit, replica):
         signer("n0"), network=replica.network, incarnation=commit.incarnation, seq=commit.seq, prev=NO_COMMIT, deps=[],
         clock=commit.clock + 1,
     )  # fmt: skip
+
+
+@pytest.mark.parametrize("name", ["", "x" * 257])
+def test_a_read_of_a_name_that_no_write_can_have_is_refused(name):
+    assert "name has 1 to 256 bytes" in Shell(1).submit(0, Read(name, "gset")).reason

@@ -1,4 +1,4 @@
-"""Situations in which a node could wait for its peers for ever."""
+"""Situations in which the wait of a node could end too early, or never."""
 
 import asyncio
 import shutil
@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from knhk_mesh import Refused
-from tests.embedded import addresses, real_nodes, run, shows, until
+from tests.embedded import SECRET, addresses, real_nodes, run, shows, until
 from tests.knhk_mesh.process.hosts import exchange, node
 
 pytestmark = real_nodes
@@ -49,5 +49,49 @@ def test_a_node_is_dialled_again_after_a_copy_of_it_has_stopped(tmp_path):
                 await until(lambda: peer.peers()[0].address == at[2])
             await original.write("later", "gset", "add", 1)
             assert await shows(peer, [1], "later")
+
+    run(program())
+
+
+def test_a_write_is_not_replicated_after_the_only_peer_has_left(tmp_path):
+    at = addresses(2)
+
+    async def program():
+        async with node(tmp_path / "a", "tcp", at[0]) as first:
+            async with node(tmp_path / "b", "tcp", at[1], at[0]) as second:
+                await exchange(first, second)
+                await until(lambda: first.peers()[0].round_trips)
+                second.leave()
+                await until(lambda: not first.peers())
+            await first.write("later", "gset", "add", 1)
+            waiting = asyncio.create_task(first.wait_until_replicated())
+            await first.wait_until("partitioned")
+            assert not waiting.done()
+            async with second:
+                await waiting
+                assert await second.read("later", "gset") == [1]
+
+    run(program())
+
+
+def test_a_node_alone_with_a_new_secret_is_partitioned(tmp_path):
+    at = addresses(2)
+
+    async def program():
+        async with node(tmp_path / "a", "tcp", at[0]) as first, node(tmp_path / "b", "tcp", at[1], at[0]) as second:
+            await exchange(first, second)
+        async with node(tmp_path / "a", "tcp", at[0], secret=SECRET[::-1]) as first:
+            await first.wait_until("partitioned")
+
+    run(program())
+
+
+def test_a_watcher_gets_the_last_value_before_the_stop(tmp_path):
+    async def program():
+        async with node(tmp_path, "tcp", *addresses(1)) as mesh:
+            values = mesh.watch("s", "gset")
+            assert await anext(values) == []
+            await mesh.write("s", "gset", "add", 1)
+        assert [value async for value in values] == [[1]]
 
     run(program())
