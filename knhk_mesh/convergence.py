@@ -165,7 +165,7 @@ class Convergence:
     @property
     def expects_peers(self) -> bool:
         """Whether this node has seeds, or has ever had a peer."""
-        if self._registry.peer_count() > 0:
+        if self._registry.has_had_a_peer:
             return True
         return self._discovery is not None and (self._discovery.has_seeds or bool(self._discovery.routes))
 

@@ -31,6 +31,7 @@ def test_an_open_wait_is_refused_when_the_node_leaves(tmp_path):
             waiting = asyncio.create_task(mesh.wait_until_caught_up())
             await until(lambda: len(mesh._server.node.convergence))
             mesh.leave()
+            assert not len(mesh._server.node.convergence)
             with pytest.raises(Refused, match="has left"):
                 await waiting
 
@@ -65,7 +66,7 @@ def test_a_write_is_not_replicated_after_the_only_peer_has_left(tmp_path):
                 await until(lambda: not first.peers())
             await first.write("later", "gset", "add", 1)
             waiting = asyncio.create_task(first.wait_until_replicated())
-            await first.wait_until("partitioned")
+            await until(lambda: waiting.done() or first.partition().state == "partitioned")
             assert not waiting.done()
             async with second:
                 await waiting
