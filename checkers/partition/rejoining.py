@@ -5,20 +5,23 @@
 
 A recovery begins when the node reports it, or when the node is killed.  To recover is to reconcile
 with a quorum (docs/specification 1), and a quorum has every stable write.  A node reports a commit after it is on disk,
-so the report may come one exchange later.
+so the report may come one exchange later.  Whatever the node reports, its next read must include those writes.
 
 Complexity: O(1) an acknowledgement and acceptance, O(acknowledgements) a recovery.  Cannot see: commits without a
-certificate; the recovery of a node that lost its disk, if it reports the same commits again.
+certificate; a node that catches up before its next read, if its reports are wrong or if it has lost its disk.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left
-from collections import Counter
+from bisect import bisect_left, bisect_right
+from collections import Counter, defaultdict
+from collections.abc import Iterable
 from math import inf
+from operator import attrgetter
 from typing import NamedTuple
 
 from checkers.evidence.evidence import Evidence, Struck, in_order
+from checkers.evidence.operations import Operation
 from checkers.verdict import (
     Anomaly,
     Remark,
@@ -44,6 +47,10 @@ def rejoining(evidence: Evidence) -> tuple[list[Anomaly], list[Remark]]:
     untold = _untold(evidence, known)
     reporting = {event.node for event in evidence.told("accepted")}
     uncounted_starts = [start for start in evidence.told("started") if "held" not in start.data]
+    reads: dict[int, list[Operation]] = defaultdict(list)
+    for op in sorted(evidence.operations, key=attrgetter("start_ns")):
+        if op.ok and op.complete.visible is not None:
+            reads[op.node].append(op)
     anomalies = []
     mute: set[int] = set()
     for node, began, healthy, event in _recoveries(evidence):
@@ -53,25 +60,46 @@ def rejoining(evidence: Evidence) -> tuple[list[Anomaly], list[Remark]]:
         certified = acknowledged[: bisect_left(acknowledged, (began, ""))]
         commits = dict.fromkeys(commit for _, commit in certified)  # the writes of a batch share one commit
         missing = [commit for commit in commits if known[node].get(commit, inf) > due]
-        if not missing:
-            continue
-        if node not in reporting:
+        if missing and node not in reporting:
             mute.add(node)
-            continue
+            missing = []
         restarts = [start.t for start in uncounted_starts if start.node == node][1:]
         perhaps_held = _before_last_restart(certified, restarts, until=healthy) - known[node].keys()
         missing = [commit for commit in missing if commit not in perhaps_held]
-        if missing and len(missing) > untold[node]:
+        events = [event]
+        if len(missing) <= untold[node]:
+            since = healthy if evidence.header.backend == "sim" else due  # the time of a real event is less exact
+            read = _next_read(evidence, reads[node], since)
+            missing = [] if read is None else _not_included(evidence, commits, read)
+            events += [] if read is None else [read.number]
+        if missing:
             message = (
                 f"node {node} called itself healthy {(healthy - began) / 1e6:.0f} ms after it began to recover and "
                 f"lacked {len(missing)} stable writes that had been acknowledged before"
             )
             data = {"node": node, "ids": missing[:NAMED_MAX]}
-            anomalies.append(Anomaly("healthy-before-reconciled", message, [event], data))
+            anomalies.append(Anomaly("healthy-before-reconciled", message, events, data))
     if not mute:
         return anomalies, []
     note = f"nodes {sorted(mute)} reported no accepted commits, so their recoveries were not judged"
     return anomalies, [not_tested(note)]
+
+
+def _next_read(evidence: Evidence, reads: list[Operation], since: int) -> Operation | None:
+    """Return the first of a node's reads that began after `since`, unless the node may have stopped meanwhile."""
+    index = bisect_right(reads, since, key=attrgetter("start_ns"))
+    if index == len(reads):
+        return None
+    read = reads[index]
+    stops = evidence.reach.still(read.node)
+    return None if any(stop.begin <= read.end_ns and since <= stop.end for stop in stops) else read
+
+
+def _not_included(evidence: Evidence, commits: Iterable[str], read: Operation) -> list[str]:
+    """Return those of `commits` that the read is known to lack."""
+    past = evidence.commits.reach(read.complete.visible or ())
+    positions = {commit: evidence.commits.position(commit) for commit in commits}
+    return [commit for commit, at in positions.items() if past is not None and at and past[at[0]] < at[1]]
 
 
 def _stable_writes(evidence: Evidence) -> list[tuple[int, str]]:

@@ -133,3 +133,18 @@ def test_a_report_that_ended_with_a_real_process_is_excused_only_before_the_rest
         return len(rejoining(evidence(HEADER, events))[0])
 
     assert (found(1), found(HEALTHY.t // 1_000_000 - 1)) == (1, 0)
+
+
+@pytest.mark.parametrize("report", [accepted(55, "a"), started(55, held=9)], ids=["accepted", "held"])
+@pytest.mark.parametrize(
+    ("begun", "visible", "between", "found"),
+    [(70, [], [], True), (70, ["a"], [], False), (58, [], [], False), (70, [], wipe(62, 65), False)],
+)
+def test_the_next_read_has_the_stable_writes_whatever_the_node_reports(report, begun, visible, between, found):
+    read = [
+        Invoke(op=1, process="p1", node=2, t=begun * MS, intended=0, object="s", action="read"),
+        Complete(op=1, t=71 * MS, outcome="ok", visible=visible),
+    ]
+    events = [made("a", 15), *stable(0, 20, "a"), *RECOVERY, report, HEALTHY, *between, *read, DONE]
+    anomalies, _ = rejoining(evidence(HEADER, events))
+    assert [anomaly.name for anomaly in anomalies] == ["healthy-before-reconciled"] * found

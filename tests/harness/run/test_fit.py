@@ -123,6 +123,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
     assert json.loads(encode_plan(written)).keys() == set(written.__struct_fields__) - {
         "absent_actions",
         "start_date",
+        "waits",
         "awaits_backlog",
         "fault_writes",
         "settings",
