@@ -200,9 +200,10 @@ def test_a_short_timer_of_uvloop_does_not_spin():
             return asyncio.get_running_loop().call_later(delay_s, callback)
 
     async def program():
-        loop, fired, at = Counting(), asyncio.Event(), time.monotonic() + 0.0004
-        Timer(loop, at, fired.set)
-        await fired.wait()
-        assert time.monotonic() >= at and loop.calls <= 4
+        for _ in range(20):  # on a busy machine, the time of a single timer may have passed before its first call
+            loop, fired, at = Counting(), asyncio.Event(), time.monotonic() + 0.0004
+            Timer(loop, at, fired.set)
+            await fired.wait()
+            assert time.monotonic() >= at and loop.calls <= 4
 
     uvloop.run(program())
