@@ -16,7 +16,8 @@ check is removed, or it applies only the first time.
 
 A bug is stale if it only makes the code raise an error.  So a node that crashes, or a test that fails by a TypeError or
 the like, does not count as a find.  FINDS may name the anomaly that the campaign must show.  Then only this anomaly
-counts, and nodes may crash: a Byzantine node can cause that.
+counts, and nodes may crash: a Byzantine node can cause that.  The audit sees most bugs first, and would hide a checker
+that has gone blind.  So its anomalies count only if FINDS names one.
 
 `launch.py` beside the bugs plants one bug, and then runs the same command that a user would run.  So the product needs
 no hook for tests.  Each bug runs in its own process, which fork_server.py forks.  Afterwards the mesh without bugs runs
@@ -58,6 +59,7 @@ CHECKS = "checks.toml"
 FORMS = {"removed": "A node without this check", "once": "A node that makes this check only the first time"}
 PLANTED_IN_IMAGE = "/opt/knhk/app/tests/planted_bugs"
 _PATHS = ("property", "campaign")
+_AUDIT = "audit/"
 _STALE = ("TypeError", "AttributeError", "NameError", "ImportError", "ModuleNotFoundError", "KeyError")
 
 
@@ -206,7 +208,7 @@ def run_mutants(
 
 def _in_other_campaign(bug: PlantedBug, campaign: Path) -> PlantedBug:
     """Another campaign may show the bug by another anomaly.  A bug whose harm is a crash must still not be stale."""
-    finds = bug.finds if bug.finds.startswith("crashes/") else ""
+    finds = bug.finds if bug.finds.startswith(("crashes/", _AUDIT)) else ""
     return replace(bug, where=str(campaign.resolve()), seed=0, finds=finds)
 
 
@@ -308,10 +310,24 @@ def _hunt(launcher: Launcher, seeds: int, bug: PlantedBug) -> Hunt:
 
 
 def _hunt_campaign(launcher: Launcher, bug: PlantedBug, *, seeds: int, first: int) -> Hunt:
-    result = sweep_planted(launcher, bug, seeds, first=first)
-    if isinstance(result, str):
-        return Hunt(bug, caught_by=None, seeds=None, trouble=result)
-    return _judge_sweep(result, bug)
+    skipped = 0
+    while skipped < seeds:
+        result = sweep_planted(launcher, bug, seeds - skipped, first=first + skipped)
+        if isinstance(result, str):
+            return Hunt(bug, caught_by=None, seeds=None, trouble=result)
+        seed = _seed_of_audit_alone(result, bug)
+        if seed is None:
+            return _judge_sweep(msgspec.structs.replace(result, seeds=skipped + result.seeds), bug)
+        skipped = seed + 1 - first
+    return Hunt(bug, caught_by=None, seeds=seeds, trouble="only the audit finds it")
+
+
+def _seed_of_audit_alone(result: SweepResult, bug: PlantedBug) -> int | None:
+    """The seed at which the sweep has ended because of the audit alone, although the bug is for another checker."""
+    caught = [run for run in result.unexpected if run.validity == "invalid"]
+    if bug.finds.startswith(_AUDIT) or not caught:
+        return None
+    return caught[0].seed if all(anomaly.startswith(_AUDIT) for anomaly in caught[0].anomalies) else None
 
 
 def _hunt_property(launcher: Launcher, bug: PlantedBug) -> Hunt:

@@ -471,6 +471,15 @@ def test_mutants_names_what_catches_a_bug_and_what_escapes(launcher, capsys):
     assert "they show only on real nodes (--backend local): slow" in printed
 
 
+def test_mutants_counts_the_audit_only_for_a_bug_that_names_it(launcher, capsys):
+    source = (PLANTED / "no_pull_back.py").read_text().replace("opening-partition", "short")
+    (launcher / "named.py").write_text(source)
+    (launcher / "unnamed.py").write_text(source.replace("FINDS", "UNUSED"))
+    assert main(["mutants", "--bugs", str(launcher), "--seeds", "2", "--false-alarm-seeds", "0"]) == EXIT_INVALID
+    printed = " ".join(capsys.readouterr().out.split())
+    assert "1 of 2 planted bugs caught" in printed and "only the audit finds it" in printed
+
+
 SHORT_POWER_CUT = SHORT + 'faults = [{ fault = "kill", nodes = [0, 1, 2, 3], disk = "lose-unsynced", start_s = 0.8 }]'
 ONLY_WITH_SEED_1 = """\"\"\"A disk that never syncs, in the run of seed 1.\"\"\"
 
