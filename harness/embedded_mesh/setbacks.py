@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from faults.fault import Fault, Nemesis
-from harness.embedded_mesh.steps import attempt, await_status, new_element
+from harness.embedded_mesh.steps import attempt, await_status, is_running, new_element
 
 WRITES = 3
 LATENCY_MS = 150
@@ -32,7 +32,7 @@ class Setback(Fault, frozen=True):
             setback = await nemesis.inject("kill", nodes=[peer], disk="wipe")
         slow_links = await nemesis.inject("link", latency_ms=LATENCY_MS, required=False)
         await nemesis.lift(setback)
-        await await_status(nemesis, peer)
+        await await_status(nemesis, [peer], is_running)
         await nemesis.sleep(nemesis.random.uniform(0.01, 0.3))
 
         nemesis.send(peer, "catch_up", object=self.object)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -33,15 +33,23 @@ async def attempt(nemesis: Nemesis, node: int, action: str, value: Any = None, *
     return True
 
 
-async def await_status(nemesis: Nemesis, node: int, holds: Callable[[dict[str, Any]], bool] = bool) -> bool:
-    """Wait until the node runs, and its status is as wanted.  Return False if that does not happen in time."""
+async def await_status(nemesis: Nemesis, nodes: Sequence[int], holds: Callable[[int, dict[str, Any]], bool]) -> None:
+    """Ask each node for its status, until that is as wanted or the tries are used up."""
+    waiting = list(nodes)
     for _ in range(TRIES):
-        with suppress(OperationFailed):
-            if holds(await nemesis.invoke(node, "status")):
-                return True
+        for node in waiting.copy():
+            with suppress(OperationFailed):
+                if holds(node, await nemesis.invoke(node, "status")):
+                    waiting.remove(node)
+        if not waiting:
+            return
         await nemesis.sleep(TRY_EVERY_S)
-    return False
 
 
-def is_healthy(status: dict[str, Any]) -> bool:
+def is_running(node: int, status: dict[str, Any]) -> bool:
+    """Any answer shows it."""
+    return True
+
+
+def is_healthy(node: int, status: dict[str, Any]) -> bool:
     return bool(status["state"] == "healthy")

@@ -29,11 +29,9 @@ class LostJournals(Fault, frozen=True):
         losers = nemesis.random.sample(FIRST, 2)
         for loser in losers:
             await nemesis.lift(await nemesis.inject("kill", nodes=[loser], disk="wipe"))
-            await await_status(nemesis, loser, is_healthy)
-        for voter in FIRST:
-            await await_status(nemesis, voter, partial(_shows_abstentions, voter, losers))
-        for voter in FIRST:
-            await attempt(nemesis, voter, "add_stable", new_element(nemesis), object=self.object)
+            await await_status(nemesis, [loser], is_healthy)
+        await await_status(nemesis, FIRST, partial(_shows_abstentions, losers))
+        await attempt(nemesis, nemesis.random.choice(FIRST), "add_stable", new_element(nemesis), object=self.object)
 
         await _restart_in_any_order(nemesis, FIRST, FIRST, epoch=2)
         await _use_voters(nemesis, FIRST, self.object)
@@ -57,12 +55,10 @@ class OtherVoters(Fault, frozen=True):
         partition = await nemesis.inject("partition", groups=[[0, 1, 2], list(stale)])
         await _write(nemesis, 2, self.object)
 
-        for epoch in (2, 1):
-            if await attempt(nemesis, 3, "restart_with", {"voters": [3], "epoch": epoch}):
-                await self._read_for_a_while(nemesis, [3])
-        for epoch in (1, 2):
-            await _restart_in_any_order(nemesis, stale, new_voters, epoch=epoch)
-            await self._read_for_a_while(nemesis, stale)
+        for voters, epoch in (((3,), 1), ((3,), 2), (new_voters, 1), (new_voters, 2)):
+            among_them = [node for node in stale if node in voters]
+            if started := await _restart_in_any_order(nemesis, among_them, voters, epoch=epoch):
+                await self._read_for_a_while(nemesis, started)
 
         await nemesis.lift(partition)
         await _restart_in_any_order(nemesis, (0, 1, 2), new_voters, epoch=2)
@@ -74,21 +70,26 @@ class OtherVoters(Fault, frozen=True):
             nemesis.send(nemesis.random.choice(nodes), "read_quorum", object=self.object)
 
 
-def _shows_abstentions(voter: int, losers: Sequence[int], status: dict[str, Any]) -> bool:
+def _shows_abstentions(losers: Sequence[int], voter: int, status: dict[str, Any]) -> bool:
     knows_of_itself = voter not in losers or status["voting"] == "abstains"
     return knows_of_itself and set(status["voting_peers"]) == set(FIRST) - {voter, *losers}
 
 
-async def _restart_in_any_order(nemesis: Nemesis, nodes: Sequence[int], voters: Sequence[int], *, epoch: int) -> None:
+async def _restart_in_any_order(
+    nemesis: Nemesis, nodes: Sequence[int], voters: Sequence[int], *, epoch: int
+) -> list[int]:
+    """Return the nodes that have not refused the start."""
+    started = []
     for node in nemesis.random.sample(nodes, len(nodes)):
-        await attempt(nemesis, node, "restart_with", {"voters": list(voters), "epoch": epoch})
-        await nemesis.sleep(nemesis.random.uniform(0.001, 0.4))
+        if await attempt(nemesis, node, "restart_with", {"voters": list(voters), "epoch": epoch}):
+            started.append(node)
+            await nemesis.sleep(nemesis.random.uniform(0.001, 0.4))
+    return started
 
 
 async def _use_voters(nemesis: Nemesis, voters: Sequence[int], object: str) -> None:
     """Wait until the voters are healthy.  Then each makes a quorum read and a stable write."""
-    for voter in voters:
-        await await_status(nemesis, voter, is_healthy)
+    await await_status(nemesis, voters, is_healthy)
     for voter in voters:
         for _ in range(READ_TRIES):
             if await attempt(nemesis, voter, "read_quorum", object=object):
