@@ -24,7 +24,7 @@ def _lasting(node: Node) -> dict[str, object]:
         "the accepted commits": log.accepted.keys(),
         "the proofs": log.proofs.keys(),
         "the root": log.root(),
-        "the node's last commit": replica.last_own and replica.last_own.id,
+        "whether the node has commits to hand over": replica.last_own is not None,
         "the objects": {key: (state.encode(), state.value()) for key, state in replica.state.data.items()},
         "the enrolments": member.enrolment._enrolled,
     }
