@@ -46,9 +46,9 @@ def abstentions_are_shown(evidence: Evidence) -> Iterator[Anomaly]:
     statuses = {op.node: op for op in afterwards if op.action == "status" and op.ok and op.node in voters}
     if len(statuses) < len(voters):
         raise Unknown("no voter has lost its journal, or a voter has not told its status afterwards")
+    kept = [voter for voter in voters if voter not in wipes]
     for wipe in wipes.values():
         yield from _hidden_abstentions(wipe, statuses)
-        kept = [voter for voter in voters if voter not in wipes]
         yield from _missing_warnings(evidence, wipe, [wipe.node, *kept])
     if len(wipes) <= _tolerated(voters):
         return
@@ -71,7 +71,10 @@ def _hidden_abstentions(wipe: Wipe, statuses: dict[int, Operation]) -> Iterator[
 
 
 def _missing_warnings(evidence: Evidence, wipe: Wipe, nodes: list[int]) -> Iterator[Anomaly]:
-    warnings = (line for line in evidence.told("log") if line.data["level"] == "WARNING" and line.t >= wipe.since)
+    """Later warnings do not count, because a voter of another epoch does not vote either."""
+    until_ns = min((op.start_ns for op in _restarts(evidence)), default=FOREVER)
+    lines = (line for line in evidence.told("log") if wipe.since <= line.t <= until_ns)
+    warnings = (line for line in lines if line.data["level"] == "WARNING")
     have_warned = {line.node for line in warnings if "not vote" in line.data["text"]}
     if silent := [node for node in nodes if node not in have_warned]:
         message = f"node {wipe.node} has lost its journal, and the nodes {silent} log no warning that it does not vote"

@@ -23,6 +23,11 @@ def found(checker, book):
     return sorted({anomaly.name for anomaly in checker(evidence(book.header, book.events))})
 
 
+def warn(book, nodes):
+    line = {"level": "WARNING", "text": "node 03 does not vote"}
+    book.events += [NodeEvent(node=node, name="log", monotonic=book.at, wall=0, t=book.at, data=line) for node in nodes]
+
+
 def wait(book, node, action, *, skipped=(), unknown=(), elements=(), **more):
     answer(book, node, action, {"skipped": [*skipped], "unknown": [*unknown], "elements": [*elements]}, **more)
 
@@ -144,12 +149,12 @@ def test_stable_writes_stay(by_quorum, final, anomalies):
 def test_a_voter_without_its_journal_is_shown(voting, voting_peers, warning_nodes, anomalies):
     book = book_of("stable-set", nodes=4)
     book.wipe(3)
-    for node in warning_nodes:
-        line = {"level": "WARNING", "text": "node 03 does not vote"}
-        book.events.append(NodeEvent(node=node, name="log", monotonic=book.at, wall=0, t=book.at, data=line))
+    warn(book, warning_nodes)
     for node in range(4):
         peers = [peer for peer in voting_peers if peer != node]
         answer(book, node, "status", {"voting": voting if node == 3 else "votes", "voting_peers": peers}, object="")
+    answer(book, 0, "restart_with", value={"voters": [0, 1, 2, 3], "epoch": 2}, object="")
+    warn(book, range(4))  # too late
     assert found(abstentions_are_shown, book) == anomalies
 
 
