@@ -328,8 +328,14 @@ class Replica:
             self.state.fold(one)
             self.heads.accepted(one)
         if commit.author == self._signer.agent_id:
-            self.last_own_follows_all = len(self.log.frontier) == 1 and commit.id in self.log.frontier
+            self._note_own(commit)
         return newly
+
+    def _note_own(self, commit: Commit) -> None:
+        """This node has written `commit` now, or before it lost its disk.  Then a peer has brought it back."""
+        self.last_own_follows_all = len(self.log.frontier) == 1 and commit.id in self.log.frontier
+        if self.last_own is None or self.last_own_follows_all:
+            self.last_own = commit
 
 
 def _disk(commit: Commit) -> tuple[AgentId, bytes]:

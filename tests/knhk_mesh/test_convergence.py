@@ -161,3 +161,18 @@ def test_a_write_is_handed_over_although_an_older_one_has_come_back_after_it():
     assert not is_over(mesh)
     rounds(mesh, 3)
     assert is_over(mesh) and "new" in mesh.read(1)
+
+
+def test_writes_that_have_come_back_from_one_peer_are_handed_over_to_the_others():
+    mesh = Shell(3)
+    for element in ("x", "y"):
+        mesh.add(0, element)
+        rounds(mesh, 2, lose=lambda source, target, element=element: element == "y" and target == 2)
+    mesh.restart(0, wipe=True)
+    rounds(mesh, 2, lose=lambda source, target: target == 2)
+    assert (mesh.read(0), mesh.read(2)) == (["x", "y"], ["x"])
+    mesh.submit(0, HandOver(), WAIT)
+    rounds(mesh, 3, without=[Delta])
+    assert not is_over(mesh)
+    rounds(mesh, 3)
+    assert is_over(mesh) and mesh.read(2) == ["x", "y"]
