@@ -10,7 +10,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-WORKLOAD_HOMES = ("plan/workloads/", "dev/bench/", "templates/", "subjects/maelstrom/", "backends/simulator/audit/drills/")
+WORKLOAD_HOMES = (
+    "plan/workloads/",
+    "dev/bench/",
+    "templates/",
+    "subjects/maelstrom/",
+    "backends/simulator/audit/drills/",
+)
 """The benchmarks and the templates have nodes of their own, which implement the types.  A protocol maps
 its own workloads onto them.  A drill sends requests to the reference mesh, whose data types have the same names."""
 KIND_HOMES = ("subjects/", "backends/registry.py")
