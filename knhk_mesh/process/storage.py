@@ -201,6 +201,8 @@ class Storage:
         except sqlite3.DatabaseError as error:
             raise WriteFailed(f"{self.path}: cannot be written: {error}") from None
         self._schema = SCHEMA_VERSION
+        if not self.path.exists():  # SQLite goes on writing to a deleted file, which no start would find
+            raise WriteFailed(f"{self.path}: was deleted or moved while the node ran")
 
     def _add_checksums(self) -> None:
         self._database.create_function("checksum_of", 2, _checksum, deterministic=True)

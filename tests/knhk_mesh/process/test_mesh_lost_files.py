@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+from knhk_mesh import OutcomeUnknown, StorageError
 from tests.embedded import addresses, real_nodes, run
 from tests.knhk_mesh.process.hosts import node
 
@@ -44,3 +45,15 @@ def test_a_start_warns_exactly_if_writes_are_lost(tmp_path, caplog, is_running, 
 
     run(program())
     assert caplog.text.count("may have lost writes") == (kept != [0, 1])
+
+
+def test_no_write_is_acknowledged_after_the_folder_was_deleted(tmp_path):
+    async def program():
+        async with node(tmp_path / "data", "tcp", *addresses(1)) as mesh:
+            await mesh.write("s", "gset", "add", 0)
+            shutil.rmtree(tmp_path / "data")
+            with pytest.raises(OutcomeUnknown):
+                await mesh.write("s", "gset", "add", 1)
+
+    with pytest.raises(StorageError, match="was deleted or moved"):
+        run(program())
