@@ -134,7 +134,7 @@ class Convergence:
         for request, wait in self._waits.items():
             done = self._done(wait)
             if self._are_enough(done, peers):
-                replies.append(Reply(request, Converged(self._members_except(done))))
+                replies.append(Reply(request, Converged(self._members_except(done), self._silent_seeds())))
         for reply in replies:
             self.abandon(reply.request)
         return replies
@@ -162,10 +162,13 @@ class Convergence:
             members = {member for member in members if not self._discovery.has_left(member)}
         return tuple(sorted(members - done))
 
+    def _silent_seeds(self) -> tuple[str, ...]:
+        return () if self._discovery is None else self._discovery.unknown_seeds()
+
     @property
     def expects_peers(self) -> bool:
-        """Whether this node has seeds, or has ever had a peer."""
-        if self._registry.has_had_a_peer:
+        """Whether this node has seeds, or knows of a member that has not left."""
+        if self._registry.peer_count() > 0:
             return True
         return self._discovery is not None and (self._discovery.has_seeds or bool(self._discovery.routes))
 

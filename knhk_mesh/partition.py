@@ -180,7 +180,7 @@ class ContactDetector(PartitionDetector):
         self._quorum_size = 2  # this node and one peer
 
     def expect_no_peers(self) -> None:
-        """Call this if the node's seeds have turned out to be the node itself."""
+        """Call this if all peers have left, or the node's seeds have turned out to be the node itself."""
         self._quorum_size = 1
 
     def reached(self, peer: AgentId, sent_at: int) -> None:

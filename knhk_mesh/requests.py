@@ -126,9 +126,13 @@ class View(msgspec.Struct, frozen=True):
 
 
 class Converged(msgspec.Struct, frozen=True):
-    """The answer to `CatchUpWithPeers` and to `HandOver`.  The wait has ended without the peers in `skipped`."""
+    """The answer to `CatchUpWithPeers` and to `HandOver`.  The wait has ended without the peers in `skipped`.
+
+    `silent_seeds` has the addresses of the seeds that have never answered, so that this node cannot name them by id.
+    """
 
     skipped: tuple[bytes, ...] = ()
+    silent_seeds: tuple[str, ...] = ()
 
 
 class StatusReport(msgspec.Struct, frozen=True):

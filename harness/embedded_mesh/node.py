@@ -168,6 +168,7 @@ class Node:
     def _left_out(self, skipped: list[str]) -> dict[str, list[int]]:
         known = {self._mesh.id, *(peer.id for peer in self._mesh.peers())}
         unknown = [member for member in self._ids if member not in known]
+        skipped = [member for member in skipped if member in self._ids]  # a seed without an id is among the unknown
         return {"skipped": self._numbers(skipped), "unknown": self._numbers(unknown)}
 
     # batches.py

@@ -153,6 +153,13 @@ class Discovery:
         """Whether this node has once learnt all the members that each of `peers` knew."""
         return self._same_table.issuperset(peers)
 
+    def unknown_seeds(self) -> tuple[str, ...]:
+        """The addresses of the seeds at which this node knows no member."""
+        records = self.table.records
+        known = {*self.own_seeds, *(record.address for record in records.values())}
+        unknown = (seed for seed in self._own.seeds if seed.addr not in known)
+        return tuple(seed.addr for seed in unknown if self._found_seeds.get(seed.addr, seed.agent_id) not in records)
+
     def has_met_all(self) -> bool:
         """Whether each seed, and each other node that this one greets, has shown an admission."""
         seeds = (self._found_seeds.get(seed.addr, seed.agent_id) for seed in self._own.seeds)

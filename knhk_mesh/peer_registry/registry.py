@@ -273,11 +273,6 @@ class PeerRegistry:
 
     # Counts
 
-    @property
-    def has_had_a_peer(self) -> bool:
-        """Whether any peer is registered, also one that has left."""
-        return bool(self._peers)
-
     def peer_count(self) -> int:
         """The number of registered peers, without this node and without peers that have left."""
         return len(self._peers) - len(self._left)

@@ -288,20 +288,20 @@ class Mesh:
     async def wait_until_caught_up(self) -> list[str]:
         """Wait until this node has all that its live peers had when the call began.
 
-        Returns the ids of the peers that it has skipped, because they were silent.  A node that knows of other members
-        waits for at least one.  There is no time limit; use `asyncio.timeout`.
+        Returns the ids of the peers that it has skipped, because they were silent, or the address of a seed whose id it
+        does not know.  A node that knows of other members waits for at least one.  There is no time limit; use
+        `asyncio.timeout`.
         """
-        converged = await self._ask(CatchUpWithPeers(), Converged)
-        return [peer.hex() for peer in converged.skipped]
+        return _skipped(await self._ask(CatchUpWithPeers(), Converged))
 
     async def wait_until_replicated(self) -> list[str]:
         """Wait until each live peer has on its disk all that this node had written when the call began.
 
-        Returns the ids of the peers that it has skipped, because they were silent.  A node that knows of other members
-        waits for at least one.  There is no time limit; use `asyncio.timeout`.
+        Returns the ids of the peers that it has skipped, because they were silent, or the address of a seed whose id it
+        does not know.  A node that knows of other members waits for at least one.  There is no time limit; use
+        `asyncio.timeout`.
         """
-        converged = await self._ask(HandOver(), Converged)
-        return [peer.hex() for peer in converged.skipped]
+        return _skipped(await self._ask(HandOver(), Converged))
 
     # Peers and partitions
 
@@ -342,6 +342,11 @@ class Mesh:
             raise InvalidRequest(f"state: is one of {', '.join(get_args(PartitionState))}, not {state!r}")
         while self.partition().state != state:
             await self._running().next_change().wait()
+
+
+def _skipped(converged: Converged) -> list[str]:
+    """A silent seed may be one of the skipped peers under another name, so it is named only if there are none."""
+    return [peer.hex() for peer in converged.skipped] or list(converged.silent_seeds)
 
 
 def _operation(number: int, given: object) -> ClientOperation:

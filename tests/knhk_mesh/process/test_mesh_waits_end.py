@@ -54,23 +54,29 @@ def test_a_node_is_dialled_again_after_a_copy_of_it_has_stopped(tmp_path):
     run(program())
 
 
-def test_a_write_is_not_replicated_after_the_only_peer_has_left(tmp_path):
+def test_a_node_whose_only_peer_has_left_is_a_first_node_again(tmp_path):
     at = addresses(2)
 
     async def program():
         async with node(tmp_path / "a", "tcp", at[0]) as first:
             async with node(tmp_path / "b", "tcp", at[1], at[0]) as second:
                 await exchange(first, second)
-                await until(lambda: first.peers()[0].round_trips)
                 second.leave()
                 await until(lambda: not first.peers())
             await first.write("later", "gset", "add", 1)
-            waiting = asyncio.create_task(first.wait_until_replicated())
-            await until(lambda: waiting.done() or first.partition().state == "partitioned")
-            assert not waiting.done()
-            async with second:
-                await waiting
-                assert await second.read("later", "gset") == [1]
+            assert await first.wait_until_replicated() == await first.wait_until_caught_up() == []
+            await until(lambda: first.partition().required == 1)
+            await first.wait_until("healthy")
+
+    run(program())
+
+
+def test_a_wait_names_a_seed_that_has_never_answered(tmp_path):
+    absent, *at = addresses(3)
+
+    async def program():
+        async with node(tmp_path / "a", "tcp", at[0], absent, *at) as first, node(tmp_path / "b", "tcp", at[1], *at):
+            assert await first.wait_until_caught_up() == [absent]
 
     run(program())
 
