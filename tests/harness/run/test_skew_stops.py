@@ -74,7 +74,7 @@ CORRECT = {
     "sys.exit": {"start": "sets.stop = sys.exit"},
     "a strobe": {"faults": [SKEW | {"mode": "strobe", "period_ms": 200}]},
     "refuses to start after a step": {
-        "start": "assert time.time() < 1_767_226_000",
+        "start": "assert time.gmtime().tm_hour == 0",  # a run starts at midnight, and the step is an hour
         "faults": [SKEW | {"mode": "step"}],
     },
     "sees the jump after a long pause": {

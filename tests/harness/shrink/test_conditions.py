@@ -68,7 +68,8 @@ def failed_run(folder, step):
 )
 def test_only_the_condition_that_the_bug_needs_is_left(tmp_path, step, named):
     failed = failed_run(tmp_path, step)
-    assert len(condition_lines(failed.plan, "sim")) == 2
+    slow_disks, start_date, network = condition_lines(failed.plan, "sim")
+    assert "slow disk" in slow_disks and str(failed.plan.start_date) in start_date and network == f"    {NETWORK}"
     assert condition_lines(failed.plan, "local") == [f"    {NETWORK}"]
     small = find_smallest(failed.plan, ["set_full/phantom"], where=where_to("sim", tmp_path / "s.toml"))
     conditions = "\n".join(line for line in found_lines(small) if "throughout" in line)
