@@ -131,7 +131,13 @@ def test_a_run_keeps_its_verdict_and_trace_hash(project, command, anomaly, trace
 def test_each_stored_plan_and_subject_is_read(project):
     """This includes the files of the runs that replay only at night."""
     assert [read_plan(file) for file in project.rglob("plan.json")]
-    assert [read_subject(file) for file in project.glob("*/subject.toml")]
+    assert [read_subject(file) for file in project.glob("*/subject.toml") if file.parent.name != "compose"]
+
+
+@needs_compose
+@pytest.mark.parametrize(("release", "folder"), [(V0_4, "compose")])
+def test_the_subject_of_a_compose_project_is_read(project):
+    assert read_subject(project / "subject.toml").roles
 
 
 @pytest.mark.parametrize(("release", "folder"), [(V0_4, "night"), (V0_5, "night")])
