@@ -12,6 +12,8 @@ from harness.support.errors import OperationFailed
 VOTERS = 4
 TRIES, TRY_EVERY_S = 60, 0.25
 """A step is tried for at least 15 s."""
+NEWS_S = 1.0
+"""Five rounds of probes.  Within this time, each voter must have heard what another voter knows of itself."""
 
 
 def first_voters(nodes: int) -> list[int]:

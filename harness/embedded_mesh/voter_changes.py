@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from faults.fault import Fault, Nemesis
-from harness.embedded_mesh.steps import TRY_EVERY_S, VOTERS, attempt, await_status, is_healthy, new_element
+from harness.embedded_mesh.steps import NEWS_S, TRY_EVERY_S, VOTERS, attempt, await_status, is_healthy, new_element
 
 FIRST = tuple(range(VOTERS))
 WRITE_TRIES = 5
@@ -31,6 +31,7 @@ class LostJournals(Fault, frozen=True):
             await nemesis.lift(await nemesis.inject("kill", nodes=[loser], disk="wipe"))
             await await_status(nemesis, [loser], is_healthy)
         await await_status(nemesis, FIRST, partial(_shows_abstentions, losers))
+        await nemesis.sleep(NEWS_S)
         await attempt(nemesis, nemesis.random.choice(FIRST), "add_stable", new_element(nemesis), object=self.object)
 
         await _restart_in_any_order(nemesis, FIRST, FIRST, epoch=2)

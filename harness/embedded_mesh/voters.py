@@ -16,7 +16,7 @@ from checkers.evidence.spans import FOREVER
 from checkers.evidence.wipes import Wipe
 from checkers.functions import judges
 from checkers.verdict import Anomaly, Unknown
-from harness.embedded_mesh.steps import first_voters
+from harness.embedded_mesh.steps import NEWS_S, first_voters
 
 
 def _tolerated(voters: list[int]) -> int:
@@ -36,6 +36,9 @@ def abstentions_are_shown(evidence: Evidence) -> Iterator[Anomaly]:
         `no-warning`         that voter, or a voter that has kept its journal, logs no warning about votes
         `not-refused`        more than f voters abstain, and a stable write does not raise `NoQuorum`
 
+    A voter first learns itself that it abstains, and the others learn it from that voter.  So warnings and refusals are
+    due `NEWS_S` after the last status.
+
     Cannot see: what happens after the operator's first restart.
     """
     voters = first_voters(len(evidence.header.nodes))
@@ -46,14 +49,20 @@ def abstentions_are_shown(evidence: Evidence) -> Iterator[Anomaly]:
     statuses = {op.node: op for op in afterwards if op.action == "status" and op.ok and op.node in voters}
     if len(statuses) < len(voters):
         raise Unknown("no voter has lost its journal, or a voter has not told its status afterwards")
-    kept = [voter for voter in voters if voter not in wipes]
     for wipe in wipes.values():
         yield from _hidden_abstentions(wipe, statuses)
-        yield from _missing_warnings(evidence, wipe, [wipe.node, *kept])
+
+    due_ns = max(status.end_ns for status in statuses.values()) + round(NEWS_S * 1e9)
+    until_ns = min((op.start_ns for op in _restarts(evidence)), default=FOREVER)
+    if until_ns < due_ns:
+        raise Unknown("the operator restarted a voter before all voters could have heard who abstains")
+    kept = [voter for voter in voters if voter not in wipes]
+    for wipe in wipes.values():
+        yield from _missing_warnings(evidence, wipe, [wipe.node, *kept], until_ns)
     if len(wipes) <= _tolerated(voters):
         return
     for op in afterwards:
-        is_informed = op.node in statuses and op.invoked_at > statuses[op.node].completed_at
+        is_informed = op.node in voters and op.start_ns >= due_ns
         if op.action == "add_stable" and is_informed and "NoQuorum" not in (op.complete.error or ""):
             outcome = op.complete.error or "it succeeded"
             message = f"the voters {sorted(wipes)} abstain, and node {op.node} did not refuse a stable write: {outcome}"
@@ -70,9 +79,8 @@ def _hidden_abstentions(wipe: Wipe, statuses: dict[int, Operation]) -> Iterator[
             yield Anomaly("hidden-abstention", message, [wipe.number, status.number])
 
 
-def _missing_warnings(evidence: Evidence, wipe: Wipe, nodes: list[int]) -> Iterator[Anomaly]:
+def _missing_warnings(evidence: Evidence, wipe: Wipe, nodes: list[int], until_ns: int) -> Iterator[Anomaly]:
     """Later warnings do not count, because a voter of another epoch does not vote either."""
-    until_ns = min((op.start_ns for op in _restarts(evidence)), default=FOREVER)
     lines = (line for line in evidence.told("log") if wipe.since <= line.t <= until_ns)
     warnings = (line for line in lines if line.data["level"] == "WARNING")
     have_warned = {line.node for line in warnings if "not vote" in line.data["text"]}

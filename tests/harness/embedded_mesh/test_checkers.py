@@ -6,6 +6,7 @@ from checkers.history import NodeEvent
 from checkers.verdict import Unknown
 from harness.embedded_mesh.batches import batches_are_whole
 from harness.embedded_mesh.stable import stable_writes_stay
+from harness.embedded_mesh.steps import NEWS_S
 from harness.embedded_mesh.voters import abstentions_are_shown, changes_of_voters_work
 from harness.embedded_mesh.waits import waits_end, waits_keep_their_word
 from tests.checkers.histories import Book, evidence, header
@@ -153,8 +154,47 @@ def test_a_voter_without_its_journal_is_shown(voting, voting_peers, warning_node
     for node in range(4):
         peers = [peer for peer in voting_peers if peer != node]
         answer(book, node, "status", {"voting": voting if node == 3 else "votes", "voting_peers": peers}, object="")
-    answer(book, 0, "restart_with", value={"voters": [0, 1, 2, 3], "epoch": 2}, object="")
+    let_the_news_spread(book)
+    repair(book)
     warn(book, range(4))  # too late
+    assert found(abstentions_are_shown, book) == anomalies
+
+
+def let_the_news_spread(book):
+    book.pass_ms(NEWS_S * 1000)
+
+
+def repair(book):
+    answer(book, 0, "restart_with", value={"voters": [0, 1, 2, 3], "epoch": 2}, object="")
+
+
+def book_with_two_abstentions():
+    book = book_of("stable-set", nodes=4)
+    book.wipe(2)
+    book.wipe(3, fault="f1")
+    for node in range(4):
+        status = {"voting": "abstains" if node >= 2 else "votes", "voting_peers": list({0, 1} - {node})}
+        answer(book, node, "status", status, object="")
+    return book
+
+
+def test_no_warning_is_due_before_a_voter_can_have_heard():
+    book = book_with_two_abstentions()
+    warn(book, [2, 3])
+    repair(book)
+    with pytest.raises(Unknown, match="could have heard"):
+        found(abstentions_are_shown, book)
+
+
+@pytest.mark.parametrize(("has_heard", "anomalies"), [(False, []), (True, ["not-refused"])])
+def test_a_voter_that_has_heard_of_too_many_abstentions_refuses_stable_writes(has_heard, anomalies):
+    book = book_with_two_abstentions()
+    if has_heard:
+        let_the_news_spread(book)
+    answer(book, 0, "add_stable", value=1, outcome="info")
+    let_the_news_spread(book)
+    warn(book, range(4))
+    repair(book)
     assert found(abstentions_are_shown, book) == anomalies
 
 
