@@ -4,7 +4,6 @@ SHOWS = "property tests/knhk_mesh/process/test_mesh_status.py::test_a_first_node
 
 
 def plant():
-    from knhk_mesh.quorum.member import Member
+    from knhk_mesh.partition import ContactDetector
 
-    start = Member.start
-    Member.start = lambda self, now, knows_peers: start(self, now, knows_peers=True)
+    ContactDetector.expect_no_peers = ContactDetector.expect_peers

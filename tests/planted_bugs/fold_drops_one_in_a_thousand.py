@@ -1,7 +1,7 @@
 """A fold that drops one operation in a thousand, the same one on every node, so that all roots agree."""
 
 SHOWS = "campaign baseline.toml"
-SEED = 6
+SEED = 1
 
 
 def plant():

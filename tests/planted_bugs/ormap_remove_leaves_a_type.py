@@ -12,8 +12,8 @@ def plant():
     def one_type(self, action, value):
         if action != "remove":
             return prepare(self, action, value)
-        updates = self._present.get(value, {})
-        first = min((asked[1] for _, _, asked, _ in updates.values()), default=None)
-        return [value, sorted_dots(dot for dot, (_, _, asked, _) in updates.items() if asked[1] == first)]
+        types = {dot: asked[1] for dot, (_, _, asked, *_) in self._present.get(value, {}).items()}
+        first = min(types.values(), default=None)
+        return [value, sorted_dots(dot for dot, type in types.items() if type == first)]
 
     ORMap.prepare = one_type
