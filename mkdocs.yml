@@ -10,6 +10,7 @@ exclude_docs: |
   target/
   /examples/dragonboat/dbkv
   /examples/memberlist/memberlist-gset
+  /examples/rust-mesh/rust-mesh
 
 theme:
   name: material
@@ -55,6 +56,7 @@ nav:
           - guides/maelstrom.md
           - guides/crdt-laws.md
           - guides/byzantine.md
+          - guides/spec-mesh.md
           - guides/own-mesh.md
           - guides/test-commands.md
       - Daily use:

@@ -46,6 +46,7 @@ from checkers.service import (
     latency,
     membership,
     progress,
+    read_only,
     recovery,
     telemetry,
 )
@@ -126,6 +127,7 @@ _ALL = (
     membership.CHECKER,
     quorum.CHECKER,
     partition.CHECKER,
+    read_only.CHECKER,
     acceptance.CHECKER,
     accountability.CHECKER,
     selection.CHECKER,
@@ -239,7 +241,7 @@ def _results(
 def _left_out(evidence: Evidence) -> list[Note]:
     """Return a note for each checker, fault and compose key that the run had to do without."""
     left_out = sorted(evidence.header.left_out.items())
-    checkers = [not_tested(f"{name} was not checked: {why}", checker=name) for name, why in left_out]
+    checkers = [not_tested(f"the checker {name} was left out: {why}", checker=name) for name, why in left_out]
     faults = {str(event.evidence["skipped"]) for _, event in evidence.faults if "skipped" in event.evidence}
     notes: list[Note] = [*checkers, *sorted(faults)]
     if spared := spared_files(evidence):

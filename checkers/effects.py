@@ -125,6 +125,9 @@ EFFECTS = {
     "burst": Effects(process="may-stall"),
     "skew": Effects(),
     "byzantine": Effects(needs_peers=True),
+    "signer": Effects(needs_peers=True),
+    # What runs in the node's place is no member.
+    "wrong-key": Effects(process="dead", needs_peers=True),
     # A node that lies may be as good as silent.
     "liar": Effects(process="may-stall", needs_peers=True),
     "lie": Effects(process="may-stall", needs_peers=True),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from itertools import groupby
 
 VALUE_SHOWN = 48
@@ -48,6 +48,11 @@ def nodes(numbers: Iterable[int]) -> str:
 def nodes_that(numbers: Collection[int], singular: str, plural: str) -> str:
     """Return the nodes with the right form of a verb: "node 1 has" or "nodes 1, 2 have"."""
     return f"{nodes(numbers)} {singular if len(numbers) == 1 else plural}"
+
+
+def listed(parts: Sequence[str]) -> str:
+    """Return "a", "a and b" or "a, b and c"."""
+    return " and ".join(filter(None, [", ".join(parts[:-1]), *parts[-1:]]))
 
 
 def duration(seconds: float) -> str:

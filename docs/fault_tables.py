@@ -52,6 +52,7 @@ UNMODIFIED = (
 WRITTEN_FOR_THE_HARNESS = (
     Column("class", "sim"),
     Column("class", "local"),
+    Column("command", "sim"),
     Column("command", "local"),
     Column("command", "docker"),
     Column("mesh", "sim"),
@@ -73,6 +74,7 @@ FILES = {
 KEYS = {
     "`clock`": ("offers", "clock"),
     "`byzantine`": ("offers", "byzantine"),
+    "`lies`": ("offers", "lies"),
     "`failpoints`": ("offers", "failpoints"),
     "`member-changes`": ("offers", "member-changes"),
     "`duplicates`": ("tolerates", "duplicates"),
@@ -157,7 +159,7 @@ def _subject(kind: str, conditions: Collection[str], folder: Path) -> Subject:
     """Raises BadInput if the file of this kind cannot have one of the conditions."""
     if kind == "mesh":
         return REFERENCE
-    values: dict[str, list[str]] = {"offers": ["peers"]} if kind == "command" else {}  # see the page, on TCP
+    values: dict[str, list[str]] = {}
     for key, value in (KEYS[condition] for condition in conditions if condition in KEYS):
         values.setdefault(key, []).append(value)
     plain = f'name = "subject"\n{FILES[kind]}\n'

@@ -6,6 +6,8 @@ cut off.  The names are Jepsen's (`jepsen/nemesis.clj`).
     halves              a b | c d          two sides of n // 2 and the rest
     isolate-one         a | b c d          one node alone
     majority-minority   a b c | d e        the largest minority, and the rest
+    quorum              a b c | d          exactly n - f nodes, and the rest; f = (n - 1) // 3
+    below-quorum        a b | c d          one node fewer than n - f, and the rest
     bridge              a b - c - d e      two sides, and one node that is connected to both
     ring                a-b-c-d-e-a        each node is connected to its two neighbours
     majorities-ring     a-b-c-d-e-a        each node is connected to a majority; no two majorities are the same
@@ -61,6 +63,20 @@ def majority_minority(nodes: Sequence[int], random: Random) -> Links:
     """The links to cut between the largest minority, (n - 1) // 2 nodes, and the rest."""
     order = _shuffled(nodes, random)
     return groups([order[: (len(order) - 1) // 2], order[(len(order) - 1) // 2 :]])
+
+
+def quorum(nodes: Sequence[int], random: Random) -> Links:
+    """The links to cut between exactly n - f nodes and the rest.  With fewer than four nodes there are none."""
+    order = _shuffled(nodes, random)
+    faulty = (len(order) - 1) // 3
+    return groups([order[:faulty], order[faulty:]])
+
+
+def below_quorum(nodes: Sequence[int], random: Random) -> Links:
+    """The links to cut between n - f - 1 nodes and the rest, so that no side has a quorum."""
+    order = _shuffled(nodes, random)
+    faulty = (len(order) - 1) // 3
+    return groups([order[: faulty + 1], order[faulty + 1 :]])
 
 
 def bridge(nodes: Sequence[int], random: Random) -> Links:
@@ -120,12 +136,14 @@ def random_grudge(nodes: Sequence[int], random: Random) -> Links:
 
 
 GRUDGES: dict[str, Grudge] = {
+    "below-quorum": below_quorum,
     "bridge": bridge,
     "halves": halves,
     "isolate-one": isolate_one,
     "majorities-ring": majorities_ring,
     "majority-minority": majority_minority,
     "one-way": one_way,
+    "quorum": quorum,
     "random": random_grudge,
     "ring": ring,
 }

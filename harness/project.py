@@ -75,7 +75,7 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
         """
         from harness.subjects.subject import default_backend, read_subject  # slow, and `check` needs no subject
 
-        return default_backend(read_subject(subject or self.subject), of_project=subject is None)
+        return default_backend(read_subject(subject or self.subject))
 
 
 def find_project(start: Path = Path()) -> Project:

@@ -108,10 +108,23 @@ class _State:
         apart = self.away | self.held.targets[node] | self.held.sources[node]
         return among & (~apart | 1 << node)
 
+    def side(self, node: int, among: int) -> int:
+        """The nodes that run, and that an open link in any direction joins to `node`, also by way of other nodes."""
+        running = among & ~self.away
+        side, unvisited = 1 << node, 1 << node
+        while unvisited:
+            member = unvisited.bit_length() - 1
+            joined = running & ~(self.held.targets[member] & self.held.sources[member]) & ~side
+            side |= joined
+            unvisited = (unvisited | joined) & ~(1 << member)
+        return side
+
     def hearing(self, node: int, among: int) -> int:
-        """The other nodes that run, and to which the link from `node` is not blocked.  A stopped node has none."""
-        if node in self.still:
-            return 0
+        """The nodes that are `listening`, unless `node` is stopped."""
+        return 0 if node in self.still else self.listening(node, among)
+
+    def listening(self, node: int, among: int) -> int:
+        """The other nodes that run, and to which the link from `node` is not blocked."""
         return among & ~(self.away | self.held.targets[node] | 1 << node)
 
     def near(self, node: int, among: int, slow_ns: int) -> int:
@@ -139,6 +152,7 @@ class Reach:
         self._ended = ended
         self._windows: list[_Window] = []
         self._open: dict[str, _Window] = {}
+        self._unheard: dict[bool, dict[int, list[Span]]] = {}
         self.disturbed = Condition()
         """Whether a fault that can separate nodes may be in force."""
         for number, event in faults:
@@ -177,12 +191,19 @@ class Reach:
         different nodes since a span began, this span ends and a new one begins.  It does not matter whether the node
         itself ran.
         """
+        return self._with_fewer(size, _State.reached)
+
+    def on_smaller_side(self, size: int) -> dict[int, list[Span]]:
+        """As `cut_off`, but a node counts all nodes of its `side`."""
+        return self._with_fewer(size, _State.side)
+
+    def _with_fewer(self, size: int, counted: _Reached) -> dict[int, list[Span]]:
         found: dict[int, list[Span]] = {node: [] for node in self._nodes}
         reached: dict[int, int] = {}  # nodes that are cut off now -> those that they reached in this span
         everyone = bits(self._nodes)
         for t, state in _states(self._surely()):
             for node, spans in found.items():
-                others = state.reached(node, everyone)
+                others = counted(state, node, everyone)
                 known = reached.pop(node, None)
                 if known is not None and (known | others).bit_count() >= size:
                     spans[-1] = Span(spans[-1].begin, t)
@@ -200,13 +221,16 @@ class Reach:
         """
         return min((one.injected for one in self._windows if one.surely().begin == sure), default=sure)
 
-    def unheard(self) -> dict[int, list[Span]]:
+    def unheard(self, *, impostors: bool = False) -> dict[int, list[Span]]:
         """For each node, the times when surely no running correct node could receive anything from it.
 
-        One link that works in the direction away from the node is enough to be heard.
+        One link that works in the direction away from the node is enough to be heard.  `impostors` run in the place of
+        stopped nodes, so only the links count for them.
         """
-        steps = self._follow(self._surely(), self._correct, _State.hearing)
-        return {node: _spans(found, lambda count: count == 0) for node, found in steps.items()}
+        if impostors not in self._unheard:
+            steps = self._follow(self._surely(), self._correct, _State.listening if impostors else _State.hearing)
+            self._unheard[impostors] = {node: _spans(found, lambda count: count == 0) for node, found in steps.items()}
+        return self._unheard[impostors]
 
     def connected(
         self, size: int, *, settle_ns: int = 0, slow_ns: int | None = None, but: Collection[int] = ()

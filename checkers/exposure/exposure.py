@@ -5,11 +5,13 @@ This checker is never invalid.  It is unknown if one of these is true:
     - A required fault did not start, or did not end.
     - A required fault had no effect on one of its nodes or links, such as a partition that dropped no message.  Between
       servers, a fault whose links were all idle still counts, unless each link has a node that sent no packet in the
-      whole run.
+      whole run.  Toxiproxy counts no effects.  Unless the nodes report their peers, a fault on a TCP link counts if
+      both its nodes have sent bytes through Toxiproxy.
     - A required power loss hit only disks to which the subject never wrote after its set-up.  If another node has
       written to its disk, a fault that hits an idle disk is only a note.
     - A node ran without a fault that should have been in force.
-    - A Byzantine node could reach no correct node while its required fault lasted.
+    - A Byzantine node could reach no correct node while its required fault lasted, or while it sent its lies.  Such
+      a fault has had no effect.
     - A function with which the subject lets a Byzantine node alter messages has failed, or peers do not accept what
       that function signs.
     - A started node has other optional methods than the source of its adapter shows.
@@ -46,7 +48,7 @@ from checkers.evidence.spans import Condition, Span
 from checkers.evidence.stops import is_stop
 from checkers.evidence.wipes import DAMAGES
 from checkers.exposure.crossing import Shown, crossings
-from checkers.exposure.lies import failed_hooks, lies_told
+from checkers.exposure.lies import failed_hooks, lies_heard, lies_told
 from checkers.exposure.situations import reached
 from checkers.exposure.snapshots import snapshot_notes
 from checkers.history import FaultEntry, FaultEvent
@@ -66,6 +68,8 @@ BYPASSED = (
 NO_DISK = "keep the data in the node's data directory (node.data), or say durable = false in the subject's file"
 NO_PEERS = "give each node its peers, and let the nodes share no file; or say networked = false in the subject's file"
 NO_EFFECT = "had no visible effect"
+UNCOUNTED = "uncounted"
+"""A key in the evidence of a fault on TCP links whose effect neither the relay nor a node reports."""
 POWER_LOSSES = ("lose-unsynced", "torn")
 LOAD_SHARE = 0.1
 """A proof rests on a few looks.  So outside load for this share of the fault's time can spoil it."""
@@ -161,6 +165,11 @@ def _faults_of(evidence: Evidence) -> list[_Fault]:
     return [_Fault(entry, evidence, silent=silent, unused=unused) for entry in entries]
 
 
+def _links_in_use(entry: FaultEntry, evidence: Evidence) -> int:
+    senders = {event.node for event in evidence.told("traffic") if event.data.get("bytes")}
+    return sum(senders.issuperset(link) for link in entry.links)
+
+
 def _load_during(fault: Span, evidence: Evidence) -> Doubt | None:
     when = Span(max(0, fault.begin - LEAD_NS), fault.end)
     load = evidence.starvation(when, share=LOAD_SHARE)
@@ -173,11 +182,10 @@ def _judge_faults(
     """Return the reasons for an unknown verdict, and the notes.  Only a required fault gives a reason."""
     unknown: list[str | Doubt] = []
     notes = []
-    unheard = evidence.reach.unheard()
     for fault in faults:
         entry = fault.entry
         name = f"fault {entry.id} ({entry.what})"
-        problem = fault.problem() or fault.unheard(unheard)
+        problem = fault.problem()
         if problem is None:
             if fault.idle and fault.met_no_datagram:
                 notes.append(f"{name}: in force, but its links carried no UDP, and TCP is never replayed or altered")
@@ -265,6 +273,11 @@ class _Fault:
         self.bites = sum(int(event.evidence.get("bites", 0)) for event in self._events)
         if entry.fault in ("liar", "lie") and not self.bites:
             self.bites = lies_told(evidence, entry.id)
+        self._is_uncounted = any(event.evidence.get(UNCOUNTED) for event in self._events)
+        if self._is_uncounted:
+            self.bites = _links_in_use(entry, evidence)
+        if entry.fault == "signer":
+            self.bites = lies_heard(evidence, entry.id)
         self.idle = any(event.evidence.get("idle") == len(entry.links) > 0 for event in self._events)
         self.met_no_datagram = any(event.evidence.get("datagrams") == 0 for event in self._events)
         self.short = next(filter(None, map(self._short, reversed(self._events))), None)
@@ -281,7 +294,7 @@ class _Fault:
         self._waited_in_vain = not self._events and _other_awaited_write_came(entry, evidence)
         self.impossible = self._stages["lifted"].evidence.get("skipped") if "lifted" in self._stages else None
         """Why the backend could not carry out the fault, as it found only during the run."""
-        self.missed = self._missed(silent, len(evidence.header.nodes))
+        self.missed = self._missed(silent, len(evidence.header.nodes)) or self._unheard(evidence)
         self.load = self._load(evidence)
         """The load that may be why the fault has no proof."""
 
@@ -297,6 +310,8 @@ class _Fault:
     def _missed(self, silent: set[int], nodes: int) -> str | None:
         """A message if the fault hit only disks or links that the subject does not use."""
         entry = self.entry
+        if self._is_uncounted and not self.bites:
+            return "its nodes sent no bytes through Toxiproxy; connect only to the addresses in [[peers]]"
         if self.unused and self.unused.issuperset(entry.nodes):
             some = f"{_nodes(self.unused)} never wrote to the disk"
             return f"{'no node wrote to its disk' if len(self.unused) == nodes else some} after the set-up; {NO_DISK}"
@@ -358,13 +373,20 @@ class _Fault:
             return "an instance got no write; let the fault last longer, or raise the rate"
         return self.short or self.missed or (NO_EFFECT if self.bites <= 0 and not self.idle else None)
 
-    def unheard(self, unheard: dict[int, list[Span]]) -> str | None:
+    def _unheard(self, evidence: Evidence) -> str | None:
         """A message if one of the fault's Byzantine nodes could reach no correct node while the fault lasted."""
-        windows = self._windows() if self.entry.fault == "byzantine" else []
-        for node in self.entry.nodes if windows else ():
+        kind = self.entry.fault
+        windows = self._windows() if kind in ("byzantine", "signer", "wrong-key") else []
+        if not windows:
+            return None
+        unheard = evidence.reach.unheard(impostors=kind == "wrong-key")
+        for node in self.entry.nodes:
             apart = unheard.get(node, [])
             if all(any(cut.begin <= one.begin and one.end <= cut.end for cut in apart) for one in windows):
                 return f"node {node} reached no correct node while its fault lasted"
+        errors = [event.evidence["error"] for event in self._events if "error" in event.evidence]
+        if kind == "signer" and errors and not self.bites:
+            return f"the node sent no lie: {errors[-1]}"
         return None
 
     def _windows(self) -> list[Span]:

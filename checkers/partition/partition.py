@@ -14,6 +14,9 @@ reported states with the nodes that it could reach:
     `bad-transition`             the node changed its state in a way that is not allowed
     `healthy-before-reconciled`  the node called itself healthy and lacked earlier stable writes
 
+Early in a run, a node may not be connected to each peer yet.  An alarm is then false if the node could still reach a
+quorum of the members that it had reported, or if the alarm outlasts the time to connect.
+
 Unknown: the machine had no idle processor for at least half of the time in question; the run ended before a node had to
 be healthy; some events of a node are lost; the network is too slow or lossy even without faults.
 
@@ -32,6 +35,7 @@ O(n^2) a fault.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cache, partial
 from typing import Any
 
 from checkers.checker import Checker, Count, Options
@@ -115,6 +119,8 @@ class _Times:
         self._cut_off = self._reach.cut_off(quorum.size)
         self._undisturbed = self._reach.connected(size)
         self._connected = self._reach.connected(size, settle_ns=settle_ns, slow_ns=max(spare, 0))
+        self._connected_at_once = cache(partial(self._reach.connected, slow_ns=max(spare, 0)))
+        self._settled_at = settle_ns + quorum.detection_ns
         self.anomalies: list[Anomaly] = []
         self.excused: list[Doubt] = []
         self.detections: list[int] = []
@@ -216,11 +222,31 @@ class _Times:
         bound = self._quorum.detection_ns
         for change in node.changes:
             connected = any(begin + bound <= change.t < end for begin, end in self._connected[node.number])
-            if change.state == "partitioned" and connected:
+            if change.state == "partitioned" and (connected or self._is_early_false_alarm(node, change.t)):
                 said = f"node {node.number} calls itself partitioned"
                 said += ", and could reach a quorum of correct members all along"
                 found = Anomaly("false-alarm", said, [change.event], {"node": node.number})
                 self._late(node, Span(change.t - bound, change.t), found)
+
+    def _is_early_false_alarm(self, node: NodeStates, t: int) -> bool:
+        """Whether an alarm is false although the node may not yet have been connected to each peer.
+
+        A node that has reported r of n members may have lacked the other n - r.  So it still has a quorum if it can
+        reach so many more than that.
+        """
+        if not self._calm or not 0 <= t < self._settled_at or node.at(t - 1) != "healthy":
+            return False
+        if node.at(self._settled_at) == "partitioned" and self._reached_from_start(node, 0, self._settled_at):
+            return True
+        reports = (told for told in self._evidence.told("state") if told.node == node.number and told.t < t)
+        counts = [told.data.get("reachable") for told in reports if told.data.get("to") == "healthy"]
+        if not counts or type(counts[-1]) is not int:
+            return False
+        return self._reached_from_start(node, max(0, len(self._evidence.header.nodes) - counts[-1]), t)
+
+    def _reached_from_start(self, node: NodeStates, spare_members: int, until: int) -> bool:
+        spans = self._connected_at_once(self._quorum.size + spare_members)[node.number]
+        return any(begin <= 0 and until < end for begin, end in spans)
 
     def _late(self, node: NodeStates, meanwhile: Span, anomaly: Anomaly) -> None:
         """Report the anomaly.  If the node's machine had no idle processor meanwhile, excuse it."""

@@ -12,7 +12,8 @@ A planned operation that never began, because its client was still waiting, coun
 does not count if it was due less than one time-out before the end of the load.
 
 Writes that a client sent in one request count as one operation, because the node answers them together.  Writes to a
-node with a twin do not count.  Refusals that `gate_local_writes` demands do not count in `ok_min`.
+node with a twin do not count.  Refusals that `gate_local_writes` demands do not count in `ok_min`.  If the subject
+claims a quorum, a failed write counts only if the checker `read_only` would have demanded it.
 
 A real node is down for longer than its kill was planned, because its process must end and start.  Requests that fail
 in this extra time do not count in the shares of ok outcomes, if they went to that node or had no quorum without it.
@@ -42,7 +43,7 @@ from checkers.evidence.spans import Span
 from checkers.history import Level
 from checkers.service.downtime import ExtraDowntime
 from checkers.service.errors import commonest_error
-from checkers.service.gate import demanded_refusals
+from checkers.service.gate import allowed_failures, demanded_refusals
 from checkers.service.lateness import Lateness
 from checkers.service.requests import LOAD_WAITED, Planned, Requests
 from checkers.service.unserved import Asked, unserved
@@ -106,11 +107,15 @@ class _Outcomes(NamedTuple):
 def check(evidence: Evidence, options: AvailabilityOptions) -> CheckResult:
     """Invalid if a budget is missed or a node answered no client.  Unknown with too few operations."""
     asked, flying, never_begun, patience_ns = requests = Requests.of(evidence)
-    downtime = ExtraDowntime(evidence)
     everything = _count(evidence, asked, never_begun)
+    figures = _figures(everything, asked)
+    if without_quorum := allowed_failures(evidence, asked):
+        asked = [op for op in asked if op.number not in without_quorum]
+        everything = _count(evidence, asked, never_begun)
+    downtime = ExtraDowntime(evidence)
     outcomes = _count(evidence, asked, never_begun, downtime) if downtime.restarts else everything
     latencies = [wait.ns for wait in waits_of(evidence, requests) if wait.ending == "ok"]
-    figures = _figures(everything, asked) | percentiles_ms("latency", latencies)
+    figures |= percentiles_ms("latency", latencies)
     count = outcomes.begun.total()
     if count < max(1, options.operations_min):
         few = f"{count} operations, at least {options.operations_min} are needed"
@@ -138,6 +143,8 @@ def check(evidence: Evidence, options: AvailabilityOptions) -> CheckResult:
     by_node, doubts, notes = unserved(evidence, [*judged, *waiting], budgets, patience_ns=patience_ns)
     if outcomes.demanded and options.ok_min:
         notes.append(f"ok_min leaves out {len(outcomes.demanded)} refusals of nodes that had no quorum")
+    if without_quorum and any(budgets.values()):
+        notes.append(f"the budgets leave out {len(without_quorum)} failed writes whose nodes may have had no quorum")
     if outcomes.in_downtime and any(budgets.values()):
         notes.append(f"the budgets leave out {len(outcomes.in_downtime)} requests that met a node's stop or start")
     return result(NAME, anomalies + by_node, unknown=[*unknown, *doubts], notes=notes, figures=figures)

@@ -54,6 +54,7 @@ from faults.kinds import (
     restart,
     restore,
     scenes,
+    signer,
     skew,
     slow_disk,
     small_frames,
@@ -61,6 +62,7 @@ from faults.kinds import (
     toxic,
     twins,
     upgrade,
+    wrong_key,
 )
 from faults.kinds.kind import BaseFault, BaseSpec
 
@@ -86,6 +88,8 @@ KINDS = {
     "liar": Kind(liar.LiarSpec, liar.Liar, "byzantine"),
     "lie": Kind(lie.LieSpec, lie.Lie, "byzantine"),
     "twins": Kind(twins.TwinsSpec, twins.Twins, "byzantine"),
+    "wrong-key": Kind(wrong_key.WrongKeySpec, wrong_key.WrongKey, "byzantine"),
+    "signer": Kind(signer.SignerSpec, signer.Signer, "byzantine"),
     "join": Kind(join.JoinSpec, join.Join, "crashes"),
     "leave": Kind(leave.LeaveSpec, leave.Leave, "crashes"),
     "lag": Kind(lag.LagSpec, lag.Lag, "network"),

@@ -24,6 +24,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from checkers.service import read_only
 from faults.kinds import KINDS, kind_of
 from faults.kinds.link import LinkSpec
 from harness.backends.registry import BACKENDS, has_virtual_time, refusal, where_else
@@ -225,11 +226,13 @@ def require_backend(config: pytest.Config, where: Where, *, is_optional: bool = 
 
 
 def markers(campaign: Campaign) -> set[str]:
-    """Return a campaign's markers for `-m`: one for each kind of fault, and "quorum" if its nodes vote."""
+    """Return a campaign's markers for `-m`: one for each kind of fault, and "quorum" if its nodes need one."""
     found = {KINDS[kind_of(fault)].marker for fault in campaign.faults if kind_of(fault) in KINDS}
     if any(isinstance(fault, LinkSpec) and (fault.replay or fault.alter) for fault in campaign.faults):
         found.add("byzantine")
-    return found | {"quorum"} if campaign.cluster.roster else found
+    if campaign.cluster.roster or read_only.NAME in campaign.fit.keep_checks:
+        found.add("quorum")
+    return found
 
 
 class CampaignFile(pytest.File):

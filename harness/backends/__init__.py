@@ -3,6 +3,7 @@
 A user chooses `sim`, `local` or `docker`.  registry.py finds the folder for that choice and the kind of the subject:
 
     simulator/              virtual time: the reference mesh, Python classes, asyncio programs and Linux programs
+    simulated_commands/     virtual time: nodes that follow the node contract
     simulated_containers/   virtual time: images and compose projects
     local/, docker/         nodes that follow the node contract, as processes or in containers
     namespaces/             unmodified servers as processes

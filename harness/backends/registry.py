@@ -13,8 +13,9 @@ from harness.backends.kind import BackendKind
 from harness.backends.local.kind import LOCAL
 from harness.backends.maelstrom.kind import PIPES
 from harness.backends.namespaces.kind import PROCESSES
+from harness.backends.simulated_commands.kind import COMMANDS
 from harness.backends.simulated_containers.kind import SERVERS_OR_IMAGES, SIMULATED_PROJECTS
-from harness.backends.simulator.kind import CLASSES, NO_COMMAND, PROGRAMS, SIMULATOR
+from harness.backends.simulator.kind import CLASSES, PROGRAMS, SIMULATOR
 from harness.backends.simulator.lockstep.maelstrom.kind import MAELSTROM_PROGRAMS
 from harness.plan.plan import Plan
 from harness.subjects.kinds import ASYNCIO, CLASS, COMPOSE, CONTRACT, MAELSTROM, REFERENCE_MESH, SERVER, SubjectKind
@@ -52,7 +53,7 @@ def _with_advice(backend: BackendKind) -> BackendKind:
 
 _TABLE: dict[SubjectKind, dict[str, BackendKind]] = {
     REFERENCE_MESH: {"sim": SIMULATOR, "local": LOCAL, "docker": DOCKER},
-    CONTRACT: {"sim": NO_COMMAND, "local": LOCAL, "docker": DOCKER},
+    CONTRACT: {"sim": _with_advice(COMMANDS), "local": LOCAL, "docker": DOCKER},
     CLASS: {"sim": CLASSES, "local": LOCAL, "docker": DOCKER},
     SERVER: {"sim": _with_advice(SERVERS_OR_IMAGES), "local": PROCESSES, "docker": IMAGES},
     ASYNCIO: {"sim": PROGRAMS, "local": PROCESSES, "docker": _refusing(IMAGES, _is_in_python)},

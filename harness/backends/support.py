@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from faults.capability import Need
 from faults.kinds import ROWS, row_of
 from faults.kinds.kill import FILE_DAMAGES
+from faults.kinds.signer import OFFER as SIGNERS_OFFER
 from faults.planned import all_capabilities
 from harness.subjects.hooks import why_no_lies
 from harness.subjects.subject import Subject, no_previous, not_tolerated
@@ -44,12 +45,14 @@ def support_of(backend: str, subject: Subject, has: Collection[str], against: Su
     A key of `against` is a capability or its first word.  In a reason, {faults} stands for words like "skew faults".
     """
     name = subject.name
-    has = {*has, "operator", "burst"}  # these need only clients
+    has = {*has, "operator", "burst", "signer"}  # these need only clients
     against = {
         "small-frames": subject.kind.no_small_frames.replace("{name}", name),
         "toxic": None if subject.ports else f"toxics need an adapter with [ports], which {name} does not have",
         "member": None if "member-changes" in subject.offers else f"{name} has no add_member and remove_member",
         "operator": None if subject.operator_actions else f"{name} names no operator_actions",
+        "signer": None if SIGNERS_OFFER in subject.offers else f"{name} does not offer {SIGNERS_OFFER}",
+        "wrong-key": why_no_wrong_key(subject),
         "upgrade": None if subject.previous else no_previous(subject),
         "lie": why_no_lies(subject) or (None if "lie" in has else "nodes lie only in the simulator; use --backend sim"),
     } | {key: reason for key, reason in against.items() if reason}
@@ -67,6 +70,17 @@ def support_of(backend: str, subject: Subject, has: Collection[str], against: Su
         for key in _FAULTS
     }
     return {key: reason and reason.replace("{faults}", _FAULTS[key]) for key, reason in reasons.items()}
+
+
+def why_no_wrong_key(subject: Subject) -> str | None:
+    """Only under the node contract does the harness make a node's key.  The id of a class stands for its address."""
+    if subject.kind.budgets:
+        return f"{subject.name} has its own Byzantine strategies"
+    if not subject.kind.contract or subject.kind.hosted:
+        return (
+            f"{subject.name} is {subject.kind.noun}, and {{faults}} need a command that gets its key from the harness"
+        )
+    return None
 
 
 def _never_promised(subject: Subject) -> dict[str, str]:

@@ -8,7 +8,7 @@ from contextlib import suppress
 import msgspec
 
 from checkers.evidence.evidence import Evidence
-from checkers.words import clip, counted, nodes
+from checkers.words import clip, counted, listed, nodes
 from harness.backends.undone import UNDONE, LostContent, LostName, Undone
 
 NAMES_SHOWN, FILES_SHOWN = 3, 2
@@ -62,9 +62,7 @@ def in_brief(undone: Undone) -> str:
     parts += [content_words(file) for file in undone.files[:FILES_SHOWN]]
     if more := len(undone.files[FILES_SHOWN:]) + undone.more_files:
         parts.append(f"changes of {counted(more, 'more file')}")
-    if len(parts) <= 1:
-        return "".join(parts)
-    return f"{', '.join(parts[:-1])} and {parts[-1]}"
+    return listed(parts)
 
 
 def name_words(name: LostName) -> str:

@@ -19,6 +19,9 @@ These steps follow from what the subject claims:
     absent_actions.py      drops the operations of optional actions that the adapter lacks
     promises.py            keeps a run within what a foreign protocol promises, such as Maelstrom's
     budgets.py             applies the file's budgets for latency
+    quorum.py              applies the file's `[quorum]`
+    acceptance.py          gives the acceptance test the signer and the checkers that suit another protocol
+    kept_checks.py         says why a campaign cannot run without the checker that it exists for
     byzantine_quorums.py   rounds sizes to 3f + 1, and counts the nodes that a run may do without
     service_stops.py       says before a run whether a correct system must serve in it
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from checkers.cost import ticks
 from checkers.effects import effects_of
 from checkers.history import CheckEntry
 from checkers.queue import job_effects
@@ -36,6 +37,7 @@ from harness.plan.members import CHECK, MEMBERS, asks_members, plan_members
 from harness.plan.plan import Plan, byzantine_seats, nodes_under
 from harness.plan.workloads.workload import Workload
 from harness.subjects.subject import Subject, not_tolerated
+from harness.subjects.tick_budgets import check_options
 
 CLAIMS = {"consistency": ("transactions",), "repeats": (queue.NAME, job_effects.NAME)}
 
@@ -65,10 +67,14 @@ def _why_not_alone(subject: Subject) -> str:
     if size_of(subject.layout) > 1:
         return f"the file of {subject.name} fixes the number of nodes, and the campaign needs a single one"
     if subject.has_byzantine_quorums and not subject.layout:
-        return f"{subject.name} tolerates Byzantine nodes, so its clusters have at least 4 nodes"
+        return f"{subject.name} {why_3f_plus_1(subject)}, so its clusters have at least 4 nodes"
     if not subject.claims_durability:
         return f"{subject.name} claims no durability, and the campaign is about a power loss"
     return ""
+
+
+def why_3f_plus_1(subject: Subject) -> str:
+    return "tolerates Byzantine nodes" if "byzantine" in subject.tolerates else "has a quorum of n - f"
 
 
 def why_no_majority_stays(plan: Plan, subject: Subject) -> str:
@@ -185,6 +191,14 @@ def with_claims(plan: Plan, subject: Subject) -> Plan:
         plan = _with_defaults(plan, "set_full", fresh_reads=True)
         plan = _with_defaults(plan, "counter", fresh_reads=True)
     return _with_later_writes(plan, subject)
+
+
+def with_tick_budgets(plan: Plan, subject: Subject) -> Plan:
+    """Give the checker `ticks` the budgets in the subject's file, unless its campaign has chosen others."""
+    written = next((check.options for check in plan.checks if check.name == ticks.NAME), {})
+    if subject.ticks is None or not {"budget", "floor"}.isdisjoint(written):
+        return plan
+    return _with_defaults(plan, ticks.NAME, **check_options(subject.ticks))
 
 
 def _with_later_writes(plan: Plan, subject: Subject) -> Plan:

@@ -27,10 +27,12 @@ from faults.kinds.custom import Custom
 from faults.kinds.leave import Leave
 from faults.kinds.reactive import ReactiveFault
 from faults.planned import PlannedFault
+from faults.roles import Role
 from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.backends.support import kind_named
+from harness.backends.support import kind_named, possible
 from harness.fit.abilities import probe, skipped_faults, without_skipped
 from harness.fit.absent_actions import without_absent_actions
+from harness.fit.acceptance import for_own_protocol
 from harness.fit.affordable import slowdown_of_commands, with_affordable_load
 from harness.fit.ambush import with_fitted_ambush
 from harness.fit.budgets import (
@@ -59,6 +61,7 @@ from harness.fit.claims import (
     with_spared_disks,
     with_stale_reads,
     with_stops_under_skew,
+    with_tick_budgets,
 )
 from harness.fit.commands import with_command_load
 from harness.fit.crash_points import with_fitted_crash_points
@@ -73,6 +76,7 @@ from harness.fit.draws.waits import with_waits
 from harness.fit.failover import with_failover_check
 from harness.fit.fitting import Fitting
 from harness.fit.images import with_images
+from harness.fit.kept_checks import why_checks_are_missing
 from harness.fit.long_wait import with_long_wait
 from harness.fit.opening import for_each_type, in_bursts, is_dense
 from harness.fit.pace import for_restarts, with_load_beyond_restarts
@@ -83,6 +87,7 @@ from harness.fit.promises import (
     within_promises,
     without_slow_disks,
 )
+from harness.fit.quorum import with_gossip_to_all, with_quorum, with_sides_of, with_time_for_sides
 from harness.fit.roles import Unfit, in_words, onto_roles
 from harness.fit.scenes import with_fitted_scenes
 from harness.fit.single_node import is_trial, judged_by_data
@@ -96,7 +101,7 @@ from harness.plan.members import CHECK
 from harness.plan.plan import Damage, Plan, byzantine_seats, link_limit, strategy_seats
 from harness.plan.scheduling import drawn_scheduling
 from harness.plan.start_date import drawn_start_date
-from harness.subjects.subject import REFERENCE, Subject, not_tolerated, subject_obstacles
+from harness.subjects.subject import REFERENCE, Subject, not_tolerated, subject_obstacles, why_no_roster
 from harness.support.errors import BadInput
 from harness.support.system import usable_cores
 
@@ -140,7 +145,7 @@ def _with_start_date(plan: Plan, where: Where) -> Plan:
     expired on a later date.  For a Python program, `aio.net.openssl` prevents that.
     """
     kind = where.subject.kind
-    is_native_server = kind.has_adapter and not kind.in_python
+    is_native_server = (kind.has_adapter or kind.contract) and not kind.in_python
     if is_native_server or not has_virtual_time(where.backend):
         return plan
     return replace(plan, start_date=drawn_start_date(plan.seed, plan.campaign))
@@ -210,6 +215,8 @@ def _plan_for(campaign: Campaign, seed: int, where: Where, source: str, outline:
     has_no_data = not subject.types and not campaign.workloads
     if has_no_data and not any(check.name == CHECK for check in campaign.checks):  # only its members can be judged
         campaign = replace(campaign, checks=(*campaign.checks, CheckSpec(name=CHECK)))
+    if subject.quorum is not None:
+        campaign = with_sides_of(_drawn(campaign, seed, source), subject) or campaign
     is_as_written = replace(where, transport=None) == SIMULATOR  # the reference mesh in the simulator needs no fitting
     if campaign.fit.enabled and not is_as_written:
         plan = _fitted(campaign, seed, where, source, outline)
@@ -223,10 +230,16 @@ def _plan_for(campaign: Campaign, seed: int, where: Where, source: str, outline:
         plan = _tolerated(plan, campaign, subject)
         unsuited = why_unsuited(campaign, subject) or why_too_few_nodes(plan, subject) or plan.unsuited
         unsuited = unsuited or why_no_majority_stays(plan, subject) or why_no_quorum_stays(plan, subject)
+        if (
+            campaign.is_bundled and plan.cluster.roster
+        ):  # each of ours has stable writes, which an outline does not show
+            unsuited = unsuited or why_no_roster(subject) or ""
         plan = replace(plan, unsuited=unsuited)
         if _drawn(campaign, seed, source).is_swarm and not plan.punctual:  # a chain leaves some requests out
             plan = with_drawn_chain(plan)
-    return _for_claims(plan, campaign, where)
+    plan = _for_claims(plan, campaign, where)
+    missing = why_checks_are_missing(campaign, plan, subject, simulated=has_virtual_time(where.backend))
+    return replace(plan, unsuited=plan.unsuited or missing)
 
 
 def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
@@ -241,6 +254,8 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     plan = with_subjects_deadline(with_noted_keys(plan, subject), subject)
     if campaign.is_bundled:
         plan = with_time_for_backlog(plan)
+    plan = with_quorum(plan, subject)
+    plan = with_tick_budgets(plan, subject)
     plan = with_time_for_caches(plan)
     plan = without_absent_actions(plan, subject)
     plan = with_fitted_ambush(plan, subject, can_do, may_fit=campaign.fit.enabled)
@@ -369,8 +384,13 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
     capabilities = [name for name, reason_against in support.items() if not reason_against]
     if campaign.is_bundled:
         capabilities = [name for name in capabilities if not is_unclaimed(name, where.subject)]
+    with_relay = BACKENDS[where.backend].support(probe(transport, "relayed"), where.subject)
+    drawn = for_own_protocol(drawn, where.subject, possible(with_relay)) or drawn
     fitting = Fitting(drawn, seed, where.subject, capabilities)
     fitted, notes = fitting.campaign, fitting.notes
+    if longer := with_time_for_sides(fitted, where.subject):
+        fitted = longer
+        notes.append(f"{fitted.load_s:g} s of load, for the times in the [quorum] of {where.subject.name}")
     if slower := for_restarts(fitted, where.subject.round_s or where.subject.kind.round_s, where.restart_s):
         fitted = slower
         notes.append(f"slower faults, because a restart took {where.restart_s:.1f} s")
@@ -387,7 +407,7 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
     if transport not in drawn.cluster.transports:
         notes.append(f"over {transport} instead of {drawn.cluster.transports[0]}")
     fitted = replace(fitted, cluster=replace(fitted.cluster, transports=transports))
-    make_plan = partial(
+    compile_for_subject = partial(
         compile_campaign,
         seed=seed,
         source=source,
@@ -397,6 +417,10 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
         stand_ins=where.subject.stand_ins,
         operator_actions=where.subject.operator_actions,
     )
+
+    def make_plan(sized: Campaign, roles: tuple[Role, ...] = ()) -> Plan:
+        return compile_for_subject(with_gossip_to_all(sized, where.subject), roles=roles)
+
     try:
         if has_odd_size(drawn, _draw_for(drawn, seed, where)):
             plan = make_plan(fitted)
@@ -443,7 +467,8 @@ def transports_for(campaign: Campaign, where: Where) -> tuple[Transport, ...]:
     written, subject = campaign.cluster.transports, where.subject
     if subject.kind.own_clients and where.transport is None:
         return written[:1]  # a server chooses its own protocols
-    if not campaign.fit.enabled or subject.kind.budgets or BACKENDS[where.backend].virtual_time:
+    has_no_sockets = BACKENDS[where.backend].virtual_time and (subject.kind.in_python or not subject.kind.contract)
+    if not campaign.fit.enabled or subject.kind.budgets or has_no_sockets:
         return written
     if where.transport is not None:
         return (where.transport,)

@@ -10,7 +10,7 @@ calls `_leave_out`, which also replaces the campaign's `shows`.
 The steps run once, in the order of `Fitting.__init__`, and each sees the result of those before it.  The types come
 early, because most other steps ask what the workloads are.  The pace comes before each step that sets a time.
 
-Budgets of `work`, `footprint` and `ticks` judge only the reference mesh.
+Budgets of `work`, `footprint` and `ticks` judge only the reference mesh.  Another subject's ticks have its own budgets.
 """
 
 from __future__ import annotations
@@ -47,6 +47,7 @@ from harness.plan.campaign import Campaign, CheckSpec, Load, NodeLimits, Workloa
 from harness.plan.custom import workload_named
 from harness.plan.members import CHECK
 from harness.subjects.subject import Subject, not_tolerated, previous_of, why_no_roster
+from harness.subjects.tick_budgets import check_options
 from harness.support.named import is_reference
 
 LATENCY_MS = 100.0
@@ -475,8 +476,13 @@ class Fitting:
 
     def _fit_costs(self) -> None:
         """Leave out the budgets for costs.  Work and footprint are usual checks, so they still report their figures."""
-        checks = self.campaign.checks
-        if costs := [check.name for check in checks if check.name in COST_CHECKS]:
+        checks, subject = self.campaign.checks, self._subject
+        if subject.claims_ticks and any(check.name == "ticks" for check in checks):
+            claimed = CheckSpec(name="ticks", options=check_options(subject.ticks or {}))
+            checks = tuple(claimed if check.name == "ticks" else check for check in checks)
+            self.campaign = replace(self.campaign, checks=checks)
+        unclaimed = [name for name in COST_CHECKS if name != "ticks" or not subject.claims_ticks]
+        if costs := [check.name for check in checks if check.name in unclaimed]:
             note = f"no budgets for {', '.join(costs)}: they were set for the reference mesh"
             self._leave_out(note, checks=tuple(check for check in checks if check.name not in costs))
 

@@ -1,4 +1,6 @@
-"""The first part of a nightly run of the reference mesh: the campaign `acceptance`, once over each transport.
+"""The first part of a nightly run: the campaign `acceptance`, once over each transport of the subject.
+
+The reference mesh has this part, and so does each subject that claims a quorum or tick budgets, or signs as a command.
 
 That campaign has latency, a Byzantine signer and a partition in one run.  It is judged for convergence, quorum safety
 and tick budgets.  The report shows these three from the stored runs, so each run is stored whole, even if it is valid.
@@ -16,7 +18,8 @@ from pathlib import Path
 
 from harness.backends.registry import BACKENDS
 from harness.explain.ticks_table import times
-from harness.fit.fit import Where
+from harness.fit.acceptance import ACCEPTANCE as ACCEPTANCE
+from harness.fit.fit import Where, transports_for
 from harness.fit.obstacles import campaign_obstacles
 from harness.nightly.record import Part
 from harness.plan.bundled import campaign_file
@@ -25,9 +28,9 @@ from harness.search.results import NOT_STARTED, SweepTotals
 from harness.search.search import search
 from harness.search.timed_sweep import keep
 from harness.search.work import CampaignProgress, Until, Work
+from harness.subjects.subject import REFERENCE, Subject
 from harness.support.output import say
 
-ACCEPTANCE = "acceptance"
 PLACES = {"docker": "in containers", "local": "as processes"}
 """The backends for the acceptance test, the best first."""
 LINKS = {"tcp": "TCP through Toxiproxy", "quic": "QUIC"}
@@ -52,24 +55,24 @@ class AcceptanceResult:
 
 
 def run_acceptance(
-    store: Path, *, backends: Sequence[str], seed: int, seconds: float, until: float
+    store: Path, *, backends: Sequence[str], seed: int, seconds: float, until: float, subject: Subject = REFERENCE
 ) -> AcceptanceResult:
     """Run the acceptance test on the best of `backends`, over as many transports as are expected to fit into `seconds`.
 
     A failure is shrunk for a share of the time before the monotonic time `until`.
     """
     result = AcceptanceResult()
-    places = [backend for backend in PLACES if backend in backends]
+    places = [backend for backend in PLACES if backend in backends and BACKENDS[backend].hosts(subject)]
     if not places:
         return result
     campaign = read_campaign(campaign_file(Path(ACCEPTANCE)))
     run_s = campaign.load_s + OVERHEAD_S
-    for transport in campaign.cluster.transports:
-        name = f"the acceptance test over {LINKS[transport]}"
+    for transport in transports_for(campaign, Where(places[0], subject)):
+        name = "the acceptance test" if subject.kind.own_clients else f"the acceptance test over {LINKS[transport]}"
         if seconds < run_s:
             result.parts.append(Part(name, None, f"left out for lack of time: a run takes about {run_s:.0f} s"))
             continue
-        where, obstacles = _best_place(campaign, places, transport)
+        where, obstacles = _best_place(campaign, places, subject, transport)
         if where is None:
             result.parts.append(Part(name, None, f"left out: {'; '.join(obstacles)}"))
             continue
@@ -90,11 +93,13 @@ def run_acceptance(
     return result
 
 
-def _best_place(campaign: Campaign, backends: Sequence[str], transport: Transport) -> tuple[Where | None, list[str]]:
+def _best_place(
+    campaign: Campaign, backends: Sequence[str], subject: Subject, transport: Transport
+) -> tuple[Where | None, list[str]]:
     """Return the first backend that can run the campaign, if any, and the reason against each one before it."""
     obstacles: list[str] = []
     for backend in backends:
-        where = Where(backend, transport=transport)
+        where = Where(backend, subject, None if subject.kind.own_clients else transport)
         problem = BACKENDS[backend].setup_obstacle(where.subject) or "; ".join(
             campaign_obstacles(campaign, where, source=ACCEPTANCE)
         )

@@ -2,9 +2,9 @@
 
 A night must also find a canary, which is a known bug.  Otherwise a night without failures would prove nothing.
 
-The reference mesh begins with the acceptance test (`harness.nightly.acceptance`).  The canary and the known bugs
-follow, and then the sweeps (`harness.nightly.night_sweeps`), of which one tests the public `Mesh`.  All outcomes go
-into one ledger, which gives the result.
+A subject with the claims for it begins with the acceptance test (`harness.nightly.acceptance`).  The canary and the
+known bugs follow, and then the sweeps (`harness.nightly.night_sweeps`), of which one tests the public `Mesh`.  All
+outcomes go into one ledger, which gives the result.
 
 Each night has its own store, beside those of earlier nights, and one line in nights.jsonl.  The report compares the
 lines.
@@ -29,6 +29,7 @@ from harness.dev.bench.ticks import CommitCost, commit_cost
 from harness.dev.launcher import LAUNCHER
 from harness.dev.mutants import hunt
 from harness.diagnose import canary
+from harness.fit.acceptance import claims_more_than_convergence
 from harness.fit.fit import Where
 from harness.fit.obstacles import fault_support
 from harness.nightly.acceptance import ACCEPTANCE, AcceptanceResult, run_acceptance
@@ -117,7 +118,8 @@ def run_night(
     project, coverage = find_project(), Coverage()
     ledger = Ledger() if ledger is None else ledger
     ledger.must_test_claims = True
-    mesh, file = subject_entry(read_subject(subject)).identity
+    tested = read_subject(subject)
+    mesh, file = subject_entry(tested).identity
     earlier = [night for night in read_nights(nights) if night.is_about(mesh, file)]
     real, simulated, left_out = _choose_campaigns(project, subject, coverage, jobs=jobs, dask=dask, only=backend)
     commit = commit_under_test(project, subject, nights)
@@ -126,10 +128,10 @@ def run_night(
         first_seed = max(first_seed, earlier[-1].next_seed)
 
     acceptance = AcceptanceResult()
-    if subject is None:
+    if claims_more_than_convergence(tested):
         acceptance_s = seconds * ACCEPTANCE_SHARE_MAX if simulated.campaigns else seconds
         acceptance = run_acceptance(
-            store, backends=_backends(backend), seed=first_seed, seconds=acceptance_s, until=until
+            store, backends=_backends(backend), seed=first_seed, seconds=acceptance_s, until=until, subject=tested
         )
     coverage.merge(acceptance.totals.coverage)
     canary_part = _canary(bugs)
@@ -269,7 +271,7 @@ def _choose_campaigns(
             obstacles[kind.virtual_time].setdefault(name, reason)
     for campaign, _ in (*real, *simulated):
         coverage.skipped.pop(campaign.name, None)
-    already_run = (ACCEPTANCE,) if subject is None else ()
+    already_run = (ACCEPTANCE,) if claims_more_than_convergence(read_subject(subject)) else ()
     return NightCampaigns(
         SweepOptions(real, jobs, dask=dask, needs_fault=True, obstacles=obstacles[False], already_run=already_run),
         SweepOptions(simulated, jobs, dask=dask, with_large=True, needs_fault=True, obstacles=obstacles[True]),

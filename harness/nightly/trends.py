@@ -43,6 +43,7 @@ TRENDS = {
     "converged_after_ms": "convergence in ms",
     "latency_p99_ms": "99th percentile latency in ms",
     "specification_exceeded_by": "ticks, times their specification",
+    "budget_used": "ticks, times their budget",
 }
 """Words for the figures of a run that have a trend."""
 

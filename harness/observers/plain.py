@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from checkers.history import Deadline
+from checkers.history import Deadline, Event
+from harness.observers.mesh.hlog import histogram_logs
 from harness.plan.limits import SECOND
 from harness.plan.observation import Observation
 from harness.plan.plan import Plan, PlannedCluster, PlannedOperation
@@ -28,6 +29,9 @@ class PlainObservation(Observation):
         require(not plan.cluster.roster, source, "cluster.roster", "needs a CRDT workload, and a subject with digests")
         deadline = self.deadline(plan.cluster, plan.core, plan.operations)
         require(plan.deadline == deadline, source, "deadline", f"has only total_ns = {deadline.total_ns}")
+
+    def logs(self, events: Iterable[Event]) -> dict[str, str]:
+        return histogram_logs(events)
 
 
 PLAIN = PlainObservation()

@@ -16,7 +16,7 @@ Otherwise it is **unknown** if
 
 Otherwise it has **passed**.  A claim is tested if some valid run has its evidence, which `harness.subjects.claims`
 names.  The guarantee of a type also needs a success of each action that the valid runs have sent.  A failover needs a
-run without the leader, or else one without each node.
+run without the leader, or else one without each node.  A claim's `needed_runs` must each have passed, if they can run.
 
 A run that shows only accepted bugs fails nothing, and is evidence for no claim.  A claim that such a run breaks is
 shown as broken, and does not count.
@@ -33,6 +33,7 @@ import msgspec
 
 from checkers.words import counted, nodes
 from harness.outcome.actions import why_untested
+from harness.outcome.attacks import attack_words
 from harness.outcome.ledger import CampaignTally, ClaimEvidence, ExpectedClaim, Ledger, Result
 from harness.outcome.rules import rule_named
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
@@ -187,9 +188,12 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
         return ClaimRow(name, "broken", sum(evidence.accepted.values()), detail, claim.says, counts=False)
     if evidence.held:
         lacking = why_untested(ledger.actions, claim.types) or _why_more_nodes(evidence, ledger) or evidence.in_doubt
+        lacking = lacking or _why_needed_runs_lack(claim, ledger)
         if lacking:
             return ClaimRow(name, "not tested", 0, lacking, claim.says, counts)
-        return ClaimRow(name, "held", evidence.held, evidence.caveat, claim.says, counts)
+        return ClaimRow(
+            name, "held", evidence.held, evidence.caveat or attack_words(evidence.attacks), claim.says, counts
+        )
     if claim.later_runs:
         return ClaimRow(name, "not tested", 0, _why_default_is_untested(claim, ledger), claim.says, counts=False)
     own_runs = {run: ledger.campaigns.get(run, CampaignTally()) for run in claim.runs}
@@ -206,6 +210,16 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
     else:
         detail = _why_no_evidence(claim, possible)
     return ClaimRow(name, "not tested", 0, detail, claim.says, counts)
+
+
+def _why_needed_runs_lack(claim: ExpectedClaim, ledger: Ledger) -> str:
+    campaigns = {run: ledger.campaigns.get(run, CampaignTally()) for run in claim.needed_runs}
+    lacking = {run: campaign for run, campaign in campaigns.items() if not campaign.passed and not campaign.obstacle}
+    if not lacking:
+        return ""
+    if waiting := [run for run, campaign in lacking.items() if not campaign.has_had_its_turn]:
+        return "the search ended at a failure" if ledger.ended_by_failure else _why_waiting(waiting, ledger)
+    return _why_no_evidence(claim, lacking)
 
 
 def _why_more_nodes(evidence: ClaimEvidence, ledger: Ledger) -> str:

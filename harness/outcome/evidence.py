@@ -25,7 +25,15 @@ from harness.explain.summary import hits_on_subject
 from harness.fit.fit import fault_kinds
 from harness.plan.plan import Plan, fault_nodes
 from harness.run.execution import Result
-from harness.subjects.claims import FAILOVER, NOT_THE_SPECIFICATIONS, RECOVERY, TICK_BUDGETS, Claim, Needs
+from harness.subjects.claims import (
+    FAILOVER,
+    NOT_THE_SPECIFICATIONS,
+    ONLY_THE_FILES,
+    RECOVERY,
+    TICK_BUDGETS,
+    Claim,
+    Needs,
+)
 
 
 class Facts(NamedTuple):
@@ -151,9 +159,9 @@ def impossible_claims(claims: Sequence[Claim], result: Result) -> dict[str, str]
 
 def claim_caveats(result: Result) -> dict[str, str]:
     """Return what a reader must know about a claim that this run has kept."""
-    factors = [found.figures.get("specification_exceeded_by", 0) for found in result.verdict.results]
-    if max(factors, default=0) > 1:
-        return {TICK_BUDGETS: NOT_THE_SPECIFICATIONS}
+    for found in result.verdict.results:
+        if found.figures.get("specification_exceeded_by", 0) > 1:
+            return {TICK_BUDGETS: ONLY_THE_FILES if found.figures.get("claimed") else NOT_THE_SPECIFICATIONS}
     return {}
 
 

@@ -16,7 +16,7 @@ from harness.outcome.actions import ActionCounts, add_actions
 from harness.outcome.outcome import Judged, LeftOut, Lost, Outcome
 from harness.outcome.rules import RuleName
 from harness.outcome.seed_result import SeedResult
-from harness.subjects.claims import FAILOVER
+from harness.subjects.claims import BYZANTINE, FAILOVER
 
 K = TypeVar("K")
 Result = Literal["passed", "unknown", "failed"]
@@ -127,6 +127,7 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
     types: tuple[str, ...] = ()
     runs: list[str] = []
     """Its campaigns in the opening of this search."""
+    needed_runs: list[str] = []
     obstacle: str = ""
     """Why this search cannot test it."""
     blocked_by_file: bool = False
@@ -142,6 +143,7 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
         return msgspec.structs.replace(
             self,
             runs=list(dict.fromkeys([*self.runs, *other.runs])),
+            needed_runs=list(dict.fromkeys([*self.needed_runs, *other.needed_runs])),
             obstacle=obstacle,
             blocked_by_file=bool(obstacle) and (self.blocked_by_file or other.blocked_by_file),
         )
@@ -152,6 +154,8 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
     """The valid runs with the claim's evidence."""
     caveat: str = ""
     """What "held" does not mean here."""
+    attacks: list[str] = []
+    """For the claim about Byzantine nodes: what they have done in the `held` runs."""
     broken: int = 0
     first_broken: str = ""
     broken_in: str = ""
@@ -183,6 +187,7 @@ class ClaimEvidence(msgspec.Struct, kw_only=True):
     def merge(self, other: ClaimEvidence) -> None:
         self.held += other.held
         self.caveat = self.caveat or other.caveat
+        self.attacks = sorted({*self.attacks, *other.attacks})
         self.held_in_part += other.held_in_part
         for size, nodes in other.nodes_away.items():
             for node in nodes:
@@ -263,6 +268,8 @@ class Ledger(msgspec.Struct, kw_only=True):
             evidence = self.evidence_for(name)
             evidence.held += 1
             evidence.caveat = run.claim_caveats.get(name, evidence.caveat)
+            if name == BYZANTINE:
+                evidence.attacks = sorted({*evidence.attacks, *run.attacks})
             if name == FAILOVER and run.node_away is not None:
                 evidence.held_in_part += 1
                 evidence.add_node_away(*run.node_away)

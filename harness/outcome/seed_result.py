@@ -114,6 +114,8 @@ class SeedResult(msgspec.Struct, frozen=True):
     extent: Extent = Extent()
     was_repeated: bool = False
     """Whether a second run has had the same trace."""
+    attacks: list[str] = []
+    """What its Byzantine nodes have done with effect, in the words of `harness.outcome.attacks`."""
 
 
 def left_out(seed: int, rule: RuleName, reasons: list[str]) -> SeedResult:

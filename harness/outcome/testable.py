@@ -27,6 +27,7 @@ def claims_to_test(
         runs = [name for name in claim.runs if name in runnable]
         entry = ExpectedClaim(says=claim.says, optional=claim.optional, runs=runs, faults=claim.needs.faults)
         entry.types = claim.needs.types
+        entry.needed_runs = [name for name in claim.needed_runs if name in runnable]
         entry.later_runs = claim.later_runs
         entry.how_to_give_up = how_to_give_up(claim, where.subject)
         takes_any_run = claim.needs._replace(types=()) == Needs()

@@ -212,9 +212,10 @@ class Requires(_Table, frozen=True):
 class Fit(_Table, frozen=True):
     """Whether the campaign fits itself to the subject and the backend, and how far.  Bundled campaigns are `enabled`.
 
-    `keep_types` are the campaign's point, so no other type stands in for them.  The `optional` parts are left out where
-    they are impossible, and the campaign then claims only `shows`.  `expect` replaces the campaign's own if the
-    roster is left out.  The roster stays if the workloads cannot find these anomalies.
+    `keep_types` are the campaign's point, so no other type stands in for them.  `keep_checks` are the checkers that it
+    exists for, so it is skipped where one of them cannot judge the run.  The `optional` parts are left out where they
+    are impossible, and the campaign then claims only `shows`.  `expect` replaces the campaign's own if the roster is
+    left out.  The roster stays if the workloads cannot find these anomalies.
 
     A campaign that is `only` for "gossip" asks what no majority can give, and is skipped for a subject that needs one.
     One that is `only` for "majority" is skipped for all others.  One that is `only` for a "single-node" is skipped if
@@ -229,6 +230,7 @@ class Fit(_Table, frozen=True):
 
     enabled: bool = False
     keep_types: tuple[str, ...] = ()
+    keep_checks: tuple[str, ...] = ()
     optional: tuple[Literal["roster", "byzantine", "loss"], ...] = ()
     shows: str = ""
     expect: Expect = Expect()

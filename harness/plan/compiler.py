@@ -31,7 +31,9 @@ from faults.kinds.lie import LieSpec
 from faults.kinds.link import LinkSpec
 from faults.kinds.operator import OperatorSpec
 from faults.kinds.scenes import ScenesSpec
+from faults.kinds.signer import SignerSpec
 from faults.kinds.twins import TwinsSpec
+from faults.kinds.wrong_key import WrongKeySpec
 from faults.planned import PlannedFault, in_short_form
 from faults.roles import Role, loaded, read_finally, size_of
 from faults.schedule import compile_faults
@@ -380,9 +382,8 @@ def _check_assumption(campaign: Campaign, cluster: PlannedCluster, planned: list
 
 
 def _core(campaign: Campaign, correct: tuple[int, ...], source: str) -> tuple[int, ...]:
-    drawn = any(
-        isinstance(one, ByzantineSpec | TwinsSpec | LiarSpec) and one.pick is not None for one in campaign.faults
-    )
+    byzantine = ByzantineSpec | TwinsSpec | LiarSpec | WrongKeySpec | SignerSpec
+    drawn = any(isinstance(spec, byzantine) and spec.pick is not None for spec in campaign.faults)
     said = "cannot be named if the seed draws the Byzantine nodes: with some seed, one of them would be in the core"
     require(campaign.core is None or not drawn, source, "core", said)
     core = correct if campaign.core is None else tuple(sorted(campaign.core))
@@ -460,7 +461,7 @@ def checks_of(
     """Return the checks that the campaign names, those of its workloads, and the usual checks for a run like this."""
     # Twins, liars and links run any subject.  Only a subject with a roster must prove their forks.
     kinds = set(map(type, campaign.faults))
-    of_any_subject = (TwinsSpec, LiarSpec, LieSpec, AmbushSpec, LinkSpec)
+    of_any_subject = (TwinsSpec, LiarSpec, LieSpec, AmbushSpec, LinkSpec, WrongKeySpec, SignerSpec)
     accountable = campaign.cluster.roster or ByzantineSpec in kinds or kinds.isdisjoint(of_any_subject)
     run = Run(
         types=frozenset(entry.type for entry in objects),

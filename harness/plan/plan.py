@@ -23,9 +23,11 @@ from faults.kinds.kind import NodesFault
 from faults.kinds.liar import Liar
 from faults.kinds.lie import Lie
 from faults.kinds.link import Link
+from faults.kinds.signer import Signer
 from faults.kinds.small_frames import BYTES_MIN, SmallFrames
 from faults.kinds.twins import Twins
 from faults.kinds.upgrade import Version
+from faults.kinds.wrong_key import WrongKey
 from faults.planned import PlannedFault
 from faults.roles import Role
 from harness.plan import limits
@@ -348,7 +350,7 @@ def seats_of(faults: Iterable[PlannedFault]) -> tuple[int, ...]:
     faults = tuple(faults)
     links = [planned.fault for planned in faults if isinstance(planned.fault, Link) and planned.fault.byzantine]
     senders = {source for fault in links for source, _ in fault.links}
-    return tuple(sorted(senders.union(nodes_under((Byzantine, Twins), faults), liar_seats(faults))))
+    return tuple(sorted(senders.union(nodes_under((Byzantine, Twins, WrongKey, Signer), faults), liar_seats(faults))))
 
 
 def liar_seats(faults: Iterable[PlannedFault]) -> tuple[int, ...]:

@@ -20,7 +20,7 @@ from harness.support.output import say
 from harness.support.system import has_posix
 
 T = TypeVar("T")
-_PLACE = re.compile(r" - at `(?:key in )?\$\.?(.*)`$")
+_PLACE = re.compile(r" - at `(?:key`? in `?)?\$\.?(.*)`$")
 TOML_BYTES_MAX = 1 << 20
 JSON_BYTES_MAX = LINE_BYTES_MAX
 NO_MEMORY = "is too large for the memory that this process may use"

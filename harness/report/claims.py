@@ -29,6 +29,6 @@ def shown_claim(row: ClaimRow, promises: Sequence[Promise]) -> ShownClaim:
         return ShownClaim("broken" if row.counts else "partly", row.state, evidence)
     misses_specification = any(promise.name == TICKS and promise.status == "partly" for promise in promises)
     if row.name == TICK_BUDGETS and misses_specification:
-        with_caveat = replace(row, detail=NOT_THE_SPECIFICATIONS)  # a row that 0.6.0 has stored lacks it
+        with_caveat = replace(row, detail=row.detail or NOT_THE_SPECIFICATIONS)  # a row that 0.6.0 has stored lacks it
         return ShownClaim("partly", row.state, evidence_words(with_caveat))
     return ShownClaim("kept", row.state, evidence)

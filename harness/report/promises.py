@@ -35,8 +35,18 @@ from harness.run.store import Counted
 
 STATUS_SIGNS: dict[Status, str] = {"broken": "✗", "unknown": "?", "not tested": "–", "partly": "◐", "kept": "✓"}
 CONVERGENCE, QUORUM, TICKS = "Convergence", "Quorum", "Ticks"
-CHECKERS = {CONVERGENCE: ("convergence",), QUORUM: ("quorum", "accountability"), TICKS: ("ticks",)}
+CHECKERS = {CONVERGENCE: ("convergence",), QUORUM: ("quorum", "accountability", "read_only"), TICKS: ("ticks",)}
 AFTER, DEADLINE, FACTOR = "converged_after_ms", "deadline_ms", "specification_exceeded_by"
+USED = "budget_used"
+READ_ONLY = (
+    "A side without a quorum must stop taking writes, and still answer reads. A side with a quorum must go on. After "
+    "the heal, all nodes must take writes again. The clients' results show that."
+)
+SIDES_COLUMNS = {
+    "writes_without_quorum": "writes without a quorum",
+    "writes_with_quorum": "writes with one, under faults",
+}
+SIDES_TIMES = {"stopped_after_ms": "last write after the loss", "wrote_again_after_ms": "first write after the heal"}
 QUORUM_COLUMNS = {
     "stable_writes": "stable writes",
     "quorum_reads": "quorum reads",
@@ -74,6 +84,8 @@ class Promise(msgspec.Struct, frozen=True):
     columns: list[str]
     rows: list[Row]
     rows_are: str = "campaign"
+    meaning: str = ""
+    """What the promise demands, if that depends on the subject."""
 
 
 def stored_sample(run: StoredRun, page: str) -> Sample:
@@ -162,6 +174,8 @@ def _ms(milliseconds: float) -> str:
 
 def _quorum(samples: Sequence[Sample]) -> Promise:
     certified = [sample for sample in samples if sample.figures.get("certificates")]
+    if not certified and any("writes_without_quorum" in sample.figures for sample in samples):
+        return _read_only(samples)
     runs = [sample for sample in samples if sample.figures.get("certificates") or sample.figures.get("byzantine_nodes")]
     proven = _proofs(_total(runs, "byzantine_nodes"), _total(runs, "nodes_proven"))
     rows = _rows(
@@ -182,6 +196,35 @@ def _quorum(samples: Sequence[Sample]) -> Promise:
     return Promise(QUORUM, "kept", answer, columns, rows)
 
 
+def _read_only(samples: Sequence[Sample]) -> Promise:
+    """Answer for a subject whose quorum is judged by its clients' results."""
+    runs = [sample for sample in samples if any(sample.figures.get(name) for name in SIDES_COLUMNS)]
+
+    def longest(alike: Iterable[Sample], figure: str) -> str:
+        times_ms = [sample.figures[figure] for sample in alike if figure in sample.figures]
+        return _ms(max(times_ms)) if times_ms else "-"
+
+    def cells(alike: list[Sample]) -> list[str]:
+        return [
+            *(f"{_total(alike, name):,}" for name in SIDES_COLUMNS),
+            *(longest(alike, name) for name in SIDES_TIMES),
+        ]
+
+    columns = ["runs", *SIDES_COLUMNS.values(), *SIDES_TIMES.values()]
+    rows = _rows(runs, cells, weight=lambda alike: _total(alike, "writes_without_quorum"))
+    without, with_one = (_total(runs, name) for name in SIDES_COLUMNS)
+    if not without or not with_one:
+        side = "with" if without else "without"
+        return Promise(
+            QUORUM, "not tested", f"not tested: no write met a side {side} a quorum.", columns, rows, meaning=READ_ONLY
+        )
+    answer = (
+        f"kept in {counted(len(runs), 'run')}. Sides without a quorum took none of {counted(without, 'write')}, "
+        f"and sides with one served {with_one:,} under faults."
+    )
+    return Promise(QUORUM, "kept", answer, columns, rows, meaning=READ_ONLY)
+
+
 def _proofs(byzantine: int, proven: int) -> str:
     """The numbers are those of valid results of `accountability`, in which each fork that was seen has its proof."""
     if not byzantine:
@@ -200,7 +243,7 @@ def _why_no_certificate(samples: Sequence[Sample]) -> str:
         return "an earlier version counted these runs, without their certificates"
     if any("certificates" in sample.figures for sample in samples):
         return "the runs with a roster of voters certified no write"
-    return "no run had a roster of voters who sign certificates"
+    return "no run had a roster of voters who sign certificates, or a subject with [quorum] in its file"
 
 
 def _total(samples: Iterable[Sample], figure: str) -> int:
@@ -219,10 +262,16 @@ def _ticks(samples: Sequence[Sample], cost: CommitCost | None) -> Promise:
     def factor(alike: list[Sample]) -> float:
         return max(sample.figures[FACTOR] for sample in alike)
 
+    has_claimed_budgets = any(USED in sample.figures for sample in runs)
+
     def cells(alike: list[Sample]) -> list[str]:
-        return [f"{factor(alike):,.1f}" if factor(alike) else "-"]  # 0: the specification has none of the phases
+        of_specification = f"{factor(alike):,.1f}" if factor(alike) else "-"  # 0: it has none of the phases
+        used = max(sample.figures.get(USED, 0) for sample in alike)
+        return [of_specification, f"{100 * used:.0f} %"] if has_claimed_budgets else [of_specification]
 
     columns = ["runs", "worst median, times its specification"]
+    if has_claimed_budgets:
+        columns.append("most of a budget used")
     rows = _rows(runs, cells, weight=factor)
     in_runs = f"in {counted(len(runs), 'run')}"
     if factor(runs) <= 1:
@@ -230,7 +279,8 @@ def _ticks(samples: Sequence[Sample], cost: CommitCost | None) -> Promise:
     sentences = [f"the specification is missed: a phase takes up to {times(factor(runs))} its ticks."]
     if cost is not None:
         sentences.append(why_ticks_are_missed(cost))
-    sentences.append(f"The campaigns' budgets held {in_runs}.")
+    held = "The budgets in the subject's file" if has_claimed_budgets else "The campaigns' budgets"
+    sentences.append(f"{held} held {in_runs}.")
     return Promise(TICKS, "partly", " ".join(sentences), columns, rows)
 
 

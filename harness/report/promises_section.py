@@ -59,7 +59,7 @@ def promises_section(
         plots = list(_plots(ticks)) if promise.name == TICKS else []
         if promise.rows or plots:
             yield tag("h3", promise.name)
-            yield tag("p", MEANINGS[promise.name], class_="soft")
+            yield tag("p", promise.meaning or MEANINGS[promise.name], class_="soft")
             if claims:
                 yield tag("p", f"{promise.answer[0].upper()}{promise.answer[1:]}")
             yield from _evidence(promise)

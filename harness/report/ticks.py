@@ -31,7 +31,7 @@ LEGEND = {
     "faults": "under faults",
     "specification": "specification",
     "floor": "floor, for the median",
-    "own": "the campaign's own budget",
+    "own": "the budget of the campaign or the subject",
 }
 
 

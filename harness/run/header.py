@@ -51,7 +51,7 @@ def header_for(
     for checker in (CHECKERS[check.name] for check in plan.checks if check.name in CHECKERS):
         if reason := checker.why_not(simulated=simulated):
             left_out[checker.name] = reason
-        elif checker.offers not in ("", *subject.offers):
+        elif checker.offers and not subject.reports(checker.offers):
             left_out[checker.name] = f"{subject.name} does not offer {checker.offers} ({OFFERS[checker.offers]})"
     liars = byzantine_seats(plan)
     names = dict(enumerate(names_of(plan.roles)))

@@ -19,7 +19,8 @@ FIGURES = {
     "availability": ("latency_p99_ms",),
     "quorum": ("certificates", "stable_writes", "quorum_reads"),
     "accountability": ("byzantine_nodes", "nodes_proven"),
-    "ticks": ("specification_exceeded_by",),
+    "read_only": ("writes_without_quorum", "writes_with_quorum", "stopped_after_ms", "wrote_again_after_ms"),
+    "ticks": ("specification_exceeded_by", "budget_used"),
 }
 """The figures that are kept, by checker."""
 UNKNOWN = "unknown"

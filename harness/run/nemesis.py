@@ -26,6 +26,7 @@ from faults.kinds.member import Member
 from faults.kinds.operator import Operator
 from faults.kinds.pause_holder import IN_NODE, PauseHolder
 from faults.kinds.reactive import ReactiveFault
+from faults.kinds.signer import Signer
 from faults.kinds.twins import Twins
 from faults.planned import Action, At, PlannedFault, Trigger
 from faults.streams import stream
@@ -46,6 +47,7 @@ from harness.run.reactive import ACTORS
 from harness.run.reactive.actor import Actor
 from harness.run.recorder import Recorder, fault_entry
 from harness.run.sent_request import SentRequest
+from harness.run.signer import SignerRequests
 from harness.run.tasks import Future, sleep, spawn
 from harness.run.timetable import Checkpoint, checkpoints, planned_end
 from harness.support.errors import NotDone as NotDone
@@ -59,7 +61,7 @@ AS_PLANNED = "planned"
 """The key under which the history has a fault that a reactive fault has started, as the JSON of a plan."""
 
 M = TypeVar("M", bound=Callable[..., Coroutine[Any, Any, Any]])
-AnyActor = Fault | MemberChange | Actor | OperatorAction | LaggingNode | AbsentNode | BurstOfLoad
+AnyActor = Fault | MemberChange | Actor | OperatorAction | LaggingNode | AbsentNode | BurstOfLoad | SignerRequests
 FaultObstacles = Callable[[PlannedFault], list[str]]
 """Returns the reasons why the subject or the backend rules out a fault."""
 
@@ -204,6 +206,9 @@ class Injection:
             return BurstOfLoad(self._faults.clients)
         if isinstance(fault, Operator):
             return OperatorAction(fault, self._faults.plan, self._backend, self._faults.clients)
+        if isinstance(fault, Signer):
+            faults = self._faults
+            return SignerRequests(fault, self.planned.id, faults.plan, self._backend, faults.recorder, faults.clients)
         return fault_of(fault) if isinstance(fault, Custom) else fault
 
     async def _aim(self) -> None:

@@ -23,6 +23,7 @@ from typing import Literal, NamedTuple
 
 from checkers.service.requests import LoadWait, delayed_by
 from faults.kinds.twins import Twins
+from faults.kinds.wrong_key import WrongKey
 from faults.planned import At, PlannedFault
 from harness.backends.backend import Connection
 from harness.plan.limits import SECOND
@@ -104,7 +105,8 @@ def checkpoints(plan: Plan) -> Iterator[Checkpoint]:
     starts = {planned.id: planned.start.at_ns for planned in plan.faults if isinstance(planned.start, At)}
     for planned in plan.faults:
         has_twins = isinstance(planned.fault, Twins)  # twins start with their fault, and the originals restart after it
-        if has_twins and planned.id in starts and not planned.leader:
+        starts_a_process = has_twins or isinstance(planned.fault, WrongKey)
+        if starts_a_process and planned.id in starts and not planned.leader:
             yield Checkpoint(planned.id, starts[planned.id] + 1, "started")
         end_ns = planned_end(planned)
         if end_ns is not None and end_ns < plan.load_ns and (has_twins or fault_entry(planned).effects.kills):

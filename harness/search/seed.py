@@ -38,6 +38,7 @@ from harness.fit.obstacles import plan_obstacles
 from harness.fit.pace import slower_round_s
 from harness.fit.service_stops import why_service_may_stop
 from harness.outcome.actions import count_actions
+from harness.outcome.attacks import attacks_in
 from harness.outcome.evidence import (
     broken_claims,
     claim_caveats,
@@ -189,6 +190,7 @@ def _with_claims(result: SeedResult, outcome: Result, where: Where) -> SeedResul
         claims_broken=broken_claims(claims, outcome, facts),
         claims_impossible=impossible_claims(claims, outcome),
         claim_caveats=claim_caveats(outcome),
+        attacks=attacks_in(outcome),
         actions=count_actions(outcome.evidence),
         node_away=node_away(outcome.plan),
     )

@@ -15,7 +15,7 @@ from typing import NamedTuple, get_args
 
 from checkers.linear import leases
 from checkers.linear.holds import STALE_HOLDER
-from checkers.service import workers
+from checkers.service import read_only, workers
 from checkers.types import type_named
 from checkers.values import counter, set_full
 from faults.capability import Capability, Tolerance
@@ -78,6 +78,8 @@ class Claim(NamedTuple):
     """The word of `tolerates`, if the file has it."""
     later_runs: tuple[str, ...] = ()
     """For a claim that is made by default: the bundled campaigns that test it, if a sweep has time for them."""
+    needed_runs: tuple[str, ...] = ()
+    """Those of `runs` that alone test a part of it.  Where they can run, it does not hold without them."""
     needs_rivals: bool = False
     """Whether its short run needs clients on several nodes, because a fault stops those of one node together."""
 
@@ -107,7 +109,17 @@ FAILOVER = "failover"
 RECOVERY = "recovery"
 TICK_BUDGETS = "tick budgets"
 NOT_THE_SPECIFICATIONS = "the campaigns' budgets held, but not the specification's"
+ONLY_THE_FILES = "the budgets in the subject's file held, but not the specification's"
 MEMORY = "memory"
+QUORUM_SAFETY = "quorum safety"
+BYZANTINE = "byzantine"
+_TICKS = Claim(
+    TICK_BUDGETS,
+    "each phase of a node's work keeps its budget",
+    ("ticks",),
+    Needs(checker="ticks", real_time=True),
+    checkers=("ticks",),
+)
 
 
 def _tolerates(word: str) -> Callable[[Subject], bool]:
@@ -264,24 +276,31 @@ TABLE = (
         "offers `stable`, `events` and `visibility`",
         lambda subject: why_no_roster(subject) is None,
         Claim(
-            "quorum safety",
+            QUORUM_SAFETY,
             "stable writes last, and quorum reads see them",
             ("behind", "minority-readonly", "acceptance"),
             Needs(checker="quorum", action="stable"),
-            checkers=("quorum", "accountability", "partition"),
+            checkers=("quorum", "accountability", "partition", read_only.NAME),
         ),
     ),
     Row(
-        "offers `ticks`",
-        _offers("ticks"),
+        "`[quorum]`, without these offers",
+        lambda subject: subject.quorum is not None and why_no_roster(subject) is not None,
         Claim(
-            TICK_BUDGETS,
-            "each phase of a node's work keeps its budget",
-            ("acceptance",),
-            Needs(checker="ticks"),
-            checkers=("ticks",),
+            QUORUM_SAFETY,
+            "a side without a quorum is read-only, a side with one goes on, and all write again after the heal",
+            ("quorum-sides",),
+            Needs(campaigns=("quorum-sides", "acceptance")),
+            checkers=("quorum", "partition", read_only.NAME),
+            needed_runs=("quorum-sides",),
         ),
     ),
+    Row(
+        "the reference mesh",
+        lambda subject: subject.kind.budgets and subject.claims_ticks,
+        _TICKS._replace(runs=("acceptance",), needs=Needs(checker="ticks")),
+    ),
+    Row("`[ticks]`, or offers `ticks`", lambda subject: subject.claims_ticks and not subject.kind.budgets, _TICKS),
     Row(
         "`[latency]`",
         lambda subject: subject.latency is not None,
@@ -366,10 +385,12 @@ TABLE = (
         "tolerates `byzantine`",
         _tolerates("byzantine"),
         Claim(
-            "byzantine",
+            BYZANTINE,
             "a Byzantine node cannot break the correct ones",
             (
                 "opening-twins",
+                "opening-wrong-key",
+                "opening-signer",
                 "opening-altered-frames",
                 "flawed-commits",
                 "flawed-frames",
@@ -379,6 +400,7 @@ TABLE = (
             Needs(faults=("byzantine",)),
             checkers=("acceptance", "selection"),
             in_swarms=("opening-twins", "opening-altered-frames"),
+            needed_runs=("opening-wrong-key", "opening-signer"),
         ),
     ),
     Row(

@@ -13,7 +13,7 @@ from harness.plan.limits import FRAME_BYTES
 
 Offer = Literal[
     "events", "visibility", "clock", "peers", "ticks", "failpoints", "stable", "byzantine", "telemetry", "work",
-    "discovery", "members", "leader", "member-changes", "compaction", "decisions", "timestamps",
+    "discovery", "members", "leader", "member-changes", "compaction", "decisions", "timestamps", "lies",
 ]  # fmt: skip
 NO_SMALL_FRAMES = f"knhk_mesh needs frames of at least {FRAME_BYTES.ge} bytes"
 
@@ -74,7 +74,12 @@ REFERENCE_MESH = SubjectKind(
     "reference", "the reference mesh", "the program", no_small_frames=NO_SMALL_FRAMES, budgets=True, in_python=True
 )
 CONTRACT = SubjectKind(
-    "contract", "a command", "the program", no_small_frames="{name} is a command, and small frames need a Python class"
+    "contract",
+    "a command",
+    "the program",
+    no_small_frames="{name} is a command, and small frames need a Python class",
+    large_campaigns=False,
+    real_by_default=True,
 )
 CLASS = SubjectKind(
     "class",
@@ -89,7 +94,9 @@ SERVER = SubjectKind(
     "server",
     "an unmodified program",
     "the adapter",
-    offers=("discovery", "members", "leader", "member-changes", "clock", "compaction", "decisions", "timestamps"),
+    offers=(
+        "discovery", "members", "leader", "member-changes", "clock", "compaction", "decisions", "timestamps", "lies",
+    ),
     takes=("objects", "integers"),
     triggers=(),
     round_s=1.0,
@@ -99,7 +106,7 @@ SERVER = SubjectKind(
     own_clients=True,
     large_campaigns=False,
     real_by_default=True,
-)
+)  # fmt: skip
 COMPOSE = SERVER._replace(name="compose", noun="a compose project", code="the client", needs_command=False)
 ASYNCIO = SERVER._replace(
     name="asyncio",

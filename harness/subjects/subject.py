@@ -60,8 +60,10 @@ from harness.subjects.maelstrom import file as maelstrom_file
 from harness.subjects.maelstrom.workloads import NAMES as MAELSTROM_WORKLOADS
 from harness.subjects.maelstrom.workloads import stand_ins as maelstrom_stand_ins
 from harness.subjects.option_choices import Choices, read_choices
+from harness.subjects.quorum import QuorumClaim
 from harness.subjects.roles import ONLY_ROLE, RoleTable, check_roles, numbered
 from harness.subjects.sans_io.node_class import load_class
+from harness.subjects.tick_budgets import TickBudgets, check_tick_budgets
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, search_in
 from harness.support.places import ROOT
@@ -74,6 +76,8 @@ else:
     ]
 Unclaimed = Literal["skew", "disk-errors", "single-node", "memory", "leaves", "lost-disks", "cas"]
 """The claims that a file can make without a word, and that no other key gives up."""
+ONLY_REAL = ("events", "visibility", "stable", "byzantine", "telemetry", "work", "failpoints")
+"""The offers of a command that the simulator does not use, because it fetches no reports of a node."""
 CONFIG = "{config}"
 NODE_PROCESS = "harness.subjects.sans_io.node_process"
 _METHODS_OF_THE_HARNESS = (
@@ -124,6 +128,8 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     consistency: str = ""
     repeats: bool = False
     latency: LatencyClaim | None = None
+    quorum: QuorumClaim | None = None
+    ticks: TickBudgets | None = None
     compose: str | tuple[str, ...] = ()
     jobs: tuple[str, ...] = ()
     compose_project: ComposeProject | None = None
@@ -217,6 +223,8 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
 
     def simulated(self) -> Subject:
         """Return the subject as the simulator runs it.  A class beside a command has none of the command's offers."""
+        if self.kind is CONTRACT and not self.python:
+            return msgspec.structs.replace(self, offers=tuple(offer for offer in self.offers if offer not in ONLY_REAL))
         if not self.python:
             return self
         offers = () if self.command else tuple(offer for offer in self.offers if offer in CLASS.offers)
@@ -224,6 +232,13 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
 
     @property
     def needs_majority(self) -> bool:
+        if self.majority is not None:
+            return self.majority
+        return self.elects or (self.quorum is not None and self.quorum.size == "majority")
+
+    @property
+    def elects(self) -> bool:
+        """Whether its nodes agree on one order, so that a side may need time to choose a leader."""
         if self.majority is not None:
             return self.majority
         if "leader" in self.offers or "decisions" in self.offers:
@@ -237,7 +252,16 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
         The reference mesh does not, nor another mesh with a roster.  They gossip on any number of nodes, and the
         campaigns for their quorums were written with n - f.
         """
-        return "byzantine" in self.tolerates and why_no_roster(self) is not None
+        claims_such_quorum = self.quorum is not None and self.quorum.size == "n - f"
+        return ("byzantine" in self.tolerates or claims_such_quorum) and why_no_roster(self) is not None
+
+    @property
+    def claims_ticks(self) -> bool:
+        return self.ticks is not None or "ticks" in self.offers
+
+    def reports(self, offer: str) -> bool:
+        """Whether a checker that needs this offer has its evidence.  Ticks may also come from logs and spans."""
+        return offer in self.offers or (offer == "ticks" and self.claims_ticks)
 
     @property
     def claims_skew(self) -> bool:
@@ -361,6 +385,12 @@ def read_subject(path: Path | None) -> Subject:
         problem = "is about the requests of an adapter's client, and a test command may send any number of them"
         require(not subject.test_commands, path.name, "latency", problem)
         subject.latency.check(path.name, len(subject.types), offers_leader="leader" in subject.offers)
+    check_tick_budgets(subject.ticks or {}, path.name)
+    if subject.quorum:
+        require(len(subject.roles) <= 1, path.name, "quorum", "needs equal nodes, and the file has several roles")
+        require(
+            bool(subject.types) and not subject.test_commands, path.name, "quorum", "needs types, whose writes stop"
+        )
     if subject.maelstrom:
         return subject
     if subject.adapter:
@@ -515,15 +545,15 @@ def class_of(subject: Subject) -> type:
         raise BadInput(subject.file.name, error.place, error.problem) from None
 
 
-def default_backend(subject: Subject, *, of_project: bool) -> str:
-    """A command stays on the simulator unless it is the project's, so that the refusal names the choice."""
+def default_backend(subject: Subject) -> str:
+    """A class beside a command runs in the simulator.  A command alone shows more on real nodes."""
     if subject.kind is COMPOSE:
         return "docker"
     if subject.kind is MAELSTROM:
         return "sim"
     if subject.kind is SERVER:
         return "docker" if subject.image else "local"
-    return "local" if of_project and not subject.simulated().kind.in_python else "sim"
+    return "sim" if subject.simulated().kind.in_python else "local"
 
 
 def previous_of(subject: Subject) -> Subject:
@@ -593,7 +623,7 @@ def subject_obstacles(plan: Plan, subject: Subject) -> list[str]:
         reasons.append(plan.unsuited)
     elif len(subject.roles) > 1 and _seats(plan.roles) != _seats(subject.layout):
         reasons.append(f"{subject.name} has other roles than the plan")
-    if plan.cluster.roster and (reason := why_no_roster(subject)):
+    if _needs_votes(plan, subject) and (reason := why_no_roster(subject)):
         reasons.append(reason)
     if subject.kind is REFERENCE_MESH and plan.cluster.frame_bytes_max < (limits.FRAME_BYTES.ge or 0):
         reasons.append(NO_SMALL_FRAMES)
@@ -609,6 +639,13 @@ def subject_obstacles(plan: Plan, subject: Subject) -> list[str]:
         f"{subject.name} does not offer {offer}" for offer in _offers_needed(plan) if offer not in subject.offers
     ]
     return reasons
+
+
+def _needs_votes(plan: Plan, subject: Subject) -> bool:
+    """Without stable writes and quorum reads, a roster only asks for read-only mode, which some subjects can show."""
+    shows_partitions = subject.quorum is not None or "events" in subject.offers
+    asks_for_votes = plan.is_open or any(operation.level != "local" for operation in plan.operations)
+    return plan.cluster.roster and (asks_for_votes or not shows_partitions)
 
 
 def _seats(roles: Iterable[Role]) -> list[tuple[str, tuple[int, ...]]]:

@@ -418,6 +418,6 @@ def test_the_harness_judges_it_by_its_command_line_alone(campaign: str, validity
         on_deadline, *notes = notes
         assert "`deadline_s`" in on_deadline
     assert notes == [
-        f"{checker} was not checked: naive-gset does not offer {needed} ({OFFERS[needed]})"
+        f"the checker {checker} was left out: naive-gset does not offer {needed} ({OFFERS[needed]})"
         for checker, needed in (("sessions", "visibility"), ("visibility", "visibility"), ("work", "work"))
     ]

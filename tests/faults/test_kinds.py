@@ -135,13 +135,16 @@ def test_reading_a_fault_checks_it_too(text: bytes, place: str) -> None:
 def test_a_kind_has_one_name_and_a_handler_on_each_backend(name: str) -> None:
     kind = KINDS[name]
     assert kind.spec.__struct_config__.tag == kind.fault.__struct_config__.tag == name
-    if name in ("operator", "failover", "burst"):  # the nemesis carries these out itself
+    if name in ("operator", "failover", "burst", "signer"):  # the nemesis carries these out itself
         return
     if issubclass(kind.fault, ReactiveFault):  # it acts through other faults
         assert kind.fault in ACTORS
         return
     if name in ("old-messages", "liar", "lie"):  # only the simulator has the messages
         assert kind.fault in SIMULATED
+        return
+    if name == "wrong-key":  # only real nodes of the node contract get their keys from the harness
+        assert kind.fault in REAL
         return
     assert kind.fault in SERVERS
     needs_an_adapter = name == "member" or any(Need.SOCKETS in row.needs for row in kind.fault.rows)

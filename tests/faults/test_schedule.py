@@ -174,7 +174,7 @@ KILL = 'fault="kill"\nnodes=[1]\n'
 @pytest.mark.parametrize(
     ("entry", "place", "message"),
     [
-        ('fault="cut"\nshape="halfs"', "shape", 'unknown shape "halfs"; one of bridge, halves, isolate-one, '),
+        ('fault="cut"\nshape="halfs"', "shape", 'unknown shape "halfs"; one of below-quorum, bridge, halves, '),
         ('fault="cut"', "shape", "exactly one of shape, groups, links"),
         (CUT + "links=[[0,1]]", "links", "exactly one of shape, groups, links"),
         ('fault="cut"\nlinks=[]', "", "0 links of 5 nodes leaves no link for the fault"),

@@ -15,6 +15,7 @@ from typing import NamedTuple
 from faults.kinds.custom import Custom
 from faults.kinds.disconnect import Disconnect
 from faults.kinds.stranger import Stranger
+from faults.kinds.wrong_key import WrongKey
 from harness.plan.plan import Plan
 
 MESH_PORT = 7000
@@ -52,6 +53,11 @@ class Subnet(NamedTuple):
         """The address of the container at the far end of the tunnel."""
         return self.host(3)
 
+    @property
+    def collector(self) -> str:
+        """The address of the container that receives the nodes' spans."""
+        return self.host(4)
+
     def node(self, number: int) -> str:
         """Return the address of node `number`."""
         return self.host(10 + number)
@@ -59,7 +65,8 @@ class Subnet(NamedTuple):
 
 def needs_control_network(plan: Plan) -> bool:
     """Return whether a fault may take a node's address in `mesh` away.  Scripts and users' faults may inject any."""
-    return plan.is_open or any(isinstance(planned.fault, Disconnect | Stranger | Custom) for planned in plan.faults)
+    takes_address = Disconnect | Stranger | WrongKey | Custom
+    return plan.is_open or any(isinstance(planned.fault, takes_address) for planned in plan.faults)
 
 
 def random_subnet() -> Subnet:

@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import sys
 import tempfile
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
+from operator import attrgetter
 from pathlib import Path
 from typing import IO, Any
 
 from harness.backends.docker import disks
 from harness.backends.docker.addresses import Subnet, needs_control_network
 from harness.backends.docker.disks import NODE_VOLUME
-from harness.backends.docker.engine import connect, engine_errors, until_frozen
+from harness.backends.docker.engine import RELAY_IMAGE, connect, engine_errors, until_frozen
 from harness.backends.docker.leftovers import remove_leftovers
 from harness.backends.docker.memory import resident_bytes
 from harness.backends.docker.tunnel import Tunnel, start_gateway
 from harness.backends.docker.watcher import ContainerWatcher, Life, life_of
 from harness.backends.docker.workshop import Workshop, archive_of, last_words, own_directory
+from harness.backends.real import collector
 from harness.backends.real.configuration import DATA
 from harness.backends.real.machines import Machines
 from harness.backends.real.shortage import Shortage
@@ -44,6 +47,8 @@ class DockerMachines(Machines):
         self._workshop: Workshop | None = None
         self._programs: dict[int, tuple[str, list[str] | None]] = {}
         self._wiped: set[int] = set()
+        self._collector: Any = None
+        self._logs_read: dict[str, int] = {}  # by the container's id, in bytes
         self._up = False
         self._lives: dict[int, Life] = {}
         self._watcher: ContainerWatcher | None = None
@@ -97,10 +102,36 @@ class DockerMachines(Machines):
                 self.container[instance].remove(force=True, v=True)
             for volume in mounts:
                 made.make_volume(volume)
-            container = made.make_container(f"node{instance}", image, command, address, NODE_MEMORY, mounts)
+            variables = self.exporter_variables(instance)
+            container = made.make_container(
+                f"node{instance}", image, command, address, NODE_MEMORY, mounts, environment=variables
+            )
             self.container[instance] = container
             self._wiped.discard(instance)
             container.put_archive(NODE_VOLUME, own_directory(DATA))
+
+    def new_output(self, node: int) -> str:
+        return "" if node in self._wiped else self._new_text(self.container[node])
+
+    def _new_text(self, container: Any) -> str:
+        """The engine can return a log only from its beginning, or by time.  It empties a log that grows too long."""
+        with engine_errors(f"the log of {container.name}"):
+            log: bytes = container.logs()
+        known = self._logs_read.get(container.id, 0)
+        self._logs_read[container.id] = len(log)
+        return log[known if known <= len(log) else 0 :].decode(errors="replace")
+
+    def _start_collector(self) -> None:
+        made = self.workshop
+        command = ["python3", "-I", "-c", inspect.getsource(collector), made.subnets["mesh"].collector]
+        with engine_errors("the collector of spans"):
+            self._collector = made.make_container(
+                "collector", RELAY_IMAGE, command, attrgetter("collector"), NODE_MEMORY
+            )
+            self._collector.start()
+
+    def _new_collector_output(self) -> str:
+        return self._new_text(self._collector)
 
     def _replace_wiped(self, node: int) -> None:
         """A wipe has removed the container and its data.  The volume with its configuration is still there."""

@@ -145,6 +145,7 @@ class Workshop:
         mounts: dict[str, str] | None = None,
         *,
         sysctls: dict[str, str] | None = None,
+        environment: dict[str, str] | None = None,
     ) -> Any:
         """Make a container with limits and without privileges, but do not start it.
 
@@ -173,6 +174,7 @@ class Workshop:
             command=command[1:] if command else None,
             name=self.name(name),
             user=USER,
+            environment=environment,
             labels={**self.labels, PART: name},
             healthcheck={"test": ["NONE"]},
             host_config=host,

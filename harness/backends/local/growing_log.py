@@ -6,13 +6,13 @@ import os
 from pathlib import Path
 
 BYTES_AT_ONCE = 1 << 18
-"""If the file has grown by more than this since the last look, only its end is taken."""
 
 
 class GrowingLog:
-    """`offset` is where the reading begins."""
+    """`offset` is where the reading begins.  If the file has grown by more than `bytes_at_once`, its end is taken."""
 
-    def __init__(self, path: Path, offset: int = 0) -> None:
+    def __init__(self, path: Path, offset: int = 0, *, bytes_at_once: int = BYTES_AT_ONCE) -> None:
+        self._bytes_at_once = bytes_at_once
         self._path = path
         self._offset = offset
 
@@ -24,7 +24,7 @@ class GrowingLog:
                 return ""
             if size < self._offset:  # `Process.trim_log` has emptied the file
                 self._offset = 0
-            begin = max(self._offset, size - BYTES_AT_ONCE)
+            begin = max(self._offset, size - self._bytes_at_once)
             with self._path.open("rb") as file:
                 text = os.pread(file.fileno(), size - begin, begin).decode(errors="replace")
         except OSError:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
+import sys
 import time
 from collections import defaultdict
 from collections.abc import AsyncIterator
@@ -17,9 +18,11 @@ from harness.backends.local import disks, mounts
 from harness.backends.local.assertions import AssertionFiles, Event
 from harness.backends.local.disk_image import DiskImage
 from harness.backends.local.file_limits import limit_files
+from harness.backends.local.growing_log import GrowingLog
 from harness.backends.local.leftovers import make_run_directory, remove_leftovers, remove_run_directory
-from harness.backends.local.processes import Process, resident_bytes, started_at, stop_or_continue
+from harness.backends.local.processes import LOG_BYTES_MAX, Process, resident_bytes, started_at, stop_or_continue
 from harness.backends.local.slow_syncs import SlowSyncs
+from harness.backends.real import collector
 from harness.backends.real.configuration import DATA
 from harness.backends.real.hosts import for_all, keep_file, node_directory
 from harness.backends.real.machines import Machines
@@ -32,6 +35,7 @@ from harness.support.errors import HostError, RunBroken
 STOP_SECONDS = 10.0
 STATE_SECONDS = 5.0
 LOG = "node.log"
+COLLECTOR_LOG = "collector.log"
 
 
 class AddressTaken(HostError):
@@ -47,7 +51,7 @@ class LocalMachines(Machines):
         super().__init__(plan, subject)
         self.processes: dict[int, Process] = {}
         self.services: dict[str, Process] = {}
-        """The relay or the switch, by that name.  It must run until `remove` ends it."""
+        """The relay, the switch or the collector, by that name.  It must run until `remove` ends it."""
         self.logs = [LOG]
         """The logs in each folder that are kept."""
         self.leaving: set[int] = set()
@@ -64,6 +68,7 @@ class LocalMachines(Machines):
         self._disk_locks: dict[int, asyncio.Lock] = defaultdict(asyncio.Lock)  # a flush must end before an unmount
         self._lost_power: set[int] = set()
         self._slow_syncs: dict[int, SlowSyncs] = {}
+        self._followed: dict[Path, GrowingLog] = {}
 
     @property
     def directory(self) -> Path:
@@ -119,10 +124,23 @@ class LocalMachines(Machines):
     def environment(self, instance: int) -> dict[str, str]:
         """Return the variables for one start of the instance's programs.  Raises HostError."""
         try:
-            return self._assertions.environment(instance, self.home(instance))
+            return self._assertions.environment(instance, self.home(instance)) | self.exporter_variables(instance)
         except OSError as error:
             self.shortage.blame(error)
             raise HostError(f"{self.folder(instance)} gets no file for assertions: {error.strerror}") from None
+
+    def new_output(self, node: int) -> str:
+        return self._new_text(self.home(node) / LOG)
+
+    def _new_text(self, log: Path) -> str:
+        return self._followed.setdefault(log, GrowingLog(log, bytes_at_once=LOG_BYTES_MAX)).new_text()
+
+    def _start_collector(self) -> None:
+        command = [sys.executable, "-I", collector.__file__, "127.0.0.1"]
+        self.services["collector"] = Process(command, log=self.directory / COLLECTOR_LOG, directory=self.directory)
+
+    def _new_collector_output(self) -> str:
+        return self._new_text(self.directory / COLLECTOR_LOG)
 
     def tell(self, node: int, name: str, data: dict[str, Any]) -> None:
         """Record an event of the node.  Any thread may call this."""

@@ -14,6 +14,7 @@ from aiohttp import ClientResponse
 from msgspec import Meta
 
 from checkers.surrogates import decode_json
+from faults.kinds import signer
 from harness.backends.backend import Answer, Op
 from harness.plan.reading import split_place
 from harness.plan.workloads import WORKLOADS
@@ -96,6 +97,8 @@ def answer_to(ask: Op, told: Any) -> Answer:
     """Return the Answer for a response with status 200 and the JSON `told`.  Raises ContractBroken."""
     if not isinstance(told, dict):
         raise ContractBroken("the answer is no object, and the contract says: it is one")
+    if ask.action == signer.ACTION:
+        return Answer("ok", value=_field(told, "sent", Count, '"sent" is the number of messages with the lie'))
     if is_custom(ask):
         return Answer("ok", value=told.get("value"))
     if ask.action == "digest":

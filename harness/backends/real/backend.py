@@ -7,9 +7,10 @@ import gc
 import signal
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
@@ -23,6 +24,7 @@ from faults.planned import At, PlannedFault, Trigger
 from harness.backends.backend import Answer, Drift, FaultDone, NodeObserver, Op
 from harness.backends.disk_watch import IDLE, UNUSED
 from harness.backends.real.answers import NoAnswer
+from harness.backends.real.clock_origins import monotonic_lead
 from harness.backends.real.contract import ContractControl
 from harness.backends.real.disk_faults import is_served, is_write
 from harness.backends.real.event_poller import EventPoller, ToldEvent
@@ -31,10 +33,12 @@ from harness.backends.real.handler import Run
 from harness.backends.real.handlers import HANDLERS, Handlers
 from harness.backends.real.hosts import ASK_SECONDS, Hosts
 from harness.backends.real.last_requests import LastRequests
+from harness.backends.real.looks import SECONDS as LOOK_SECONDS
 from harness.backends.real.looks import Looks
 from harness.backends.real.own_load import OwnLoad
 from harness.backends.real.starvation import EVERY_S, Starvation, processor_ticks
 from harness.backends.real.telemetry import Receiver
+from harness.backends.real.tick_sources import TickSources
 from harness.backends.real.timers import Timers
 from harness.backends.real.twins import TWIN_EVENTS
 from harness.plan.bounds import Allowance
@@ -101,10 +105,22 @@ class RealBackend:
         self._crashed: set[int] = set()
         self._restarting: set[int] = set()  # the nodes that have stopped under a skew
         self._broken_rules: dict[int, set[str]] = {}
-        self._judges_ticks = "ticks" in subject.offers and any(check.name == "ticks" for check in plan.checks)
-        self._looks = Looks(plan.cluster.nodes, get=self._get, tell=self._tell, breaks_contract=self._breaks_contract)
+        self._judges_ticks = subject.claims_ticks and any(check.name == "ticks" for check in plan.checks)
+        self._has_ticks = self._judges_ticks or "ticks" in subject.offers
+        ticks_of: Callable[[int], Awaitable[Any]] = partial(self._get, path="/ticks", timeout_s=LOOK_SECONDS)
+        if self._judges_ticks and "ticks" not in subject.offers:
+            ticks_of = TickSources(self._machines, subject.ticks or {}).told
+            self._machines.collects_spans = subject.kind.contract
+        self._looks = Looks(
+            plan.cluster.nodes, ticks_of=ticks_of, tell=self._tell, breaks_contract=self._breaks_contract
+        )
+        self._made_at = time.monotonic_ns()
         self._hearing = EventPoller(
-            get=self._get, record=self._record, tell=self._tell, breaks_contract=self._breaks_contract
+            get=self._get,
+            record=self._record,
+            tell=self._tell,
+            breaks_contract=self._breaks_contract,
+            clock_lead=self._own_clock_lead,
         )
         self._last_requests = LastRequests(plan, subject)
         self._triggers: list[tuple[Trigger, Callable[[], None]]] = []
@@ -179,7 +195,7 @@ class RealBackend:
         if self._plan.punctual:
             self._spawn(self._see_standstills())
         self._spawn(self._faults.prepare(self._plan.faults))
-        if "ticks" in self._subject.offers:
+        if self._has_ticks:
             self._spawn(self._looks.keep_measuring())
         if "events" in self._subject.offers:
             for node in range(self._plan.cluster.nodes):
@@ -418,6 +434,13 @@ class RealBackend:
             lead = self._control.clock_lead()
             self._observer(node, event.name, event.monotonic - lead.monotonic, event.wall - lead.wall, event.data)
 
+    async def _own_clock_lead(self, node: int, event: ToldEvent) -> int:
+        """Return how far the node's monotonic clock is ahead of its machine's."""
+        machine = self._control.clock_lead()
+        status = partial(self._control.status, node)
+        times = (event.monotonic, event.wall)
+        return await monotonic_lead(status, times, machine=machine, begun_ns=self._made_at) - machine.monotonic
+
     def _exported(self, agent: str, monotonic: int, wall: int, data: dict[str, Any]) -> None:
         """Record the telemetry that the node with the id `agent` has sent.  Unknown ids are ignored."""
         agents = self._control.agents()
@@ -589,7 +612,7 @@ class RealBackend:
     async def _look(self) -> None:
         """Record how long the phases of work took (`ticks`) on each node that is not dead, paused or crashed."""
         nodes = range(self._plan.cluster.nodes)
-        if "ticks" in self._subject.offers:
+        if self._has_ticks:
             await self._looks.look(
                 node for node in nodes if not self._faults.states.held(node) and node not in self._crashed
             )

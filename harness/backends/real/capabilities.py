@@ -41,10 +41,10 @@ def real_support(backend: str, plan: Plan, subject: Subject, more: Iterable[str]
     if "trigger" in has:
         reasons["trigger"] = needs("failpoints")
     if plan.cluster.wiring != "relayed":
-        reasons |= dict.fromkeys(("stranger", "twins"), only_with(backend, "relayed"))
-    if transport == "tcp":  # Toxiproxy counts nothing, so only the nodes' lists of peers prove an effect
-        reasons |= dict.fromkeys(LINK_CAPABILITIES["quic"], f"the {backend} backend has no {{faults}} over tcp")
-        reasons |= dict.fromkeys(LINK_CAPABILITIES["tcp"], needs("peers"))
+        reasons |= dict.fromkeys(("stranger", "twins", "wrong-key"), only_with(backend, "relayed"))
+    if transport == "tcp":
+        only_udp = set(LINK_CAPABILITIES["quic"]).difference(LINK_CAPABILITIES["tcp"])
+        reasons |= dict.fromkeys(only_udp, f"the {backend} backend has no {{faults}} over tcp")
     return support_of(backend, subject, has, {**reasons, **against})
 
 

@@ -11,11 +11,10 @@ from faults.fault import Proof
 from faults.kinds.join import Join
 from faults.kinds.kind import NodesFault
 from faults.kinds.leave import Leave
-from faults.kinds.stranger import Stranger
 from faults.kinds.upgrade import Upgrade
 from harness.backends.backend import Op
 from harness.backends.real.answers import NoAnswer
-from harness.backends.real.handler import Handler, Means, seen_on
+from harness.backends.real.handler import Handler, seen_on
 from harness.plan.workloads import WORKLOADS
 from harness.subjects.subject import previous_of
 from harness.support.errors import HostError
@@ -105,23 +104,22 @@ class OnUpgrades(OnRestarts):
 class OnStrangers(Holds):
     """Kills nodes, and runs strangers at their addresses.  The relay must forward bytes of the strangers."""
 
-    def __init__(self, means: Means) -> None:
-        super().__init__(means)
-        self._owners: dict[int, str] = {}  # node -> the fault whose stranger has its address
-
-    async def inject(self, name: str, fault: Stranger) -> Proof:
+    async def inject(self, name: str, fault: NodesFault) -> Proof:
         writes: list[bool] = []
 
         async def start(node: int) -> None:
-            if self._owners.setdefault(node, name) != name:
-                raise HostError(f"a stranger has the address of node {node} already")
-            await self.states.kill(name, node, wipe=False)
+            await self._take_address(name, node)
             stranger = await self.hosts.start_stranger(node)
             answers = await asyncio.gather(*(self.control.invoke(stranger, op) for op in self._foreign_writes(node)))
             writes.extend(answer.outcome == "ok" for answer in answers)
 
         await self.states.each(fault.nodes, start)
         return {"strangers": len(fault.nodes), "writes": sum(writes)}
+
+    async def _take_address(self, name: str, node: int) -> None:
+        if self.states.strangers.setdefault(node, name) != name:
+            raise HostError(f"a stranger has the address of node {node} already")
+        await self.states.kill(name, node, wipe=False)
 
     def _foreign_writes(self, node: int) -> list[Op]:
         """Return writes that no client makes, so that checkers find them.  For a user's type, repeat operations."""
@@ -139,9 +137,9 @@ class OnStrangers(Holds):
         sent: list[int] = []
 
         async def stop(node: int) -> None:
-            if self._owners.get(node) == name:
+            if self.states.strangers.get(node) == name:
                 sent.append((await self.hosts.stop_stranger(node)).sent)
-                del self._owners[node]
+                del self.states.strangers[node]
 
         await self.states.each(fault.nodes, stop)
         await super().take_back(name, fault)

@@ -6,6 +6,7 @@ import asyncio
 import secrets
 from abc import abstractmethod
 from collections.abc import Callable
+from enum import Enum, auto
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -34,6 +35,13 @@ def make_keys(nodes: int) -> Keys:
     return Keys(f"run-{secrets.token_hex(8)}", SigningKey.generate(), [make_node_files() for _ in range(nodes)])
 
 
+class Impostor(Enum):
+    """The name under which an instance with a wrong key takes a member's place."""
+
+    MEMBERS_NAME = auto()
+    OWN_NAME = auto()
+
+
 class ContractControl(NodeControl):
     """A subclass puts the files on its kind of machine, and starts the program there."""
 
@@ -45,6 +53,8 @@ class ContractControl(NodeControl):
         self.network_name = self._keys.network
         self.collector = ""
         """The URL to which nodes export their telemetry.  It is set before `start`."""
+        self.impostors: dict[int, Impostor] = {}
+        """The nodes at whose addresses an impostor is to start, and no stranger."""
         self.failpoints: dict[int, list[str]] = {}
         """The places at which each node must stop, such as "persist:17".  They are set before `start`."""
 
@@ -68,11 +78,16 @@ class ContractControl(NodeControl):
 
     def _configure(self, instance: int, directory: Path, *, control: str, data: str) -> None:
         node, seat = instance % self._cluster.nodes, self._machines.seat(instance)
-        keys = self._keys if seat == instance else self._foreign_keys
+        is_stranger = seat != instance and node not in self.impostors
+        keys = self._foreign_keys if is_stranger else self._keys
         # The agent id of a class stands for its address, so a stranger has the member's, but its own name.
         by_name = self._machines.subjects[instance].kind.hosted
         files = list(self._keys.nodes if by_name else keys.nodes)
         files[node] = NodeFiles(files[node].agent, files[node].seed, self._token(instance))
+        if seat != instance and not is_stranger:
+            wrong = self._foreign_keys.nodes[node]
+            name = wrong.agent if self.impostors[node] is Impostor.OWN_NAME else files[node].agent
+            files[node] = NodeFiles(name, wrong.seed, files[node].token)
         direct = {peer: self._relay.listen(peer) for peer in range(self._cluster.nodes) if peer != node}
         cluster = self._cluster
         if cluster.seeds and seat != instance:  # a stranger at the only seed's address would dial no member

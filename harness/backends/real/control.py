@@ -16,6 +16,7 @@ import msgspec
 
 from checkers import client_errors
 from checkers.words import clip
+from faults.kinds import signer
 from harness.backends.backend import Answer, Op
 from harness.backends.real.answers import ContractBroken, NoAnswer, answer_to, is_custom, read_answer, said_on
 from harness.backends.real.shortage import lack_behind
@@ -51,12 +52,11 @@ class Control:
 
         Raises RunBroken if this machine has run out of something that a request needs.
         """
-        method, path, query, body = _request(ask)
+        method, path, query, body = request_for(ask)
         try:
             status, told = await self.exchange(method, f"http://{node}{path}", token, query, body)
-            if status == 200:
-                with said_on(f"{method} {path}"):
-                    return answer_to(ask, told)
+            with said_on(f"{method} {path}"):
+                return answer_for(ask, status, told)
         except ContractBroken as error:
             return Answer("info", error=str(error), breaks_contract=True)
         except aiohttp.ClientConnectorError as error:
@@ -68,10 +68,6 @@ class Control:
             return Answer("fail", error=client_errors.NO_CONNECTION)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             return Answer("info", error=f"{client_errors.NO_ANSWER}: {type(error).__name__}")
-        if status == 404 and ask.action == "certificate":
-            return Answer("ok")  # a valid answer: the node has no such certificate
-        said = told.get("error") if isinstance(told, dict) else None
-        return Answer("fail" if status in DEFINITE else "info", error=clip(str(said or f"status {status}"), 500))
 
     async def get(self, node: str, token: str, path: str, timeout_s: float, **query: str) -> Any:
         """Return the JSON that GET `path` gives.  Raises NoAnswer, also for any status but 200."""
@@ -147,7 +143,20 @@ class Control:
                 return response.status, None
 
 
-def _request(ask: Op) -> tuple[str, str, dict[str, str], bytes | None]:
+def answer_for(ask: Op, status: int, told: Any) -> Answer:
+    """Return the answer for a response with the JSON `told`.  Raises ContractBroken."""
+    if status == 200:
+        return answer_to(ask, told)
+    if status == 404 and ask.action == "certificate":
+        return Answer("ok")  # a valid answer: the node has no such certificate
+    said = told.get("error") if isinstance(told, dict) else None
+    return Answer("fail" if status in DEFINITE else "info", error=clip(str(said or f"status {status}"), 500))
+
+
+def request_for(ask: Op) -> tuple[str, str, dict[str, str], bytes | None]:
+    """Return the method, the path, the query and the body."""
+    if ask.action == signer.ACTION:
+        return "POST", "/lie", {}, msgspec.json.encode(ask.value)
     if is_custom(ask):
         fields = {name: getattr(ask, name) for name in ("client", "object", "type", "action", "value")}
         return "POST", "/invoke", {}, msgspec.json.encode(fields)

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from harness.backends.real.answers import ContractBroken, Count, NoAnswer
 from harness.backends.real.hosts import ASK_SECONDS
@@ -19,7 +20,7 @@ OURS_TO_TELL = (
     *("exited", "stays-down", "start-failed", "disk-idle", "stopped", "files-emptied", "disk-undone"),
     *("decided", "decisions-failed", "decisions-missing", "harness-stood-still", "liar-signed", "hook-unconfirmed"),
     *("uses", "http-error", "long-wait", "alone", "still-alone", "alone-ended", "never-alone"),
-    *("restart-took", "load-waited", "half-closed"),
+    *("restart-took", "load-waited", "half-closed", "sent-lie"),
 )
 """Events that only the harness records.  If a node reports an event with such a name, it is ignored."""
 EVENTS_RULE = '"events" is a list of {"name", "monotonic", "wall", "data"}, "next" the last one\'s number'
@@ -46,7 +47,8 @@ class EventPoller:
     """Fetches the nodes' events and records each once, until `close`.
 
     `get` fetches a route of a node's control API.  `record` records an event of a node, and `tell` one that the harness
-    itself has observed.  `breaks_contract` records an answer that breaks the node contract.
+    itself has observed.  `breaks_contract` records an answer that breaks the node contract.  `clock_lead` gets the
+    first event of each life of a node, and returns how far the node's monotonic clock is ahead of its machine's.
     """
 
     def __init__(
@@ -56,11 +58,14 @@ class EventPoller:
         record: Callable[[int, ToldEvent], None],
         tell: Callable[[int, str, dict[str, Any]], None],
         breaks_contract: Callable[[int, str], None],
+        clock_lead: Callable[[int, ToldEvent], Awaitable[int]],
     ) -> None:
         self._get = get
         self._record = record
         self._tell = tell
         self._breaks_contract = breaks_contract
+        self._clock_lead = clock_lead
+        self._leads: dict[tuple[int, int], int] = {}  # by node and life
         self._heard: dict[int, int] = {}  # node -> the number of its last fetched event since its start
         self._starts: dict[int, int] = {}
         self._unheard: set[int] = set()  # nodes whose events broke the contract
@@ -104,6 +109,8 @@ class EventPoller:
             return True
         except NoAnswer:
             return False
+        if events.events and (node, start) not in self._leads:
+            self._leads.setdefault((node, start), await self._clock_lead(node, events.events[0]))
         if self.closed or start != self._starts.get(node, 0):
             return True
         known = self._heard.get(node, 0) - after
@@ -112,7 +119,7 @@ class EventPoller:
             self._tell(node, "events-lost", {"count": events.lost})
         for event in events.events[max(0, known - events.lost) :]:
             if event.name not in OURS_TO_TELL:
-                self._record(node, event)
+                self._record(node, replace(event, monotonic=event.monotonic - self._leads[node, start]))
         return True
 
     async def _ask(self, node: int, after: int, timeout_s: float) -> ToldEvents:

@@ -39,6 +39,7 @@ from faults.kinds.small_frames import SmallFrames
 from faults.kinds.stranger import Stranger
 from faults.kinds.twins import Twins
 from faults.kinds.upgrade import Upgrade
+from faults.kinds.wrong_key import WrongKey
 from harness.backends.damage import proof_of
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.churn import OnJoins, OnLeaves, OnRestarts, OnStrangers, OnUpgrades
@@ -48,9 +49,10 @@ from harness.backends.real.emptied_files import emptied, sizes_in, undone_betwee
 from harness.backends.real.frame_limit import OnSmallFrames
 from harness.backends.real.handler import Handler, Means, seen_on
 from harness.backends.real.lags import OnLags
-from harness.backends.real.proof import CountedProof, LinkProof, ObservedProof
+from harness.backends.real.proof import CountedProof, LinkProof, ObservedProof, UncountedProof
 from harness.backends.real.twins import OnTwins
 from harness.backends.real.wiring import Relay
+from harness.backends.real.wrong_keys import OnWrongKeys
 from harness.backends.undone import UNDONE
 from harness.support.errors import HostError
 
@@ -64,8 +66,11 @@ class OnLinks(Handler):
 
     async def prepare(self, faults: list[Cut | Link]) -> None:
         slowed = {link for fault in faults if isinstance(fault, Link) for link in fault.links}
-        if slowed and self.means.transport != "quic":
+        if slowed and self.means.transport != "quic" and self._has_peer_lists():
             await self._observed(Link(links=tuple(sorted(slowed)))).learn_round_trips()
+
+    def _has_peer_lists(self) -> bool:
+        return self.means.run is None or "peers" in self.run.subject.offers
 
     def _observed(self, fault: Cut | Link) -> ObservedProof:
         return ObservedProof(fault, self.control.agents(), self.control.status, self.means.interference)
@@ -73,8 +78,10 @@ class OnLinks(Handler):
     async def inject(self, name: str, fault: Cut | Link) -> Proof:
         if self.means.transport == "quic":
             proof: LinkProof = CountedProof(cast(Relay, self.network).server, name, fault)
-        else:
+        elif self._has_peer_lists():
             proof = self._observed(fault)
+        else:
+            proof = UncountedProof()
         await proof.begin()
         self.means.interference.in_force[name] = fault
         confirmed = await asyncio.to_thread(self.network.apply, name, fault)
@@ -352,6 +359,7 @@ HANDLERS: Handlers = {
     Restart: OnRestarts,
     Upgrade: OnUpgrades,
     Stranger: OnStrangers,
+    WrongKey: OnWrongKeys,
     Restore: OnRestores,
     Disk: OnDisks,
     SlowDisk: OnSlowDisks,

@@ -201,6 +201,8 @@ class Hosts:
         self.machines.killed.update(range(self._nodes))  # a node counts as dead until it starts
         async with self.machines.starting():
             await self.network.start()
+            if self.machines.collects_spans:
+                await self.machines.start_collector()
             try:
                 await self.control.start()
             except NotReady as error:

@@ -1,4 +1,4 @@
-"""Reads the nodes' ticks by GET /ticks, and records what basic work costs on this machine.
+"""Reads the nodes' ticks, and records what basic work costs on this machine.
 
 Ticks are histograms of the time that each phase of a node's work took.
 
@@ -22,7 +22,7 @@ from harness.backends.real.floors import Floors
 
 SECONDS = 5.0
 LAST_SECONDS = 0.3
-HISTOGRAM_CHARS_MAX, PHASES_MAX = 1 << 16, 100
+HISTOGRAM_CHARS_MAX, PHASES_MAX, NAME_CHARS_MAX = 1 << 16, 100, 200
 RULE = '"phases" has a "count" and a "histogram" (HdrHistogram V2, at most 64 KiB) for each phase'
 
 
@@ -33,29 +33,30 @@ class ToldPhase(msgspec.Struct, frozen=True):
     histogram: Annotated[str, Meta(max_length=HISTOGRAM_CHARS_MAX)]
 
 
-class ToldTicks(msgspec.Struct, frozen=True):
-    """The answer to GET /ticks, as docs/reference/node-contract.md describes it."""
+class ToldTicks(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The answer to GET /ticks, as docs/reference/node-contract.md describes it.  `tick_samples` adds `other_names`."""
 
     tick_ns: Count
     phases: Annotated[dict[str, ToldPhase], Meta(max_length=PHASES_MAX)]
+    other_names: Annotated[tuple[str, ...], Meta(max_length=PHASES_MAX)] = ()
 
 
 class Looks:
     """Reads and records the ticks of nodes: how long the phases of their work took.
 
-    `get` fetches a route of a node.  `tell` records an event of a node.  `breaks_contract` records a violation of the
-    contract.
+    `ticks_of` fetches those of a node.  `tell` records an event of a node.  `breaks_contract` records a violation
+    of the contract.
     """
 
     def __init__(
         self,
         nodes: int,
         *,
-        get: Callable[[int, str, float], Awaitable[Any]],
+        ticks_of: Callable[[int], Awaitable[Any]],
         tell: Callable[[int, str, dict[str, Any]], None],
         breaks_contract: Callable[[int, str], None],
     ) -> None:
-        self._get = get
+        self._ticks_of = ticks_of
         self._tell = tell
         self._breaks_contract = breaks_contract
         self._one_at_a_time = [asyncio.Lock() for _ in range(nodes)]
@@ -93,7 +94,7 @@ class Looks:
         """
         async with self._one_at_a_time[node]:
             try:
-                told = msgspec.convert(await self._get(node, "/ticks", SECONDS), ToldTicks)
+                told = msgspec.convert(await self._ticks_of(node), ToldTicks)
             except msgspec.ValidationError as error:
                 self._breaks_contract(node, f"GET /ticks: {error}, and the contract says: {RULE}")
             except ContractBroken as error:

@@ -23,8 +23,12 @@ from harness.backends.real.starvation import Ticks
 from harness.plan.plan import Plan, link_limit
 from harness.subjects.subject import Subject, previous_of
 from harness.support.errors import HostError
+from harness.support.last_words import last_words
 
 ROLES = ("node", "twin", "stranger")
+COLLECTOR_START_S, COLLECTOR_LOOK_EVERY_S = 20.0, 0.05
+EXPORT_EVERY_MS = 200
+"""An SDK would keep its spans for 5 s, so they would count for the wrong time, or come too late."""
 
 
 class Machines(ABC):
@@ -44,6 +48,9 @@ class Machines(ABC):
         hosts on the switch that are no nodes.  Such a cluster has no twins."""
         self.dns: NameService | None = None
         """If the nodes ask our resolver for each other's names."""
+        self.collects_spans = False
+        """Whether the nodes get a `collector`.  It is set before the start."""
+        self.collector_url = ""
         self.killed: set[int] = set()
         self.delayed_syncs: Counter[int] = Counter()
         """By node.  A sync is counted when the delays end."""
@@ -160,6 +167,42 @@ class Machines(ABC):
     @abstractmethod
     async def fail_writes(self, node: int, *, failing: bool) -> None:
         """Make all writes of the running node to files fail, or work again.  A restart ends the failures."""
+
+    @abstractmethod
+    def new_output(self, node: int) -> str:
+        """Return what the node has written to its log since the last call.  This method blocks."""
+
+    @abstractmethod
+    def _start_collector(self) -> None:
+        """Start the program `collector` where the nodes can reach it.  This method blocks."""
+
+    @abstractmethod
+    def _new_collector_output(self) -> str: ...
+
+    async def start_collector(self) -> None:
+        """The collector prints its URL when it listens."""
+        await asyncio.to_thread(self._start_collector)
+        printed, until = "", time.monotonic() + COLLECTOR_START_S
+        while not printed.endswith("\n") and time.monotonic() < until:
+            await asyncio.sleep(COLLECTOR_LOOK_EVERY_S)
+            printed += await asyncio.to_thread(self._new_collector_output)
+        if not printed.startswith("http://"):
+            raise HostError(f"the collector of spans does not start: {last_words(printed) or 'it said nothing'}")
+        self.collector_url = printed.strip()
+
+    def new_exports(self) -> str:
+        """Return what the collector has printed since the last call.  This method blocks."""
+        return self._new_collector_output() if self.collector_url else ""
+
+    def exporter_variables(self, instance: int) -> dict[str, str]:
+        """Return the variables by which any OpenTelemetry SDK sends its spans to the collector, if there is one."""
+        if not self.collector_url:
+            return {}
+        return {
+            "OTEL_EXPORTER_OTLP_ENDPOINT": f"{self.collector_url}/{instance}",
+            "OTEL_EXPORTER_OTLP_PROTOCOL": "http/protobuf",
+            "OTEL_BSP_SCHEDULE_DELAY": str(EXPORT_EVERY_MS),
+        }
 
     def note_start(self, instance: int) -> None:
         if self.dns is not None:

@@ -84,6 +84,8 @@ class NodeStates:
         """The nodes that have left for good."""
         self.twins: set[int] = set()
         """The instances that run as twins."""
+        self.strangers: dict[int, str] = {}
+        """For a node at whose address another program runs, the fault that has started this program."""
         self.failing_disks: dict[int, set[str]] = {}
         """The faults that make the writes of each node fail."""
 

@@ -23,6 +23,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple, Protocol
 
+from checkers.exposure.exposure import UNCOUNTED
 from faults.fault import Proof
 from faults.kinds.cut import Cut
 from faults.kinds.kind import LinksFault
@@ -85,6 +86,22 @@ class CountedProof:
             if name == EFFECTS and (label["proxy"], label["toxic"]) in self._toxics and times:
                 counts[label["effect"]] += int(times)
         return {"bites": sum(counts.values()), **{effect: counts[effect] for effect in sorted(counts)}}
+
+
+class UncountedProof:
+    """For TCP links of nodes that report no peers.  `checkers.exposure` looks whether the links were used at all.
+
+    Toxiproxy has confirmed the toxics, but it counts a connection's bytes only when that has closed.
+    """
+
+    async def begin(self) -> None:
+        """There is nothing to observe."""
+
+    async def watch(self) -> None:
+        """There is nothing to observe."""
+
+    async def evidence(self) -> Proof:
+        return {UNCOUNTED: 1}
 
 
 class ObservedProof:

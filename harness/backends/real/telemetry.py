@@ -97,11 +97,13 @@ def metrics_in(body: bytes) -> list[tuple[int, dict[str, Any]]]:
         for metric in (one for scope in resource.scope_metrics for one in scope.metrics):
             kind = metric.WhichOneof("data")
             points = getattr(metric, kind).data_points if kind else []
-            metrics[metric.name] = [{"attributes": _values(one.attributes), "value": _value(one)} for one in points]
+            metrics[metric.name] = [
+                {"attributes": attributes_of(one.attributes), "value": _value(one)} for one in points
+            ]
             for point in points:
                 at, since = max(at, point.time_unix_nano), max(since, point.start_time_unix_nano)
         found.append(
-            (at, {"resource": _values(resource.resource.attributes), "for_ns": at - since, "metrics": metrics})
+            (at, {"resource": attributes_of(resource.resource.attributes), "for_ns": at - since, "metrics": metrics})
         )
     return found
 
@@ -124,7 +126,7 @@ def spans_in(body: bytes) -> list[tuple[int, dict[str, Any]]]:
             {"name": name, "attributes": attributes, "events": events, "count": count}
             for (name, attributes, events), count in alike.items()
         ]
-        found.append((0, {"resource": _values(resource.resource.attributes), "spans": spans}))
+        found.append((0, {"resource": attributes_of(resource.resource.attributes), "spans": spans}))
     return found
 
 
@@ -133,7 +135,7 @@ def _value(point: Any) -> Any:
     return getattr(point, point.WhichOneof("value") or "as_int") if hasattr(point, "as_int") else point.count
 
 
-def _values(attributes: Iterable[Any], depth: int = 0) -> dict[str, Any]:
+def attributes_of(attributes: Iterable[Any], depth: int = 0) -> dict[str, Any]:
     return {one.key: _any_value(one.value, depth) for one in attributes}
 
 
@@ -147,7 +149,7 @@ def _any_value(value: Any, depth: int) -> Any:
     if kind == "array_value":
         return [_any_value(element, depth + 1) for element in value.array_value.values]
     if kind == "kvlist_value":
-        return _values(value.kvlist_value.values, depth + 1)
+        return attributes_of(value.kvlist_value.values, depth + 1)
     if kind == "bytes_value":
         return b64encode(value.bytes_value).decode()
     if kind == "double_value" and not isfinite(value.double_value):

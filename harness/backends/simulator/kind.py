@@ -81,7 +81,6 @@ SIMULATOR = BackendKind(
     setup_obstacle=lambda subject: None if subject == REFERENCE else f"it {NEEDS}",
     ready={"sim": ()},
 )
-NO_COMMAND = SIMULATOR._replace(obstacles=_is_a_command, hosts=lambda subject: False)
 CLASSES = SIMULATOR._replace(make=_of_class, obstacles=_class_obstacles, setup_obstacle=_class_setup_obstacle)
 PROGRAMS = SIMULATOR._replace(
     make=lambda plan, subject, artifacts: AsyncioBackend(plan, subject),

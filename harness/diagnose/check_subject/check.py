@@ -64,6 +64,8 @@ PROBES: dict[str, Probe] = {
     "SIGKILL, restart": hardships.kill,
     "a partition": hardships.cut,
 }
+NEEDS = {"several operations": "batches", "digest": "digests"}
+"""The word of `takes` without which a probe is left out."""
 OFFERED: dict[str, Probe] = {
     "visibility": offered.visibility,
     "events": offered.events,
@@ -73,6 +75,7 @@ OFFERED: dict[str, Probe] = {
     "members": offered.members,
     "decisions": offered.decisions,
     "stable": offered.stable,
+    "lies": offered.lies,
 }
 """Probes for what a subject may offer, by the names in `offers`."""
 TRIED_ELSEWHERE = ("peers", "timestamps")
@@ -108,7 +111,7 @@ def check_subject(
     crdts = msgspec.structs.replace(subject, types=tuple(type for type in subject.types if type in WORKLOADS))
     contract = partial(_check_contract, crdts, transport) if crdts.types and subject.kind.contract else None
     if contract is None or subject.kind.hosted:
-        default = default_backend(subject, of_project=True) if subject.file else "local"
+        default = default_backend(subject) if subject.file else "local"
         if subject.kind.hosted and (fixed or subject.has_byzantine_quorums):  # the contract is checked on two nodes
             contract = None
         size = fixed or size_for(subject, nodes or NODES)
@@ -162,8 +165,8 @@ async def _check(subject: Subject, plan: Plan) -> int:
     """Start two nodes, run the probes that fit `subject`, and print each result.  Return the number of violations."""
     hosts = LocalHosts(plan, subject)
     mesh = Mesh(hosts, subject, plan)
-    probes: dict[str, Probe] = {"start": _start, **PROBES}
-    probes |= {name: probe for name, probe in OFFERED.items() if name in subject.offers}
+    probes = _probes_for(subject)
+    hosts.machines.collects_spans = "samples of ticks" in probes
     ready = True
     try:
         for what, probe in probes.items():
@@ -176,6 +179,16 @@ async def _check(subject: Subject, plan: Plan) -> int:
             mesh.expect(False, "SIGTERM", f"node {node}: {how}", Rule.SIGTERM)
         tell("SIGTERM", mesh.violations[known:], None)
     return len(mesh.violations)
+
+
+def _probes_for(subject: Subject) -> dict[str, Probe]:
+    probes: dict[str, Probe] = {"start": _start}
+    probes |= {name: probe for name, probe in PROBES.items() if name not in NEEDS or NEEDS[name] in subject.takes}
+    if subject.quorum is not None:
+        probes["read-only mode"] = hardships.read_only
+    if subject.ticks is not None and "ticks" not in subject.offers:
+        probes["samples of ticks"] = offered.samples
+    return probes | {name: probe for name, probe in OFFERED.items() if name in subject.offers}
 
 
 async def _start(mesh: Mesh) -> None:

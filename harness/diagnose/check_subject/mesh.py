@@ -15,6 +15,7 @@ from typing import Any
 import aiohttp
 import msgspec
 
+from faults.kinds import signer
 from faults.kinds.cut import Cut
 from harness.backends.backend import Answer, Op
 from harness.backends.local.hosts import LocalHosts
@@ -47,6 +48,7 @@ class Mesh:
         self.subject = subject
         self.transport = plan.cluster.transport
         self.deadline_s = deadline_on(plan, RealBackend.allowance).total_ns / 1e9
+        self.recover_s = subject.quorum.recover_s if subject.quorum else 0.0
         self.violations: list[str] = []
 
     def expect(self, holds: bool, route: str, came: Any, rule: Rule) -> None:
@@ -56,8 +58,15 @@ class Mesh:
             self.violations.append(str(broken(route, said, rule)))
 
     async def ask(self, node: int, ask: Op, rule: Rule = Rule.DURABLE) -> Answer:
-        """Send a request as a campaign's client does.  Return the answer, or raise ContractBroken if it is not "ok"."""
+        """Send a request as a campaign's client does.  Return the answer, or raise ContractBroken if it is not "ok".
+
+        A subject with a quorum may refuse writes until it has recovered, so those are sent again.
+        """
         answer = await self.hosts.control.invoke(node, ask)
+        until = time.monotonic() + self.recover_s
+        while answer.outcome == "fail" and ask.object and ask.action != "read" and time.monotonic() < until:
+            await asyncio.sleep(LOOK_EVERY_S)
+            answer = await self.hosts.control.invoke(node, ask)
         if answer.breaks_contract:
             raise ContractBroken(answer.error)
         if answer.outcome != "ok":
@@ -107,6 +116,8 @@ def _route(ask: Op) -> str:
         return f"GET /{ask.action}"
     if ask.action == decisions.ACTION:
         return "GET /decisions"
+    if ask.action == signer.ACTION:
+        return "POST /lie"
     if ask.action == "certificate":
         return "GET /certificates/{commit}"
     if ask.action == "read":

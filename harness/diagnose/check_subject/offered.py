@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 import time
+from functools import partial
+from itertools import count
 
 import msgspec
 
+from checkers.cost.windows import CLIENT
+from faults.kinds import signer
 from harness.backends.backend import Answer, Op
 from harness.backends.real.answers import ContractBroken
 from harness.backends.real.event_poller import EVENTS_RULE, ToldEvents
 from harness.backends.real.looks import RULE as TICKS_RULE
 from harness.backends.real.looks import ToldTicks
-from harness.diagnose.check_subject.mesh import WAIT_S, Mesh, came_true
+from harness.backends.real.tick_sources import TickSources
+from harness.diagnose.check_subject.mesh import BOTH, WAIT_S, Mesh, came_true
 from harness.diagnose.check_subject.rules import Rule
+from harness.plan.forged_writes import FIRST_FORGED
 from harness.plan.workloads import WORKLOADS
 from harness.subjects.decisions import ACTION as ASK_FOR_DECISIONS
 
@@ -54,6 +60,37 @@ async def ticks(mesh: Mesh) -> None:
         msgspec.convert(await mesh.get(0, "/ticks"), ToldTicks)
     except msgspec.ValidationError as error:
         raise ContractBroken(f"GET /ticks: {error}, and the contract says: {TICKS_RULE}") from None
+
+
+async def samples(mesh: Mesh) -> str:
+    """Check that the nodes' logs and spans have each phase in the table `[ticks]`."""
+    claimed = mesh.subject.ticks or {}
+    sources = TickSources(mesh.hosts.machines, claimed)
+    reports = [await sources.told(node) for node in BOTH]
+    phases = sorted({phase for report in reports for phase in report["phases"]})
+    seen = ", ".join(sorted({*phases, *(name for report in reports for name in report["other_names"])})) or "none"
+    missing = [phase for phase in claimed if phase not in phases and phase != CLIENT]
+    came = f"no samples of {', '.join(missing) or 'any phase'}; the names that were seen: {seen}"
+    mesh.expect(bool(phases) and not missing, "the log and the spans", came, Rule.SAMPLES)
+    return f"samples of {', '.join(phases) or 'no phase'}"
+
+
+async def lies(mesh: Mesh) -> None:
+    """Check that a node sends each lie.  Only a run shows what its peers make of them."""
+    kind = mesh.subject.types[0]
+    await mesh.write(0, "before-lies", kind, *WORKLOADS[kind].a_write)
+    numbers = count(FIRST_FORGED)
+
+    async def sends(lie: str) -> bool:
+        writes = [WORKLOADS[kind].new_write(next(numbers)) for _ in range(2)]
+        operations = [{"object": "lies", "type": kind, "action": action, "value": value} for action, value in writes]
+        return bool(
+            (await mesh.ask(0, Op("", "", signer.ACTION, {"lie": lie, "operations": operations}), Rule.LIE)).value
+        )
+
+    for lie in signer.WORDS:
+        came = f'"sent" is 0 for {lie}, although a peer runs'
+        mesh.expect(await came_true(partial(sends, lie)) is not None, "POST /lie", came, Rule.LIE)
 
 
 async def work(mesh: Mesh) -> None:

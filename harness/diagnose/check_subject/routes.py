@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Any
 
 from harness.backends.backend import Op
@@ -14,7 +15,7 @@ from harness.plan.workloads.workload import AMOUNT, AMOUNT_MAX, ELEMENT
 
 LONGEST = 1024
 INT_MAX, INT_MIN = (1 << 63) - 1, -(1 << 63)
-EXTREMES = [INT_MAX, INT_MIN, 0, "0", "", 'a "quote"\n', "x" * LONGEST, "\u00fc" * (LONGEST // 2)]
+EXTREMES: list[int | str] = [INT_MAX, INT_MIN, 0, "0", "", 'a "quote"\n', "x" * LONGEST, "\u00fc" * (LONGEST // 2)]
 
 
 async def status(mesh: Mesh) -> None:
@@ -35,7 +36,9 @@ async def token(mesh: Mesh) -> None:
     kind = mesh.subject.types[0]
     action, value = WORKLOADS[kind].a_write
     write = {"operations": [{"object": "token", "type": kind, "action": action, "value": value}]}
-    routes = [("GET", "/status", None), ("GET", "/digest", None), ("POST", "/operations", write)]
+    routes = [("GET", "/status", None), ("POST", "/operations", write)]
+    if "digests" in mesh.subject.takes:
+        routes.append(("GET", "/digest", None))
     for method, path, body in [*routes, ("GET", f"/objects/token?type={kind}", None)]:
         for wrong, said in (("wrong", "a wrong token"), ("", "an empty token")):
             code, _ = await mesh.send(method, path, body, token=wrong)
@@ -74,19 +77,27 @@ async def limits(mesh: Mesh) -> None:
         if argument is not ELEMENT:
             continue
         is_set = WORKLOADS[kind].read.as_changes
-        for element in EXTREMES:
+        extremes = _extremes(mesh.subject.takes)
+        for element in extremes:
             await mesh.ask(0, Op(name, kind, first, element), Rule.ELEMENTS)
             if not is_set:
                 shown = [element] if WORKLOADS[kind].empty == [] else element
                 await _holds(mesh, name, kind, shown, Rule.ELEMENTS)
         if is_set:
-            await _holds(mesh, name, kind, EXTREMES, Rule.ELEMENTS)
+            await _holds(mesh, name, kind, extremes, Rule.ELEMENTS)
+
+
+def _extremes(takes: Collection[str]) -> list[int | str]:
+    if "integers" in takes:
+        return [element for element in EXTREMES if isinstance(element, int)]
+    return [element for element in EXTREMES if "long-strings" in takes or len(str(element)) < LONGEST // 2]
 
 
 async def several(mesh: Mesh) -> None:
     """Check that a node carries out all operations of a request, or none if it refuses the request."""
     kind = mesh.subject.types[0]
     writes, wanted = WORKLOADS[kind].example
+    await mesh.write(0, "before-several", kind, *WORKLOADS[kind].a_write)  # it waits for a quorum, if one is needed
     good = [{"object": "several", "type": kind, "action": action, "value": value} for action, value in writes]
     code, _ = await mesh.send("POST", "/operations", {"operations": good})
     mesh.expect(code == 200, f"POST /operations with {len(good)} operations", f"status {code}", Rule.DURABLE)

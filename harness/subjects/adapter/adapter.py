@@ -28,6 +28,8 @@ READY = "(ready)"
 """The action that asks whether a node is ready, as at the start of a run."""
 JOIN = "(join)"
 """The action that calls the optional method `join`, if nodes start in turn.  It succeeds without that method."""
+LIE = "(lie)"
+"""The action of the fault `signer`, which calls the method `lie`."""
 OPTIONAL_ACTIONS = ("cas",)
 """An adapter need not have these.  The verdict then names them as not tested."""
 KEY_TYPE = "key_type"
@@ -184,7 +186,7 @@ def bind(client: object, action: str, arguments: list[Any], key_type: str = "") 
 
 def method_for(client: object, action: str, arguments: list[Any], key_type: str = "") -> Callable[..., Any]:
     """Return what carries out `action`, and takes just these arguments.  Raises WrongAdapter."""
-    name = "join" if action == JOIN else action.replace("-", "_")
+    name = action.strip("()") if action in (JOIN, LIE) else action.replace("-", "_")
     method: Callable[..., Any] | None = getattr(client, name, None)
     if method is None and action == JOIN:
         return lambda: None

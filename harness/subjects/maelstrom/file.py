@@ -16,7 +16,7 @@ from harness.support.errors import BadInput, require
 KEY = "maelstrom"
 KEYS = (
     "name", KEY, "types", "nodes", "tolerates", "consistency", "durable", "majority", "route", "round_s", "deadline_s",
-    "timeout_s", "start_s", "deterministic", "offers", "latency", "unclaimed",
+    "timeout_s", "start_s", "deterministic", "offers", "latency", "unclaimed", "quorum", "ticks",
 )  # fmt: skip
 """The keys that mean something for such a program."""
 TIMEOUT_S, LIN_KV_TIMEOUT_S = 5.0, 1.0

@@ -155,7 +155,7 @@ UNKNOWN = {
     "a phase of which nothing was told": (
         {},
         lambda mesh: (mesh.work("push"), mesh.look(5)),
-        "merge, quiet: 0 samples",
+        "no samples of merge; the names that were seen: push",
     ),
     "no floors": ({"floors": None}, lambda mesh: (mesh.work(), mesh.look(5)), "has no values"),
     "no histogram": ({}, lambda mesh: (mesh.work(), broken(mesh)), "node 1: its report is no HdrHistogram"),
@@ -216,3 +216,37 @@ def test_options_that_are_none_are_refused(options):
 def test_a_histogram_comes_back_as_it_was():
     counts = Counter({0: 3, 250: 7, 1023: 1, 4096: 2})
     assert decode(histogram_of(counts).encode()) == counts
+
+
+CLAIMED = {"claimed": True, "budget": "own", "own": {"merge": {"p50": 1000}}}
+
+
+def test_a_claimed_phase_needs_its_samples_either_with_faults_or_without():
+    mesh = Mesh(**CLAIMED)
+    mesh.work(times=1)
+    mesh.fault("injected", 5.0)
+    mesh.look(5.1)
+    mesh.work()
+    mesh.fault("lifted", 9.9)
+    mesh.look(10.0)
+    found = mesh.judge()
+    assert (found.validity, found.figures["budget_used"]) == ("valid", 0.9)
+
+
+def test_claimed_ticks_without_samples_are_unknown_and_name_what_was_seen():
+    mesh = Mesh(**CLAIMED)
+    mesh.work("gossip")
+    mesh.look(5)
+    mesh.events[-1].data["other_names"] = ["merge_us"]
+    found = mesh.judge()
+    assert (found.validity, found.notes) == (
+        "unknown",
+        ["no samples of merge; the names that were seen: gossip, merge_us"],
+    )
+
+
+def test_the_specifications_budgets_are_unknown_without_any_of_its_phases():
+    mesh = Mesh(claimed=True, budget="specification")
+    mesh.work("flush")
+    mesh.look(5)
+    assert mesh.judge().notes == ["no samples of any phase of the specification; the names that were seen: flush"]

@@ -128,9 +128,9 @@ WRONG = {
     "too late by its own clock": ("undetected", run(states=seen(begin=1801), clocks=[(0, -777_000)])),
     "never healthy again": ("not-recovered", run(states={0: SEEN[:2]})),
     "healthy too late": ("not-recovered", run(states=seen(well=7001))),
-    "not healthy any more, and nobody knows why": (
-        "not-recovered",
-        run(states={0: SEEN, 1: [(150.0, "partitioned")]}, end_ms=20_000),
+    "an alarm in the first moments": (
+        "false-alarm",
+        run(states={0: SEEN, 1: [(150.0, "partitioned"), *back(1500)]}),
     ),
     "without any reason": ("false-alarm", run(states={0: SEEN, 1: [(3000.0, "partitioned"), *back(3000)]})),
     "long after the cut": (
@@ -447,3 +447,32 @@ def test_a_node_that_feels_a_cut_before_it_is_confirmed_has_detected_it():
     found = run(states=seen(begin=1800), stages=stages)
     assert found.validity == "valid" and (found.figures["detections"], found.figures["detection_max_ms"]) == (1, 0)
     assert run(states=seen(begin=900), stages=stages).figures["detections"] == 0
+
+
+# The first seconds, in which a node may not be connected to each peer yet
+
+
+def early_alarm(*, reported, until_ms, cut=()):
+    """Node 1 is healthy with `reported` members, and calls itself partitioned from 500 ms on."""
+    mesh = Mesh(faults=[fault("cut", "cut", links=cut)])
+    mesh.stage("cut", "injected" if cut else "skipped", 1)
+    for node in range(4):
+        mesh.tell(node, "state", at_ms=100, **{"from": "recovering", "to": "healthy", "reachable": reported})
+    mesh.state(1, (500.0, "partitioned"), *back(until_ms), first="healthy")
+    mesh.at_ms(20_000)
+    mesh.phase("done")
+    return names(mesh.judge("partition", detections_min=0))
+
+
+def test_an_early_alarm_is_false_if_the_node_had_reported_enough_members():
+    assert early_alarm(reported=4, until_ms=700, cut=between([1], [0])) == {"false-alarm"}
+    assert early_alarm(reported=3, until_ms=700) == {"false-alarm"}
+
+
+def test_an_early_alarm_may_be_right_if_the_node_has_lost_one_of_the_few_members_that_it_knew():
+    assert early_alarm(reported=3, until_ms=700, cut=between([1], [0])) == set()
+
+
+def test_an_early_alarm_without_end_is_false_and_never_recovered():
+    found = run(states={0: SEEN, 1: [(150.0, "partitioned")]})
+    assert names(found) == {"false-alarm", "not-recovered"}

@@ -150,17 +150,20 @@ def test_bad_input_is_one_line_that_names_the_place(run):
         (("--knhk-seeds", "0"), "--knhk-seeds is at least 1"),
         (("--knhk-seed", "-1"), "--knhk-seed at least 0"),
         (("--knhk-subject", "nowhere.toml"), "nowhere.toml: cannot be read"),
-        pytest.param(
-            ("--knhk-subject", str(ROOT / "docs/examples/naive-gset/subject.toml")),
-            "; use --knhk-backend local",
-            marks=pytest.mark.linux("for the backend local"),
-        ),
         (("--knhk-replay", "nowhere"), "nowhere"),
     ],
 )
 def test_options_that_cannot_be_are_a_usage_error_of_one_line(run, options, said):
     code, output = run({"halves": HALVES}, *options)
     assert code == USAGE and said in output and len(output.strip().splitlines()) == 1
+
+
+@pytest.mark.linux("for the backend local")
+def test_a_subject_that_the_simulator_cannot_run_here_is_a_usage_error_with_advice(run, monkeypatch):
+    monkeypatch.setattr("harness.backends.simulator.lockstep.servers.kind.machine_obstacle", lambda _: "no seccomp")
+    subject = str(ROOT / "docs/examples/naive-gset/subject.toml")
+    code, output = run({"halves": HALVES}, "--knhk-backend", "sim", "--knhk-subject", subject)
+    assert code == USAGE and "in the simulator: no seccomp; use --knhk-backend local" in output
 
 
 def test_a_package_of_the_users_that_is_called_harness_works_beside_campaigns(tmp_path):

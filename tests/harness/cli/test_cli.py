@@ -192,7 +192,7 @@ type = "gset"
             "workloads[0].nodes: is [3]; name some of the correct nodes [0, 1, 2]",
         ),
         ("[cluster]\nobserve = ['resources', 'resources']", "", "cluster.observe: names each at most once"),
-        ("", "[[faults]]\nfault='cut'\nshape='halfs'", 'faults[0].shape: unknown shape "halfs"; one of bridge, halves'),
+        ("", "[[faults]]\nfault='cut'\nshape='halfs'", 'faults[0].shape: unknown shape "halfs"; one of below-quorum, '),
         ("", "[[faults]]\nfault='cut'\nshape='halves'\nstart_s=-1.0", "faults[0].start_s: is not in 0 .. "),
         ("", "[[faults]]\nfault='cut'\nshape='halves'\nstart_s=99.0", "faults[0].start_s: begins after the load"),
         ("", "[[faults]]\nfault='cut'\nshape='halves'\nduration_s=-1.0", "faults[0].duration_s"),
@@ -248,16 +248,6 @@ def test_a_name_that_no_directory_can_have_is_one_line(tmp_path, capsys):
     path.write_text(CAMPAIGN.format(cluster="", rest="").replace('"x"', f'"{"x" * 300}"', 1))
     assert main(["run", str(path), "--store", str(tmp_path / "store")]) == EXIT_BAD_INPUT
     assert capsys.readouterr().err == "bad.toml: name: is empty, or has more than 200 bytes\n"
-
-
-@pytest.mark.parametrize("campaign", ["healthy", "partition"])
-def test_another_mesh_is_never_judged_by_a_simulation_of_ours(tmp_path, capsys, campaign):
-    example = ROOT / "docs" / "examples" / "naive-gset"
-    subject, path = str(example / "subject.toml"), str(example / "campaigns" / f"{campaign}.toml")
-    assert main(["run", path, "--subject", subject, "--store", str(tmp_path / "store")]) == EXIT_UNKNOWN
-    said = capsys.readouterr().out
-    assert said.startswith("skipped: naive-gset is a command, and the simulator needs a Python class")
-    assert not (tmp_path / "store").exists()
 
 
 @pytest.mark.parametrize("command", ["replay", "check", "run"])

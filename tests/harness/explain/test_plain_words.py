@@ -75,7 +75,7 @@ def test_a_first_run_says_in_one_line_what_applies(tmp_path, capsys):
     assert text.count("scope: ") == 1 and "visibility" in text and "fitted:" not in text and "not offer" not in text
     assert main([*command, "--verbose"]) == 0
     text = capsys.readouterr().out
-    assert "fitted: no budgets" in text and "visibility was not checked: gossip-log does not offer visibility" in text
+    assert "fitted: no budgets" in text and "visibility was left out: gossip-log does not offer visibility" in text
 
 
 def test_a_fitted_campaign_names_its_claim():

@@ -264,11 +264,11 @@ def test_list_has_one_line_for_each_reason(knhk, monkeypatch):
 
 
 def test_list_prints_the_claim_as_fitted_to_the_subject(knhk, monkeypatch):
-    ticks = read_campaign(bundled()["ticks"])
-    monkeypatch.setattr("harness.cli.search_commands.runnable_campaigns", lambda _, where: ([(ticks, where)], []))
-    assert ticks.fit.shows and ticks.fit.shows != ticks.shows
-    assert knhk("list").splitlines()[-1].split(maxsplit=1) == ["ticks", ticks.shows]
-    assert knhk("list", *HASTY).splitlines()[-1].split(maxsplit=1) == ["ticks", ticks.fit.shows]
+    slow = read_campaign(bundled()["bad-latency"])
+    monkeypatch.setattr("harness.cli.search_commands.runnable_campaigns", lambda _, where: ([(slow, where)], []))
+    assert slow.fit.shows and slow.fit.shows != slow.shows
+    assert knhk("list").splitlines()[-1].split(maxsplit=1) == ["bad-latency", slow.shows]
+    assert knhk("list", *HASTY).splitlines()[-1].split(maxsplit=1) == ["bad-latency", slow.fit.shows]
 
 
 def test_the_length_of_a_fault_that_ends_at_once_has_no_exponent():

@@ -126,7 +126,7 @@ def test_a_fault_that_is_missing_here_is_refused_with_the_reason(tmp_path):
 
 def test_real_nodes_stay_the_default(tmp_path):
     subject = read_subject(tiny_subject(tmp_path, "correct"))
-    assert default_backend(subject, of_project=True) == "local"
+    assert default_backend(subject) == "local"
     assert BACKENDS["sim"].setup_obstacle(subject) is None
     assert obstacle_unless_named("sim", subject) == "tiny runs in virtual time only with --backend sim"
 

@@ -53,7 +53,7 @@ def test_what_runs_instead_is_said(stored: Path, tmp_path: Path, capsys) -> None
     said = f"the stored run was of odd on local; this one is of other on local ({other})\n"
     assert said in capsys.readouterr().out
     assert replay(stored, "--backend", "sim") == 2
-    assert "this one is of odd on sim\nskipped: odd is a command, and the simulator needs" in capsys.readouterr().out
+    assert "this one is of odd on sim\nskipped: odd has no gset" in capsys.readouterr().out
 
 
 def test_a_plan_alone_runs_in_the_simulator(stored: Path, tmp_path: Path, capsys) -> None:

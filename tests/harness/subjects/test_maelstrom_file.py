@@ -49,7 +49,7 @@ def test_the_command_works_from_any_directory(read, tmp_path):
     assert subject.maelstrom_command[1:] == [f"{tmp_path}/node.py", "broadcast", f"{tmp_path}/broadcast", script]
     assert read(maelstrom="node").maelstrom_command == [f"{tmp_path}/node"]
     assert (subject.maelstrom_workload, subject.types) == ("broadcast", ("gset",))
-    assert default_backend(subject, of_project=True) == "sim"
+    assert default_backend(subject) == "sim"
 
 
 @pytest.mark.parametrize(

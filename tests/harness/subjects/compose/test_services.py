@@ -31,7 +31,7 @@ def test_a_shop_has_its_database_first_its_load_on_the_api_and_a_job(subject_of)
     assert [node.name for node in subject.compose_project.nodes] == ["redis", "worker-1", "worker-2", "api"]
     assert [(role.name, role.nodes) for role in subject.layout] == [("redis", (0,)), ("worker", (1, 2)), ("api", (3,))]
     assert (loaded(subject), jobs_of(subject)) == (["api"], ["schema"])
-    assert default_backend(subject, of_project=False) == "docker"
+    assert default_backend(subject) == "docker"
 
 
 @pytest.mark.parametrize(

@@ -322,10 +322,13 @@ class ServerHost(LockstepHost):
             clients.call(call, partial(self._answered, op, done))
 
     def _answered(self, op: Op, done: Callable[[Answer], None], answer: Answer) -> None:
+        self._note_answer(op, answer)
+        done(adapter_calls.checked_answer(op, answer, self._place, self._subject.adapter_file))
+
+    def _note_answer(self, op: Op, answer: Answer) -> None:
         has_written = answer.outcome == "ok" and op.action != "read" and op.object
         if has_written and self._server is not None and self.disk.follows_changes:
             self.disk.watch.ready()  # the node serves, whatever `ready` says
-        done(adapter_calls.checked_answer(op, answer, self._place, self._subject.adapter_file))
 
     def _name_files(self, files: list[str]) -> list[str]:
         endpoints = {f"socket:[{inode}]": pair.endpoint for inode, pair in self._interface.pairs.by_inode.items()}

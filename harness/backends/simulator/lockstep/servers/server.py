@@ -29,6 +29,8 @@ class Server(ProgramGroup):
     ) -> None:
         super().__init__()
         self.steps = steps
+        self.directory = machine.place.data
+        """Where its programs start."""
         self._machine = machine
         self._commands = commands
         self._environment = environment
@@ -51,8 +53,7 @@ class Server(ProgramGroup):
         self._add(program)
 
     def _make_program(self, command: list[str], on_exit: Callable[[str], None]) -> NodeProgram:
-        machine = self._machine
-        return NodeProgram(machine, command, self._environment, machine.place.data, on_exit=on_exit, ids=self._ids)
+        return NodeProgram(self._machine, command, self._environment, self.directory, on_exit=on_exit, ids=self._ids)
 
     def _ended(self, program: NodeProgram, how: str) -> None:
         if self._is_dead:
