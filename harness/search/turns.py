@@ -98,7 +98,8 @@ def next_campaign(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
         campaigns = [progress for progress in campaigns if not _cannot_hit(progress)] or campaigns
     rest_of_opening = [progress for progress in campaigns if in_opening(progress) and _awaits_a_run(progress)]
     if rest_of_opening:
-        return min(rest_of_opening, key=_rank_in_opening)
+        begun = {progress.campaign.name for progress in campaigns if not _has_not_begun(progress)}
+        return min(rest_of_opening, key=lambda progress: _rank_in_opening(progress, begun))
     if costly := due_class(campaigns):
         return costly
     campaigns = [progress for progress in campaigns if not has_fixed_share(progress)] or campaigns
@@ -212,12 +213,15 @@ def _cannot_hit(progress: CampaignProgress) -> bool:
     return all_faults > 0 and faults_that_hit == 0
 
 
-def _rank_in_opening(progress: CampaignProgress) -> tuple[int, int, bool, bool, float]:
-    """The runs that every subject has come first, because they show most bugs."""
+def _rank_in_opening(progress: CampaignProgress, begun: set[str]) -> tuple[int, bool, int, bool, bool, float]:
+    """The runs that every subject has come first, because they show most bugs.
+
+    A campaign that has `begun` on another backend waits, so that each claim has a run before any has two.
+    """
     campaign = progress.campaign
     is_rare = campaign.name not in COMMON_RUNS
     runs_begun = progress.seeds_begun - len(progress.failed_starts)
-    return runs_begun, progress.stored_runs, bool(campaign.faults), is_rare, cost(progress)
+    return runs_begun, campaign.name in begun, progress.stored_runs, bool(campaign.faults), is_rare, cost(progress)
 
 
 def _swarms_are_due(swarms: Sequence[CampaignProgress], others: Sequence[CampaignProgress]) -> bool:

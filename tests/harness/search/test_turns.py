@@ -68,6 +68,15 @@ def test_the_opening_comes_first_and_begins_without_faults(where):
     assert order[:2] == OPENING[:2] and set(order[:5]) == set(OPENING) and order[5] == "swarm-consensus"
 
 
+def test_each_campaign_of_the_opening_runs_on_one_backend_before_any_runs_on_a_second():
+    names = ["opening-race", "opening-partition", "opening-twins"]
+    campaigns = [one for backend in ("local", "docker") for one in progress_of(names, example("naive-gset", backend))]
+    for progress in campaigns:
+        progress.opens = True
+    order = turns(campaigns, 6)
+    assert sorted(order[:3]) == sorted(order[3:]) == sorted(names)
+
+
 def test_the_opening_of_a_lease_has_the_paused_holders_and_that_of_the_mesh_the_byzantine_nodes():
     def opening(where):
         return {run for claim in to_test(where).values() for run in claim.runs}
