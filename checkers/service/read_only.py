@@ -101,6 +101,8 @@ class _Sides:
                     f"the last one {_seconds(last.start_ns - apart.begin)} after it had lost the quorum; "
                     f"detect_s is {self._options.detect_s:g}"
                 )
+                if impostors := self._evidence.nodes_under("wrong-key"):
+                    message += f"; {nodes(impostors)} must not count while signing with a wrong key"
                 yield _Finding(_anomaly(ACKNOWLEDGED, message, taken), Span(apart.begin, last.start_ns))
 
     def unread(self) -> Iterator[_Finding]:

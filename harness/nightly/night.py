@@ -307,4 +307,4 @@ def _find_canary(bugs: Path) -> Part:
         bug, caught_by, trouble = "the bug of the harness's own test mesh", ", ".join(canary.found()), None
     if not caught_by:
         return Part("canary", False, f"{bug} was NOT found: {trouble or 'all runs passed'}")
-    return Part("canary", True, f"a self-test: {bug} was found, as {caught_by.partition(', ')[0]}")
+    return Part("canary", True, f"a self-test has passed: {bug} was found, as {caught_by.partition(', ')[0]}")

@@ -167,18 +167,24 @@ def claim_caveats(result: Result) -> dict[str, str]:
 
 def broken_claims(claims: Sequence[Claim], result: Result, facts: Facts) -> list[str]:
     """An optional claim can be broken by a valid run."""
-    broken = set()
-    allowed = result.plan.expect.allowed
-    for found in result.verdict.results:
-        for anomaly in found.anomalies:
-            if anomaly.name not in allowed:
-                broken.update(_claims_of_anomaly(claims, found.checker, anomaly, result.plan))
+    broken = set(anomalies_by_claim(claims, result))
     if broken:
         own = [claim for claim in claims if claim.is_tested_by(result.plan.campaign)]
         broken.update(claims_about_faults(own, facts))
     if _has_failed_over(result) is False:
         broken.add(FAILOVER)
     return [claim.name for claim in claims if claim.name in broken]
+
+
+def anomalies_by_claim(claims: Sequence[Claim], result: Result) -> dict[str, list[str]]:
+    """Return the anomalies that break each claim, whatever faults they need."""
+    by_claim: dict[str, list[str]] = {}
+    for found in result.verdict.results:
+        for anomaly in found.anomalies:
+            if anomaly.name not in result.plan.expect.allowed:
+                for claim in _claims_of_anomaly(claims, found.checker, anomaly, result.plan):
+                    by_claim.setdefault(claim, []).append(f"{found.checker}/{anomaly.name}")
+    return {claim: list(dict.fromkeys(names)) for claim, names in by_claim.items()}
 
 
 def claims_about_faults(claims: Sequence[Claim], facts: Facts) -> list[str]:

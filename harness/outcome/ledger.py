@@ -297,7 +297,9 @@ class Ledger(msgspec.Struct, kw_only=True):
             claim.broken += 1
             claim.broken_in = claim.broken_in or campaign
             place = f"{campaign} seed {run.seed}"
-            claim.first_broken = claim.first_broken or (f"{run.main_anomaly} in {place}" if run.main_anomaly else place)
+            own = run.claim_anomalies.get(name) or [run.main_anomaly]
+            anomaly = run.main_anomaly if run.main_anomaly in own else own[0]
+            claim.first_broken = claim.first_broken or (f"{anomaly} in {place}" if anomaly else place)
 
     def merge(self, other: Ledger) -> None:
         for name, campaign in other.campaigns.items():

@@ -95,6 +95,8 @@ class SeedResult(msgspec.Struct, frozen=True):
     """The rule that has left the seed out.  `idle`, `not_started` and `ends_campaign` repeat it for `--json`."""
     claims_tested: list[str] = []
     claims_broken: list[str] = []
+    claim_anomalies: dict[str, list[str]] = {}
+    """Those of `anomalies` that a claim is about.  A claim about faults may have none."""
     claims_impossible: dict[str, str] = {}
     """Why the backend cannot test these claims, as this run has shown."""
     claim_caveats: dict[str, str] = {}

@@ -43,7 +43,7 @@ READ_ONLY = (
     "the heal, all nodes must take writes again. The clients' results show that."
 )
 SIDES_COLUMNS = {
-    "writes_without_quorum": "writes without a quorum",
+    "writes_without_quorum": "writes tried without a quorum",
     "writes_with_quorum": "writes with one, under faults",
 }
 SIDES_TIMES = {"stopped_after_ms": "last write after the loss", "wrote_again_after_ms": "first write after the heal"}

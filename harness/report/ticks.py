@@ -31,7 +31,7 @@ LEGEND = {
     "faults": "under faults",
     "specification": "specification",
     "floor": "floor, for the median",
-    "own": "the budget of the campaign or the subject",
+    "own": "own budget, for the median",
 }
 
 

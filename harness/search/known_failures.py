@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.fit import Where
-from harness.outcome.evidence import broken_claims, claims_about_faults, facts_of_plan, facts_of_run
+from harness.outcome.evidence import anomalies_by_claim, broken_claims, claims_about_faults, facts_of_plan, facts_of_run
 from harness.outcome.ledger import Check, Ledger
 from harness.outcome.ledger import Result as Conclusion
 from harness.outcome.seed_result import SeedResult
@@ -191,4 +191,4 @@ def with_broken_claims(outcome: Result, where: Where, directory: Path | None, *,
     broken = broken_claims(claims, outcome, facts_of_run(outcome, run.kinds))
     if is_smallest and has_virtual_time(where.backend):  # the bug needs each of these faults
         broken += claims_about_faults(claims, facts_of_plan(outcome.plan, simulated=True))
-    return replace(run, claims_broken=list(dict.fromkeys(broken)))
+    return replace(run, claims_broken=list(dict.fromkeys(broken)), claim_anomalies=anomalies_by_claim(claims, outcome))

@@ -40,6 +40,7 @@ from harness.fit.service_stops import why_service_may_stop
 from harness.outcome.actions import count_actions
 from harness.outcome.attacks import attacks_in
 from harness.outcome.evidence import (
+    anomalies_by_claim,
     broken_claims,
     claim_caveats,
     facts_of_run,
@@ -188,6 +189,7 @@ def _with_claims(result: SeedResult, outcome: Result, where: Where) -> SeedResul
         result,
         claims_tested=tested_claims(claims, outcome, facts),
         claims_broken=broken_claims(claims, outcome, facts),
+        claim_anomalies=anomalies_by_claim(claims, outcome),
         claims_impossible=impossible_claims(claims, outcome),
         claim_caveats=claim_caveats(outcome),
         attacks=attacks_in(outcome),

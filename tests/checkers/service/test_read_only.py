@@ -138,3 +138,9 @@ def test_the_budget_of_availability_leaves_out_what_a_node_must_refuse():
 def judged(mesh, *checks):
     history = History(header=msgspec.structs.replace(mesh.header, checks=list(checks)), events=mesh.events)
     return check(history).validity
+
+
+def test_a_node_with_a_wrong_key_is_no_member_and_the_message_says_so():
+    impostors = run(entry=fault("cut", "wrong-key", 2, 3), byzantine=[2, 3])
+    anomaly = the_anomaly(impostors.judge("read_only"), "write-without-quorum")
+    assert anomaly.message.endswith("; nodes 2, 3 must not count while signing with a wrong key")

@@ -164,3 +164,18 @@ def test_by_default_a_seed_counts_as_it_is_and_shows_nothing():
     seed = run()
     assert not any([seed.rule, seed.idle, seed.not_started, seed.ends_campaign, seed.in_doubt, seed.retry])
     assert not any([seed.claims_tested, seed.situations, seed.snapshot_sent, seed.accepted])
+
+
+def test_a_broken_claim_names_its_own_anomaly_if_the_run_has_several():
+    anomalies = {"durability": ["durability/lost-write"], "quorum safety": ["read_only/refused-with-quorum"]}
+    failed = run(
+        "invalid",
+        claims_broken=[*anomalies, "kills"],
+        claim_anomalies=anomalies,
+        main_anomaly="durability/lost-write",
+    )
+    assert {name: claim.first_broken for name, claim in ledger_of([Judged("short", failed)]).evidence.items()} == {
+        "durability": "durability/lost-write in short seed 0",
+        "quorum safety": "read_only/refused-with-quorum in short seed 0",
+        "kills": "durability/lost-write in short seed 0",
+    }
