@@ -7,8 +7,6 @@ sends on request.  If neither is possible, the signer is a twin.  `Fitting` then
 
 from __future__ import annotations
 
-from collections.abc import Collection
-
 from msgspec.structs import replace
 
 from checkers.service import read_only
@@ -18,6 +16,7 @@ from faults.kinds.byzantine import ByzantineSpec
 from faults.kinds.signer import SIGNER, SignerSpec
 from faults.kinds.twins import TWINS, TwinsSpec
 from faults.kinds.wrong_key import WRONG_KEY, WrongKeySpec
+from harness.backends.support import Support, possible
 from harness.plan.campaign import Campaign, CheckSpec
 from harness.subjects.subject import Subject, why_no_roster
 
@@ -33,7 +32,7 @@ def claims_more_than_convergence(subject: Subject) -> bool:
     return subject.quorum is not None or subject.claims_ticks or is_signing_command
 
 
-def for_own_protocol(campaign: Campaign, subject: Subject, capabilities: Collection[str]) -> Campaign | None:
+def for_own_protocol(campaign: Campaign, subject: Subject, support: Support) -> Campaign | None:
     """Return None if the campaign is another one, or stays as it is written."""
     is_as_reference = "byzantine" in subject.offers and not why_no_roster(subject)
     if not (campaign.is_bundled and campaign.name == ACCEPTANCE) or is_as_reference:
@@ -41,7 +40,7 @@ def for_own_protocol(campaign: Campaign, subject: Subject, capabilities: Collect
     if not claims_more_than_convergence(subject):
         return None
     first = next(spec for spec in campaign.faults if isinstance(spec, ByzantineSpec))
-    signers = _signers(first, capabilities) if "byzantine" in subject.tolerates else []
+    signers = _signers(first, support) if "byzantine" in subject.tolerates else []
     others = [spec for spec in campaign.faults if not isinstance(spec, ByzantineSpec)]
     checks = [check for check in campaign.checks if check.name != "accountability"]  # it needs forks of our protocol
     if subject.quorum is not None:
@@ -57,7 +56,8 @@ def for_own_protocol(campaign: Campaign, subject: Subject, capabilities: Collect
     )
 
 
-def _signers(written: ByzantineSpec, capabilities: Collection[str]) -> list[FaultSpec]:
+def _signers(written: ByzantineSpec, support: Support) -> list[FaultSpec]:
+    capabilities = possible(support)
     nodes, start_s = written.nodes, written.start_s or 0.0
     faults: list[FaultSpec] = []
     if SIGNER.name in capabilities:

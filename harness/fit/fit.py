@@ -29,7 +29,7 @@ from faults.kinds.reactive import ReactiveFault
 from faults.planned import PlannedFault
 from faults.roles import Role
 from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.backends.support import kind_named, possible
+from harness.backends.support import kind_named
 from harness.fit.abilities import probe, skipped_faults, without_skipped
 from harness.fit.absent_actions import without_absent_actions
 from harness.fit.acceptance import for_own_protocol
@@ -385,7 +385,7 @@ def _fitted(campaign: Campaign, seed: int, where: Where, source: str, outline: b
     if campaign.is_bundled:
         capabilities = [name for name in capabilities if not is_unclaimed(name, where.subject)]
     with_relay = BACKENDS[where.backend].support(probe(transport, "relayed"), where.subject)
-    drawn = for_own_protocol(drawn, where.subject, possible(with_relay)) or drawn
+    drawn = for_own_protocol(drawn, where.subject, with_relay) or drawn
     fitting = Fitting(drawn, seed, where.subject, capabilities)
     fitted, notes = fitting.campaign, fitting.notes
     if longer := with_time_for_sides(fitted, where.subject):

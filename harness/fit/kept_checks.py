@@ -14,7 +14,7 @@ def why_checks_are_missing(campaign: Campaign, plan: Plan, subject: Subject, *, 
     """Return the reason against the first such checker, or ""."""
     for name in campaign.fit.keep_checks:
         if reason := _why_missing(name, plan, subject, simulated=simulated):
-            return f"the campaign is for the checker {name}, and {reason}"
+            return f"{reason}, and the campaign is for the checker {name}"
     return ""
 
 
@@ -28,4 +28,4 @@ def _why_missing(name: str, plan: Plan, subject: Subject, *, simulated: bool) ->
             return f"{subject.name} does not offer {checker.offers}"
         if reason := checker.why_not(simulated=simulated):
             return reason
-    return "" if any(check.name == name for check in plan.checks) else f"that cannot judge {subject.name}"
+    return "" if any(check.name == name for check in plan.checks) else f"{subject.name} does not show what is judged"

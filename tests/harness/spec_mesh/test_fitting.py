@@ -61,13 +61,13 @@ def test_each_form_of_a_budget_reaches_the_checker(subject_with):
 @pytest.mark.parametrize(
     ("name", "keys", "backend", "reason"),
     [
-        ("ticks", "", "local", "the campaign is for the checker ticks, and mesh has no [ticks] in its file"),
-        ("ticks", TICKS, "sim", "the campaign is for the checker ticks, and "),
-        ("quorum-sides", "", "local", "the campaign is for the checker read_only, and mesh has no [quorum]"),
+        ("ticks", "", "local", "mesh has no [ticks] in its file, and the campaign is for the checker ticks"),
+        ("ticks", TICKS, "sim", "takes no time, and the campaign is for the checker ticks"),
+        ("quorum-sides", "", "local", "mesh has no [quorum], and the campaign is for the checker read_only"),
     ],
 )
 def test_a_campaign_is_skipped_aloud_without_the_checker_that_it_exists_for(subject_with, name, keys, backend, reason):
-    assert plan_of(name, subject_with(keys), backend).unsuited.startswith(reason)
+    assert plan_of(name, subject_with(keys), backend).unsuited.endswith(reason)
 
 
 MAY_LOSE = {
