@@ -266,7 +266,8 @@ def test_what_real_nodes_cannot_do_is_said_before_anything_runs(fault: str, tran
 
 
 @needs_toxiproxy
-def test_a_subject_that_does_not_tell_of_its_peers_is_given_no_fault_on_tcp_links() -> None:
+def test_a_subject_that_does_not_tell_of_its_peers_gets_faults_on_tcp_links_too() -> None:
+    """tests/checkers/exposure/test_signers.py has the proof that such a fault then needs."""
     mute = msgspec.structs.replace(REFERENCE, offers=())
     text = 'name = "x"\nshows = "y"\n[cluster]\ntransports = ["{}"]\n[[workloads]]\ntype = "gset"\n[[faults]]\n{}'
     cut = 'fault = "cut"\nshape = "halves"'
@@ -275,8 +276,7 @@ def test_a_subject_that_does_not_tell_of_its_peers_is_given_no_fault_on_tcp_link
         campaign = parse_campaign(text.format(transport, cut).encode(), source="x")
         return plan_obstacles(compile_campaign(campaign, 0, source="x"), "local", subject)
 
-    assert lacks("tcp", mute) == ["knhk_mesh does not offer peers, which partition faults need"]
-    assert lacks("tcp", REFERENCE) == lacks("quic", mute) == lacks("quic", REFERENCE) == []
+    assert lacks("tcp", mute) == lacks("tcp", REFERENCE) == lacks("quic", mute) == lacks("quic", REFERENCE) == []
 
 
 def test_the_suite_uses_every_kind_of_fault_that_real_nodes_can_have() -> None:
