@@ -146,6 +146,12 @@ def without_shrinking(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(SEARCH, lambda *_: None)
 
 
+@pytest.fixture
+def without_excuses(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Commands in this process judge times although other tests fill the machine.  That suits a planted defect."""
+    monkeypatch.setattr("checkers.evidence.evidence.Evidence.starvation", lambda *_, **__: None)
+
+
 @pytest.fixture(scope="session")
 def nightly() -> bool:
     """Whether there is time for many repetitions of what a few show by day."""

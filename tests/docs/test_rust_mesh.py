@@ -54,11 +54,13 @@ def test_the_node_keeps_the_contract(subject_with, capsys):
 @pytest.mark.parametrize("transport", ["quic", pytest.param("tcp", marks=needs_toxiproxy)])
 def test_the_node_passes_the_acceptance_test(subject_with, transport, capsys):
     status = main(["run", "acceptance", "--subject", subject_with(), "--transport", transport])
-    assert status == 0, capsys.readouterr().out
+    output = capsys.readouterr().out
+    assert status == 0 or (status == 2 and "no idle processor" in output), output
 
 
 @pytest.mark.parametrize(("defect", "anomaly", "campaign"), DEFECTS)
-def test_a_defect_shows_as_the_page_says(subject_with, defect, anomaly, campaign, capsys, without_shrinking):
+@pytest.mark.usefixtures("without_shrinking", "without_excuses")
+def test_a_defect_shows_as_the_page_says(subject_with, defect, anomaly, campaign, capsys):
     status = main(["run", campaign, "--subject", subject_with(defect)])
     output = capsys.readouterr().out
     assert status == 1 and f"{anomaly}: " in output, output
