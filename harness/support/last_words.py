@@ -27,6 +27,8 @@ FRAMES_READ = 100
 _TRAILERS = ("note: ", "stack backtrace:", "Node.js v", "}", "Usage", "usage:")
 """Rust, Node and parsers of options print lines with these beginnings after the cause."""
 _PYTHON_FRAME = re.compile(r'\s+File "(?:.*/)?([^/"]+)", line (\d+)')
+_NOT_THE_USERS = re.compile(r'-packages/|/lib/python3[\d.]*/|File "<|/pkg/mod/|/go[\d.-]*/src/|/vendor/')
+"""A frame of a library, or of Python or Go itself."""
 _JAVA_FRAME = re.compile(r"\s+at (?!java\.|jdk\.|sun\.)\S+\((\w+\.\w+):(\d+)\)")
 _GO_FRAME = re.compile(r"\t(?!\S*\bruntime/\w+\.)(?:\S*/)?(\w+\.go):(\d+)")
 _JAVA_EXCEPTION = re.compile(r"(?:[\w$]+\.)+[\w$]*(?:Exception|Error)\b")
@@ -96,7 +98,9 @@ def _last_exception(lines: Sequence[str]) -> str:
 
 
 def _place(frame: re.Pattern[str], stack: Sequence[str]) -> str:
-    found = next(filter(None, map(frame.match, stack)), None)
+    """Return the deepest frame of the user's code, or else the deepest one.  `stack` begins with the deepest."""
+    frames = list(filter(None, map(frame.match, stack)))
+    found = min(frames, key=lambda found: bool(_NOT_THE_USERS.search(found[0])), default=None)
     return f" ({found[1]}:{found[2]})" if found else ""
 
 

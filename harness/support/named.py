@@ -8,19 +8,17 @@ from __future__ import annotations
 import importlib
 import os
 import sys
-import traceback
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
 
 from harness.support.errors import BadInput
-from harness.support.places import HARNESS
+from harness.support.frames import deepest_frame
 from knhk_hidden import SHARED, our_names, user_names
 
 LOCAL = "<local>"
 """The module of objects that have no name in a module.  Only the process that made them can find them."""
-_OURS = (str(HARNESS), "<frozen", str(Path(os.__file__).parent))
 _local: dict[str, object] = {}
 
 
@@ -107,8 +105,8 @@ def reference_to(thing: object, directories: list[str]) -> str:
 
 def describe(error: BaseException) -> str:
     """Return the error as one line, with the file and line of the user's code that raised it."""
-    frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not frame.filename.startswith(_OURS)]
-    place = f" ({Path(frames[-1].filename).name}:{frames[-1].lineno})" if frames else ""
+    frame = deepest_frame(error)
+    place = f" ({Path(frame.filename).name}:{frame.lineno})" if frame else ""
     return f"{type(error).__name__}: {' '.join(str(error).split())}{place and caused_by(error)}{place}"
 
 
@@ -116,6 +114,6 @@ def caused_by(error: BaseException) -> str:
     """Return ", caused by KeyError: 1 at file.py:3" for an error that was raised from another one, else ""."""
     if (cause := error.__cause__) is None:
         return ""
-    frames = [frame for frame in traceback.extract_tb(cause.__traceback__) if not frame.filename.startswith(_OURS)]
-    place = f" at {Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
+    frame = deepest_frame(cause)
+    place = f" at {Path(frame.filename).name}:{frame.lineno}" if frame else ""
     return f", caused by {type(cause).__name__}: {' '.join(str(cause).split())}{place}"

@@ -18,10 +18,10 @@ T = TypeVar("T")
 LINE_EVERY_S = 60.0
 
 
-def progress(items: Iterable[T], *, total: int, what: str) -> Iterator[T]:
+def progress(items: Iterable[T], *, total: int, what: str, every_s: float | None = None) -> Iterator[T]:
     """Yield `items`, and show on stderr how many of `total` are done."""
     begun = time.monotonic()
-    with state_of(what) as tell:
+    with state_of(what, every_s=every_s) as tell:
         for done, item in enumerate(items, start=1):
             if done < total:
                 state = f"{done} of {total} after {(time.monotonic() - begun) / 60:.0f} min"

@@ -21,9 +21,10 @@ from typing import Any
 from checkers.service.invariants import CHECKED, FAILED
 from harness.backends.simulator.host import Host
 from harness.plan.plan import Plan, byzantine_seats
-from harness.subjects.sans_io.watchdog.detect import NOT_THEIRS, watch_calls_of
+from harness.subjects.sans_io.watchdog.detect import watch_calls_of
 from harness.subjects.subject import Subject
 from harness.support.errors import BadInput, require
+from harness.support.frames import deepest_frame
 from harness.support.named import describe, load, search_in
 
 KEY = "invariants"
@@ -90,8 +91,7 @@ class Invariants:
 
 def _assertion(error: AssertionError) -> dict[str, str]:
     """Return the message and the place of an assertion.  Without a message, its line of code stands for it."""
-    frames = traceback.extract_tb(error.__traceback__)
-    frame = next((frame for frame in reversed(frames) if not frame.filename.startswith(NOT_THEIRS)), frames[-1])
+    frame = deepest_frame(error) or traceback.extract_tb(error.__traceback__)[-1]
     message = " ".join(str(error).split()) or frame.line or "AssertionError"
     return {"message": message[:MESSAGE_CHARS_MAX], "place": f"{Path(frame.filename).name}:{frame.lineno}"}
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import re
 import threading
 import traceback
@@ -13,14 +12,13 @@ from pathlib import Path
 from typing import Any
 
 from harness.subjects.adapter.log import Tell, storable
-from harness.support.places import HARNESS
+from harness.support.frames import deepest_frame, is_theirs
 
 REPEATS_MAX, EXCEPTIONS_MAX, FRAMES_MAX = 3, 50, 12
 CAUSES_MAX, CAUSE_FRAMES_MAX = 3, 3
 FROM_FAULTS = (OSError, EOFError)
 """TimeoutError is an OSError."""
 HANDLER = "a connection handler"
-_HARNESS, _STDLIB = str(HARNESS) + os.sep, str(Path(os.__file__).parent) + os.sep
 Screen = Callable[[BaseException], None]
 """Ends the run if an exception is the harness's own, so that the program is not blamed for it."""
 
@@ -69,7 +67,8 @@ class Exceptions:
             if counts[key] >= REPEATS_MAX or counts.total() >= EXCEPTIONS_MAX:
                 continue
             counts[key] += 1
-            place = "".join(f" ({place_of(frame)})" for frame in _frames(error)[-1:])
+            frame = deepest_frame(error)
+            place = f" ({place_of(frame)})" if frame else ""
             data = {"in": what, "error": lines[-1] + storable(place), "traceback": lines, "expected": expected}
             if task is not None:
                 data["task"] = name = f"{at}-{sum(map(Counter.total, self._counts.values()))}"
@@ -105,15 +104,6 @@ def leaves(error: BaseException) -> Iterator[BaseException]:
             yield from leaves(inner)
     else:
         yield error
-
-
-def is_installed(file: str) -> bool:
-    return "-packages" + os.sep in file
-
-
-def is_theirs(file: str) -> bool:
-    """Return whether the file is the program's or a library's, and not Python's or the harness's."""
-    return not file.startswith(("<", _HARNESS)) and (is_installed(file) or not file.startswith(_STDLIB))
 
 
 def _frames(error: BaseException) -> list[traceback.FrameSummary]:

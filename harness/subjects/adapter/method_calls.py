@@ -16,7 +16,8 @@ from typing import Any
 from checkers.words import clip
 from harness.plan.method_calls import SUFFIX, read_arguments
 from harness.subjects.adapter.adapter import ERROR_CHARACTERS_MAX
-from harness.subjects.adapter.exceptions import FRAMES_MAX, is_theirs, place_of
+from harness.subjects.adapter.exceptions import FRAMES_MAX, place_of
+from harness.support.frames import is_theirs
 from harness.support.named import describe
 
 

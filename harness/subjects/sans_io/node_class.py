@@ -9,7 +9,6 @@ from __future__ import annotations
 import importlib
 import json
 import sys
-import traceback
 from collections.abc import Iterable, Sequence
 from hashlib import blake2b
 from itertools import islice
@@ -24,10 +23,10 @@ from harness.node import Answer, Config, Effect, Instant, Persist, Refuse, Reque
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import as_json
 from harness.subjects import decisions
-from harness.subjects.sans_io.watchdog.detect import NOT_THEIRS, watch_calls_of
+from harness.subjects.sans_io.watchdog.detect import watch_calls_of
 from harness.subjects.sans_io.watchdog.interrupt import Hung, guarded
 from harness.support.errors import BadInput
-from harness.support.named import caused_by
+from harness.support.named import describe
 from knhk_hidden import user_names
 
 CALLS = ("start", "receive", "timer", "persisted", "submit")
@@ -266,9 +265,4 @@ def _kind(value: Any) -> str:
 
 def _said(error: BaseException) -> str:
     """Return the error as one line, with the file and line of the author's code that raised it."""
-    said = " ".join(str(error).split())
-    if isinstance(error, Misuse):
-        return said
-    places = [one for one in traceback.extract_tb(error.__traceback__) if not one.filename.startswith(NOT_THEIRS)]
-    where = f" ({Path(places[-1].filename).name}:{places[-1].lineno})" if places else ""
-    return f"{type(error).__name__}: {said}{where and caused_by(error)}{where}"
+    return " ".join(str(error).split()) if isinstance(error, Misuse) else describe(error)

@@ -13,8 +13,9 @@ import traceback
 from typing import NamedTuple
 
 from harness.backends.simulator.aio.threads import Strand, Threads
-from harness.subjects.adapter.exceptions import is_theirs, line_of, name_of_thread, place_of
+from harness.subjects.adapter.exceptions import line_of, name_of_thread, place_of
 from harness.subjects.adapter.log import storable
+from harness.support.frames import is_theirs
 
 STANDS_NS = 10**9
 """A cycle counts after this time, because another thread may still cancel a future or release a lock."""

@@ -15,7 +15,7 @@ from types import FrameType
 from typing import NoReturn
 
 from harness.backends.simulator.aio import running
-from harness.subjects.adapter.exceptions import is_installed, is_theirs
+from harness.support.frames import is_installed, is_theirs
 from harness.support.system import local_backend
 
 _EVENTS = {

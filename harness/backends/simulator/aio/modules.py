@@ -19,7 +19,7 @@ from types import CodeType, ModuleType
 
 from harness.backends.simulator.aio import running
 from harness.backends.simulator.aio.hashes import number_instances
-from harness.subjects.adapter.exceptions import is_installed
+from harness.support.frames import is_installed
 from knhk_hidden import is_lent
 
 OURS = ("knhk", "knhk_hidden", "knhk_mesh", "harness", "faults", "checkers")

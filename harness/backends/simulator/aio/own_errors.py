@@ -21,7 +21,8 @@ from types import CodeType, TracebackType
 from typing import NoReturn
 
 from harness.backends.simulator import tcpip
-from harness.subjects.adapter.exceptions import CAUSES_MAX, is_theirs, leaves
+from harness.subjects.adapter.exceptions import CAUSES_MAX, leaves
+from harness.support.frames import is_theirs
 from harness.support.named import describe
 
 BUGS = (AttributeError, IndexError, KeyError, NameError, ZeroDivisionError)

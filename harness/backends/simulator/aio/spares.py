@@ -29,7 +29,7 @@ from typing import NamedTuple
 
 from harness.backends.simulator.aio import environ, import_effects, running
 from harness.backends.simulator.aio.import_effects import Import, Seat
-from harness.subjects.adapter.exceptions import is_installed, is_theirs
+from harness.support.frames import is_installed, is_theirs
 
 SPARES_MAX = 12
 """A spare of FastAPI, uvicorn and httpx takes about 12 MiB."""

@@ -31,7 +31,7 @@ from harness.backends.simulator.aio.hashes import number_instances
 from harness.backends.simulator.aio.node import AsyncioNode, running_node
 from harness.backends.simulator.aio.patching import patch
 from harness.backends.simulator.aio.threads import MAIN, Strand, give_way, nanoseconds
-from harness.subjects.adapter.exceptions import is_theirs
+from harness.support.frames import is_theirs
 
 PROCESSORS = 4
 """The size of a pool follows this number, so it must not be the real machine's."""

@@ -18,7 +18,8 @@ from harness.backends.simulator.aio.node import AsyncioNode
 from harness.backends.simulator.aio.threads import Strand
 from harness.backends.simulator.tcpip.socket_words import socket_words
 from harness.backends.simulator.view import ThreadsView, Waiter
-from harness.subjects.adapter.exceptions import is_theirs, line_of, place_of
+from harness.subjects.adapter.exceptions import line_of, place_of
+from harness.support.frames import is_theirs
 
 AWAITS_MAX = 200
 """So many coroutines that await each other are followed."""

@@ -21,7 +21,7 @@ from harness.backends.simulator.aio.disk.handles import descriptors
 from harness.backends.simulator.aio.node import AsyncioNode, running_node
 from harness.backends.simulator.file_sites import site_name
 from harness.backends.simulator.undo_logs.file_names import Naming
-from harness.subjects.adapter.exceptions import is_theirs
+from harness.support.frames import is_theirs
 
 WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 DEVICES = ("/dev/null", "/dev/stdout", "/dev/stderr")

@@ -12,7 +12,7 @@ from functools import wraps
 from pathlib import Path
 from typing import Any
 
-from harness.subjects.adapter.exceptions import is_installed
+from harness.support.frames import is_installed
 
 BUNDLE = "/certifi/cacert.pem"
 NEED_THEM = ("_wrap_bio", "get_ca_certs", "cert_store_stats")
