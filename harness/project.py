@@ -1,14 +1,17 @@
 """The user's project: what `[tool.knhk]` in its pyproject.toml says.  Every command and the pytest plugin ask here.
 
 The project is the nearest directory, from the current one upwards, whose pyproject.toml has this table.  Without one,
-the subject is the reference mesh, and corpus and store are in the current directory.
+the subject is the reference mesh, and corpus and store are in the current directory.  A campaign or a known bug finds
+its project in the same way, from its own path.
 """
 
 from __future__ import annotations
 
 import os
 import re
+from collections.abc import Iterator
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -17,8 +20,13 @@ import msgspec
 from harness.plan.bundled import bundled, campaign_file
 from harness.plan.reading import decode, read_bytes
 from harness.support.errors import BadInput, require
+from harness.support.places import HARNESS, ROOT, in_checkout
 
 PYPROJECT = "pyproject.toml"
+SUBJECT_FILE = "subject.toml"
+SIGHT_DEPTH, SIGHT_FOLDERS = 4, 2000
+"""How far a command outside any project looks for one below the current directory."""
+_NOT_SEARCHED = ("node_modules", "__pycache__", "target", "vendor")
 _CAMPAIGN_KEY = re.compile(rb"(?m)^\W*(shows?|workloads?|faults?|cluster|load|checks?|expect|one_of)\W*[=.\]]")
 
 
@@ -40,6 +48,20 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
     store: Path = Path("store")
     modules: tuple[str, ...] = ()
     """The modules from which `check` may import the checkers that a stored run names."""
+
+    def absolute(self) -> Project:
+        """Return the same project with paths that hold in any directory."""
+        return msgspec.structs.replace(
+            self,
+            subject=self.subject and self.subject.resolve(),
+            folders=tuple(folder.resolve() for folder in self.folders),
+            corpus=self.corpus.resolve(),
+            store=self.store.resolve(),
+        )
+
+    def lists(self, path: Path) -> bool:
+        """Whether the path lies in the project's corpus, or in one of its folders of campaigns."""
+        return any(path.resolve().is_relative_to(folder.resolve()) for folder in (self.corpus, *self.folders))
 
     def own_campaigns(self) -> dict[str, Path]:
         """Return the campaigns in the project's folders, by name.  A TOML file with no key of a campaign is none."""
@@ -97,6 +119,69 @@ def find_project(start: Path = Path()) -> Project:
             modules=table.modules,
         )
     return Project()
+
+
+def project_of_file(file: Path, current: Project) -> Project | None:
+    """Return the project in which a campaign, a known bug or a run lies.  Raises BadInput.
+
+    Return None if the file is for any project: if it is bundled, or lies in no project with a subject, or is shared
+    by a project that has the `current` one inside it.
+    """
+    folder = file if file.is_dir() else file.parent
+    if folder.resolve().is_relative_to(HARNESS.resolve()):  # the user's environment may lie in a project
+        return None
+    project = find_project(folder)
+    is_inside_current = current.root is not None and project.root is not None and current.root in project.root.parents
+    if current.root is not None and current.lists(folder) and not is_inside_current:
+        return current
+    if project.root is None or project.subject is None:
+        return None
+    is_shared = current.root is not None and project.root in current.root.parents and not project.lists(folder)
+    return None if is_shared else project
+
+
+def project_below(start: Path) -> Project | None:
+    """Return the project with a subject that lies below `start`.  Raises BadInput if there are several."""
+    if (start / SUBJECT_FILE).exists():
+        return None
+    projects = [project for project in _projects_below(start) if project.subject is not None]
+    if len(projects) > 1:
+        folders = ", ".join(str(_short(project.root or start)) for project in projects)
+        raise BadInput("", "", f"there are several projects here: {folders}; go to one of them, or name its campaigns")
+    return next(iter(projects), None)
+
+
+def subjects_in_sight(start: Path) -> list[Path]:
+    """Return the subject files at `start` and below it, as far as their names or their projects tell."""
+    by_name = [folder / SUBJECT_FILE for folder in _folders_in_sight(start) if os.path.lexists(folder / SUBJECT_FILE)]
+    return [*by_name, *(project.subject for project in _projects_below(start) if project.subject is not None)]
+
+
+def _projects_below(start: Path) -> Iterator[Project]:
+    return (find_project(folder) for folder in _folders_in_sight(start) if _table(folder / PYPROJECT) is not None)
+
+
+def _folders_in_sight(start: Path) -> Iterator[Path]:
+    """Yield `start` and the folders below it, the nearest first.  Our own checkout has only examples there."""
+    yield start
+    if in_checkout() and start.resolve() == ROOT:
+        return
+    level, left = [start], SIGHT_FOLDERS
+    for _ in range(SIGHT_DEPTH):
+        level = list(islice((child for folder in level for child in _subfolders(folder)), left))
+        left -= len(level)
+        yield from level
+
+
+def _subfolders(folder: Path) -> list[Path]:
+    """Leave out hidden folders, links and Python's environments."""
+    try:
+        with os.scandir(folder) as entries:
+            names = sorted(entry.name for entry in entries if entry.is_dir(follow_symlinks=False))
+    except OSError:
+        return []
+    visible = (folder / name for name in names if not name.startswith(".") and name not in _NOT_SEARCHED)
+    return [child for child in visible if not os.access(child / "pyvenv.cfg", os.F_OK)]
 
 
 def likely_store(start: Path = Path()) -> Path:
