@@ -12,7 +12,8 @@ and those of the public `Mesh`.
 
 A TOML file is a campaign if the command line names it, or if it lies in a folder that `[tool.knhk]` names.  In any
 other directory `campaigns`, or in a folder of it, the file must have the keys of a campaign.  The markers below come
-from the campaign's faults and cluster.  The known bugs of a corpus run first.
+from the campaign's faults and cluster.  The known bugs of a corpus run first.  Each file is tested with the project in
+which it lies.
 
 pytest loads this module in every project of the environment.  Such a project may have its own package `harness` or
 `faults`.  So this module has a unique name, and imports the harness only to run a campaign.  Our packages have their
@@ -55,7 +56,7 @@ _SETTINGS = re.compile(
 )
 _CAMPAIGN_KEY = re.compile(rb"(?m)^\W*(name|show|workload|fault|cluster|load|check|expect|one_of)s?\W*[=.\]]")
 _HEAD_BYTES = 1 << 20
-_configured = pytest.StashKey[bool]()
+_has_settings = pytest.StashKey[dict[Path, bool]]()
 
 knhk_hidden.give_way()  # now, because pytest imports the first conftest.py before it calls a hook with the options
 
@@ -82,12 +83,10 @@ def pytest_configure(config: pytest.Config) -> None:
         raise pytest.UsageError("--knhk-seeds is at least 1 and --knhk-seed at least 0")
     if sum(str(word).partition("=")[0] == "--knhk-subject" for word in config.invocation_params.args) > 1:
         raise pytest.UsageError("--knhk-subject: is given twice; run pytest once for each subject")
-    roots = [root for start in (config.rootpath, config.invocation_params.dir) for root in (start, *start.parents)]
-    configured = any(_SETTINGS.search(_head(root / "pyproject.toml")) for root in roots)
-    config.stash[_configured] = configured
-    if configured:
+    config.stash[_has_settings] = {}
+    if _has_project(config):
         with our_names():
-            from harness.api.pytest_plugin import use_project
+            from harness.api.pytest_projects import use_project
 
             use_project(config)
     if any(option(name) is not None for name in ("--knhk-backend", "--knhk-subject", "--knhk-replay")):
@@ -187,6 +186,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     if report.when == "call" and (coverage := getattr(item, "knhk_coverage", None)):
         vars(report)["knhk_coverage"] = coverage  # pytest-xdist passes further attributes on
         vars(report)["knhk_ledger"] = getattr(item, "knhk_ledger", "")
+        vars(report)["knhk_project"] = getattr(item, "knhk_project", "")
     return report
 
 
@@ -245,9 +245,9 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
 
 def _is_ours(path: Path, parent: pytest.Collector) -> bool:
     """Whether a TOML file is a campaign, or a JSON file a known bug.  One typo in a campaign does not change that."""
-    if parent.config.stash[_configured]:
+    if _has_project(parent.config) or _is_in_project(path.parent, parent.config):
         with our_names():
-            from harness.api.pytest_plugin import is_of_project
+            from harness.api.pytest_projects import is_of_project
 
             if is_of_project(path, parent.config):
                 return True
@@ -259,6 +259,19 @@ def _is_ours(path: Path, parent: pytest.Collector) -> bool:
         return named
     keys = set(_CAMPAIGN_KEY.findall(_head(path)))
     return len(keys) > 1 and not keys.isdisjoint((b"show", b"workload", b"fault"))
+
+
+def _has_project(config: pytest.Config) -> bool:
+    return any(_is_in_project(folder, config) for folder in (config.rootpath, config.invocation_params.dir))
+
+
+def _is_in_project(folder: Path, config: pytest.Config) -> bool:
+    """Whether the folder or one above it seems to have `[tool.knhk]`.  Only then is the harness imported."""
+    known = config.stash[_has_settings]
+    if folder not in known:
+        has_own = bool(_SETTINGS.search(_head(folder / "pyproject.toml")))
+        known[folder] = has_own or (folder != folder.parent and _is_in_project(folder.parent, config))
+    return known[folder]
 
 
 def _head(path: Path) -> bytes:

@@ -104,6 +104,7 @@ MODULES = {
     "harness.search.cuts": "harness.shrink.cuts",
     "harness.search.draft": "harness.shrink.draft",
     "harness.search.frozen": "harness.shrink.frozen",
+    "harness.search.likeness": "harness.search.signature",
     "harness.search.other_leader": "harness.shrink.other_leader",
     "harness.search.parts": "harness.shrink.parts",
     "harness.search.pool": "harness.workers.pool",

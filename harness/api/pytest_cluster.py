@@ -11,6 +11,7 @@ import pytest
 
 from harness.api.cluster import Cluster
 from harness.api.pytest_plugin import require_backend, store_of, where_of_options
+from harness.api.pytest_projects import project_of
 from harness.run.store import safe_name
 from harness.search.coverage import Coverage
 from harness.search.seed import seed_result
@@ -31,7 +32,7 @@ class Clusters:
 
     def make(self, nodes: int = 4, **options: Any) -> Cluster:
         config = self._item.config
-        where = where_of_options(config)
+        where = where_of_options(config, path=self._item.path)
         if not {"subject", "backend"} & options.keys():
             require_backend(config, where)
         defaults = {
@@ -39,7 +40,7 @@ class Clusters:
             "seed": config.getoption("--knhk-seed"),
             "subject": where.subject.file,
             "backend": where.backend,
-            "store": store_of(config),
+            "store": store_of(config, self._item.path),
         }
         self._clusters.append(self._stack.enter_context(Cluster(nodes, **(defaults | options))))
         return self._clusters[-1]
@@ -61,7 +62,8 @@ class Clusters:
                 if cluster.result is not None and not isinstance(error, Unsupported):
                     coverage.add(self._item.name, cluster.where, seed_result(cluster.result, None, []))
             if isinstance(error, Unsupported):
-                coverage.skip(self._item.name, where_of_options(self._item.config), str(error))
+                coverage.skip(self._item.name, where_of_options(self._item.config, path=self._item.path), str(error))
+            vars(self._item)["knhk_project"] = str(project_of(self._item.config, self._item.path).root or "")
             vars(self._item)["knhk_coverage"] = msgspec.json.encode(coverage).decode()
         if isinstance(error, Unsupported):
             pytest.skip(plain(str(error)))

@@ -16,6 +16,7 @@ reason that no item has shown, such as a campaign whose seeds were all left out,
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
@@ -27,6 +28,7 @@ import pytest
 from checkers.service import read_only
 from faults.kinds import KINDS, kind_of
 from faults.kinds.link import LinkSpec
+from harness.api.pytest_projects import in_project_of, project_of
 from harness.backends.registry import BACKENDS, has_virtual_time, refusal, where_else
 from harness.embedded_mesh import places as embedded
 from harness.explain import summary
@@ -38,7 +40,6 @@ from harness.outcome.ledger import AcceptedBug, Ledger
 from harness.outcome.words import accepted_lines, reason_lines, result_line
 from harness.plan.bundled import LARGE, RENAMED
 from harness.plan.campaign import Campaign, read_campaign
-from harness.project import Project, find_project
 from harness.run.execution import execute
 from harness.run.where import read_replay, where_to
 from harness.search.corpus import (
@@ -46,7 +47,8 @@ from harness.search.corpus import (
     Entry,
     accepted_bugs,
     caveat,
-    entry_files,
+    is_entry,
+    json_files,
     name_of,
     read_entry,
     retest_entry,
@@ -69,36 +71,28 @@ SEEDS_EMBEDDED = 2
 ITEMS_MAX = 20
 """The most items for one campaign over one transport.  If there are more seeds, each item runs several."""
 _SEEDS = re.compile(r"\[(?:[a-z]+-)?(\d{1,18})(?:-(\d{1,18}))?\]$")
-_PROJECT = pytest.StashKey[Project]()
-_OWN = pytest.StashKey[set[Path]]()
-
-
-def use_project(config: pytest.Config) -> None:
-    """Read `[tool.knhk]`.  If `testpaths` leaves out the project's campaigns or its corpus, add them."""
-    try:
-        project = find_project(config.rootpath)
-        project = project if project.root else find_project()
-        own = [path.resolve() for path in (*entry_files(project.corpus), *project.own_campaigns().values())]
-    except BadInput as error:
-        raise pytest.UsageError(plain(str(error))) from None
-    subject = project.subject and project.subject.resolve()  # a test may change the current directory
-    config.stash[_PROJECT] = msgspec.structs.replace(project, subject=subject, store=project.store.resolve())
-    config.stash[_OWN] = set(own)
-    if config.args_source is not config.ArgsSource.ARGS and config.invocation_params.dir.resolve() == project.root:
-        searched = [Path(path).resolve() for path in config.args]
-        config.args += [str(path) for path in own if not any(map(path.is_relative_to, searched))]
-
-
-def is_of_project(path: Path, config: pytest.Config) -> bool:
-    """Whether the file is one of the project's campaigns or known bugs."""
-    return path.resolve() in config.stash[_OWN]
-
-
-def project_of(config: pytest.Config) -> Project:
-    return config.stash.get(_PROJECT, Project())
 
 
 def summary_lines(reports: Sequence[Any], *, verbose: bool = True) -> list[str]:
+    """Return what the items of these reports have tested, for each project."""
+    groups = _by_project(reports)
+    lines = []
+    for root, own in groups.items():
+        if len(groups) > 1:
+            lines.append(plain(f"the project in {os.path.relpath(root)}:" if root else "outside any project:"))
+        lines += _summary_of_project(own, verbose=verbose)
+    return lines
+
+
+def _by_project(reports: Sequence[Any]) -> dict[str, list[Any]]:
+    """Two projects may have campaigns of one name, and the runs of one are no evidence for the other."""
+    groups: dict[str, list[Any]] = {}
+    for report in reports:
+        groups.setdefault(getattr(report, "knhk_project", ""), []).append(report)
+    return groups
+
+
+def _summary_of_project(reports: Sequence[Any], *, verbose: bool) -> list[str]:
     """Return what the items of these reports have tested, their repeated tries, and passes that prove little."""
     coverage = Coverage()
     tries = []
@@ -129,6 +123,10 @@ def ledger_of(reports: Iterable[Any]) -> Ledger:
 
 def further_failures(reports: Sequence[Any], config: pytest.Config) -> list[pytest.TestReport]:
     """Return a failed report for each campaign's file that has not passed, although none of its items says so."""
+    return [failure for own in _by_project(reports).values() for failure in _further_failures_of_project(own, config)]
+
+
+def _further_failures_of_project(reports: Sequence[Any], config: pytest.Config) -> list[pytest.TestReport]:
     ledger = ledger_of(reports)
     may_run_nothing = config.getoption("--knhk-allow-skips") and not ledger.runs and not ledger.left_out
     if not ledger.campaigns or may_run_nothing:
@@ -161,7 +159,7 @@ def campaign_file(path: Path, parent: pytest.Collector) -> pytest.Collector | No
 def _tests_public_mesh(campaign: Path, config: pytest.Config) -> bool:
     """Whether the options ask for this campaign of the public `Mesh`.  Processes can run each of them."""
     try:
-        subject = where_of_options(config).subject.file
+        subject = where_of_options(config, path=campaign).subject.file
     except BadInput:  # the other campaigns say it
         return False
     if config.getoption("--knhk-replay"):
@@ -195,13 +193,13 @@ def check_options(config: pytest.Config) -> None:
         )
 
 
-def where_of_options(config: pytest.Config, transport: str | None = None) -> Where:
-    """Return where to run, from the options or from the plan to replay.  Raises BadInput."""
+def where_of_options(config: pytest.Config, transport: str | None = None, *, path: Path | None = None) -> Where:
+    """Return where to run the file `path`, from the options, the plan to replay or its project.  Raises BadInput."""
     backend, subject, replay = (config.getoption(f"--knhk-{name}") for name in ("backend", "subject", "replay"))
     file = Path(subject) if subject else None
     if replay is not None:
         return read_replay(Path(replay), backend=backend, subject=file).where
-    project = project_of(config)
+    project = project_of(config, path)
     return where_to(backend or project.backend(file), file or project.subject, transport)
 
 
@@ -209,11 +207,15 @@ def _where_of_campaign(path: Path, config: pytest.Config, transport: str | None 
     """Raises BadInput."""
     if embedded.is_embedded(path):
         return where_to(config.getoption("--knhk-backend") or embedded.backend_of(path), embedded.SUBJECT)
-    return where_of_options(config, transport)
+    return where_of_options(config, transport, path=path)
 
 
-def store_of(config: pytest.Config) -> Path:
-    return Path(config.getoption("--knhk-store") or project_of(config).store)
+def store_of(config: pytest.Config, path: Path | None = None) -> Path:
+    """Return the store for the runs of the file `path`."""
+    project, named = project_of(config, path), config.getoption("--knhk-store")
+    if not named:
+        return project.store
+    return Path(named) if project.root == project_of(config).root else config.invocation_params.dir / named
 
 
 def require_backend(config: pytest.Config, where: Where, *, is_optional: bool = False) -> None:
@@ -246,9 +248,10 @@ class CampaignFile(pytest.File):
         option = self.config.getoption
         name = self.path.stem
         try:
-            campaign = read_campaign(self.path)
-            where = _where_of_campaign(self.path, self.config)
-            plan_for(campaign, option("--knhk-seed"), where, source=self.path.name)
+            with in_project_of(self.config, self.path):
+                campaign = read_campaign(self.path)
+                where = _where_of_campaign(self.path, self.config)
+                plan_for(campaign, option("--knhk-seed"), where, source=self.path.name)
         except BadInput as error:
             raise self.CollectError(plain(str(error))) from None
         for marker in sorted(markers(campaign)):
@@ -304,8 +307,19 @@ class _Item(pytest.Item):
     knhk_ledger = ""
     """What the item has tested, and its outcomes, as JSON."""
 
+    knhk_project = ""
+    """The root of its project."""
+
     def setup(self) -> None:
         keep_real_time()
+
+    def runtest(self) -> None:
+        self.knhk_project = str(project_of(self.config, self.path).root or "")
+        with in_project_of(self.config, self.path):
+            self.run()
+
+    def run(self) -> None:
+        raise NotImplementedError
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> Any:
         """Return only the explanation, because a traceback of the harness says nothing about the mesh."""
@@ -328,7 +342,7 @@ class CampaignItem(_Item):
         self.is_batch = len(seeds) > 1
         self.failed_seed: str | None = None
 
-    def runtest(self) -> None:
+    def run(self) -> None:
         """Run the seeds.  Fail if a verdict is unexpected, and explain the first such verdict; with -vv, each.
 
         With -x, stop at the first of them that is not unknown.
@@ -344,12 +358,12 @@ class CampaignItem(_Item):
             seeds=self._seeds,
             until_caught=option("maxfail") == 1,
             where=where,
-            store=store_of(self.config),
+            store=store_of(self.config, self.path),
             shrink_s=AT_ONCE_S,
             coverage=coverage,
             ledger=ledger,
             named=self.session.isinitpath(self.path),
-            project=project_of(self.config),
+            project=project_of(self.config, self.path),
         )
         self.knhk_ledger = msgspec.json.encode(ledger).decode()
         self.knhk_coverage = msgspec.json.encode(coverage).decode()
@@ -376,7 +390,7 @@ class CampaignItem(_Item):
 class ReplayItem(_Item):
     """Runs the stored plan of --knhk-replay, if the plan belongs to this campaign."""
 
-    def runtest(self) -> None:
+    def run(self) -> None:
         """Run the plan, and fail if its verdict is not the expected one."""
         option = self.config.getoption
         subject = Path(option("--knhk-subject")) if option("--knhk-subject") else None
@@ -414,18 +428,22 @@ class CorpusItem(_Item):
         entry = read_entry(self.path)
         if self.config.getoption("--knhk-subject"):
             return where_to(entry.backend, where_of_options(self.config).subject.file)
-        return where_of(entry, self.path, project_of(self.config))
+        return where_of(entry, self.path, project_of(self.config, self.path))
 
-    def runtest(self) -> None:
-        entry, subject = read_entry(self.path), where_of_options(self.config).subject
+    def run(self) -> None:
+        if not is_entry(self.path):
+            pytest.skip("has no key of a known bug")
+        project = project_of(self.config, self.path)
+        entry, subject = read_entry(self.path), where_of_options(self.config, path=self.path).subject
         if self.path.resolve().parent == CORPUS and subject.file is not None:
             pytest.skip(plain(f"a known bug of the reference mesh, and the subject is {subject.name}"))
         where = self.where()
         require_backend(self.config, where)
-        result = retest_entry(entry, where, accepted_bugs(project_of(self.config), where.subject))
+        among = len(json_files(CORPUS if self.path.resolve().parent == CORPUS else project.corpus))
+        result = retest_entry(entry, self.path, where, accepted_bugs(project, where.subject), among=among)
         if entry.accepted and result.state != "fails otherwise":
             self._report_accepted(entry, result)
-        elif explained := retest_lines(entry, result, store_of(self.config)):
+        elif explained := retest_lines(entry, result, store_of(self.config, self.path)):
             raise CampaignFailed(*explained)
         for remark in filter(None, [result.about_nearby(), caveat(entry, where)]):
             self.user_properties.append(("knhk-caveat", plain(remark)))
@@ -434,7 +452,8 @@ class CorpusItem(_Item):
     def _report_accepted(self, entry: Entry, result: Retest) -> None:
         """An accepted bug is an expected failure, unless it is gone."""
         is_gone = result.state == "gone"
-        accepted = AcceptedBug(bug=entry.bug, reason=entry.accepted, runs=int(result.state == "shows"), is_gone=is_gone)
+        runs, covers = int(result.state == "shows"), entry.cover.in_words()
+        accepted = AcceptedBug(bug=entry.bug, reason=entry.accepted, covers=covers, runs=runs, is_gone=is_gone)
         self.knhk_ledger = msgspec.json.encode(Ledger(accepted={name_of(self.path): accepted})).decode()
         self.knhk_coverage = "{}"
         if not is_gone:

@@ -16,7 +16,8 @@ from typing import IO, Any
 
 import pytest
 
-from harness.api.pytest_plugin import CorpusItem, project_of, store_of, where_of_options
+from harness.api.pytest_plugin import CorpusItem, store_of, where_of_options
+from harness.api.pytest_projects import project_of
 from harness.backends.containers.runner.need import needs_runner
 from harness.fit.fit import Where
 from harness.support.errors import BadInput, HostError
@@ -33,7 +34,7 @@ def run_if_needed(item: pytest.Item, next_item: pytest.Item | None, *, variable:
     The environment variable `variable` names the test to the pytest inside, which gives its value to `OneTest`.
     """
     try:
-        where = item.where() if isinstance(item, CorpusItem) else where_of_options(item.config)
+        where = item.where() if isinstance(item, CorpusItem) else where_of_options(item.config, path=item.path)
     except BadInput:  # the test says it
         return False
     if not needs_runner(where.backend, where.subject):
@@ -60,7 +61,12 @@ def _run_inside(item: pytest.Item, where: Where, variable: str) -> list[pytest.T
     from harness.backends.containers.runner.launch import run_in_runner
 
     config = item.config
-    readable = [config.rootpath, item.path.parent, *files_of(where.subject), *filter(None, [project_of(config).root])]
+    readable = [
+        config.rootpath,
+        item.path.parent,
+        *files_of(where.subject),
+        *filter(None, [project_of(config, item.path).root]),
+    ]
     if replay := config.getoption("--knhk-replay"):
         readable.append((config.invocation_params.dir / replay).parent)
     only = json.dumps([item.nodeid, f"{item.path}::{item.nodeid.partition('::')[2]}"])
@@ -68,7 +74,7 @@ def _run_inside(item: pytest.Item, where: Where, variable: str) -> list[pytest.T
         ended = run_in_runner(
             [sys.executable, "-m", "pytest", *_arguments(config)],
             readable=readable,
-            writable=[store_of(config)],
+            writable=[store_of(config, item.path)],
             descriptors=(0, output.fileno(), output.fileno(), reports.fileno()),
             environment={variable: only},
         )

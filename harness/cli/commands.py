@@ -295,7 +295,7 @@ def keep(path: Path, bug: str, *, accept: str | None = None) -> int:
     require(accept is None or bool(accept.strip()), "--accept", "", "is empty: say why the bug is accepted")
     if accept and corpus.is_entry_file(path):
         corpus.accept(path, accept, bug)
-        say(f"accepted: {path}")
+        say(f"accepted: {path}", *_cover_lines(path))
         return EXIT_VALID
     run = run_to_keep(path)
     if is_of_probe(run) and probes.fails_on_purpose(read_plan(run / PLAN), read_verdict(run)):
@@ -304,10 +304,20 @@ def keep(path: Path, bug: str, *, accept: str | None = None) -> int:
     file = corpus.keep(run, bug, accept or "")
     say(f"kept: {file}")
     if accept:
-        say(f"accepted: {file}")
+        say(f"accepted: {file}", *_cover_lines(file))
     for line in corpus.measure(file):
         say(line)
     return EXIT_VALID
+
+
+def _cover_lines(file: Path) -> list[str]:
+    from harness.search.known_bug import read_entry
+
+    entry = read_entry(file)
+    lines = [f"it covers {entry.cover.in_words()}"]
+    if entry.covers is None:
+        lines.append("its schedule did not show the bug just now, so these are only the faults of that schedule")
+    return lines
 
 
 def report(store: Path) -> int:

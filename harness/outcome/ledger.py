@@ -33,6 +33,8 @@ class UnexpectedRun(msgspec.Struct, frozen=True):
 class AcceptedBug(msgspec.Struct, kw_only=True):
     bug: str
     reason: str
+    covers: str = ""
+    """Its anomalies and faults, in words."""
     runs: int = 0
     """The runs that have shown it."""
     is_gone: bool = False
@@ -274,8 +276,8 @@ class Ledger(msgspec.Struct, kw_only=True):
                 evidence.held_in_part += 1
                 evidence.add_node_away(*run.node_away)
 
-    def expect_accepted(self, file: str, *, bug: str, reason: str) -> None:
-        self.accepted.setdefault(file, AcceptedBug(bug=bug, reason=reason))
+    def expect_accepted(self, file: str, *, bug: str, reason: str, covers: str = "") -> None:
+        self.accepted.setdefault(file, AcceptedBug(bug=bug, reason=reason, covers=covers))
 
     def add_accepted(self, file: str, broken_claims: Iterable[str]) -> None:
         """Count a run that has shown an accepted bug."""
@@ -312,7 +314,7 @@ class Ledger(msgspec.Struct, kw_only=True):
         self.more_time = self.more_time or other.more_time
         self.checks += other.checks
         for file, accepted in other.accepted.items():
-            self.expect_accepted(file, bug=accepted.bug, reason=accepted.reason)
+            self.expect_accepted(file, bug=accepted.bug, reason=accepted.reason, covers=accepted.covers)
             self.accepted[file].runs += accepted.runs
             self.accepted[file].is_gone |= accepted.is_gone
         self.explanations = other.explanations | self.explanations

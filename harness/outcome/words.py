@@ -62,11 +62,12 @@ def accepted_lines(ledger: Ledger) -> list[str]:
 
 def accepted_words(file: str, accepted: AcceptedBug) -> str:
     words = f"{accepted.bug.removesuffix('.')} ({file}). Reason: {accepted.reason.removesuffix('.')}."
-    if accepted.runs:
-        return f"{words} It showed in {counted(accepted.runs, 'run')}"
-    if accepted.is_gone:
-        return f'{words} It no longer shows. Remove "accepted" from that file, so that its return fails a test'
-    return words
+    if accepted.is_gone and not accepted.runs:
+        advice = 'Remove "accepted" from that file, so that its return fails a test'
+        return f"{words} It no longer shows, so it hides no failure. {advice}"
+    if accepted.covers:
+        words += f" It covers {accepted.covers}."
+    return f"{words} It showed in {counted(accepted.runs, 'run')}" if accepted.runs else words
 
 
 def claim_lines(claims: Sequence[ClaimRow]) -> list[str]:

@@ -1,4 +1,4 @@
-"""Groups the failed runs of a store for its report.  `harness.search.likeness` says when two failures are one."""
+"""Groups the failed runs of a store for its report.  `harness.search.signature` says when two failures are one."""
 
 from __future__ import annotations
 
@@ -10,11 +10,10 @@ import msgspec
 
 from checkers.history import SubjectEntry
 from checkers.verdict import Validity
-from harness.explain.render import failing_anomalies
 from harness.report.nights import group_of
 from harness.report.stored import NOT_RECORDED, StoredRun, first_anomaly, unknown_notes
 from harness.run.store import Counted, Retried
-from harness.search.likeness import crash_places, shape_of
+from harness.search.signature import Signature, signature_of
 
 
 class RunEntry(msgspec.Struct, frozen=True, kw_only=True):
@@ -65,30 +64,44 @@ class Failure(msgspec.Struct, kw_only=True):
 
 
 class _FailureKey(NamedTuple):
-    """Runs with an equal key are shown together.  `faults` are those of a finished smallest schedule."""
+    """The first run of a group.  `fingerprint` is only the anomaly if the runs cannot be compared."""
 
     subject: tuple[str, str]
     fingerprint: str
-    is_compared: bool
-    faults: frozenset[str] = frozenset()
+    signature: Signature
+
+    @property
+    def is_compared(self) -> bool:
+        return self.signature.symptom is None or self.signature.is_complete
+
+    def groups_with(self, other: _FailureKey) -> bool:
+        """The runs of one anomaly that were not shrunk to the end are one group, although they may be several bugs."""
+        if self.subject != other.subject:
+            return False
+        if self.signature.is_complete or other.signature.is_complete:
+            return self.signature.is_duplicate_of(other.signature)
+        return self.fingerprint == other.fingerprint
 
 
 def _key_of(run: StoredRun) -> _FailureKey:
-    """The runs of one anomaly that were not shrunk to the end share a key, although nothing says that they are one."""
     shown = run.smallest or run
-    if not failing_anomalies(shown.verdict) or crash_places(shown.verdict):
-        return _FailureKey(run.subject.identity, run.fingerprint, is_compared=True)
-    if run.smallest is None or run.shrinking_stopped:
-        return _FailureKey(run.subject.identity, group_of(run.fingerprint), is_compared=False)
-    return _FailureKey(run.subject.identity, run.fingerprint, is_compared=True, faults=shape_of(shown.plan).faults)
+    is_smallest = run.smallest is not None and not run.shrinking_stopped
+    key = _FailureKey(
+        run.subject.identity, run.fingerprint, signature_of(shown.plan, shown.verdict, is_smallest=is_smallest)
+    )
+    return key if key.is_compared else key._replace(fingerprint=group_of(run.fingerprint))
 
 
 class Failures:
     def __init__(self) -> None:
         self._failures: dict[_FailureKey, Failure] = {}
+        self._first_with: dict[tuple[tuple[str, str], str], _FailureKey] = {}
+        """The group of each fingerprint.  The runs that were only counted have nothing else."""
 
     def take(self, run: StoredRun, entry: RunEntry) -> None:
-        key = _key_of(run)
+        own = _key_of(run)
+        key = next(filter(own.groups_with, self._failures), own)
+        self._first_with.setdefault((own.subject, run.fingerprint), key)
         earlier = self._failures.get(key)
         runs = [*(earlier.runs if earlier is not None else []), entry]
         if earlier is None or _explains_better(run, earlier):
@@ -97,14 +110,14 @@ class Failures:
             earlier.runs = runs
 
     def subjects_with(self, fingerprint: str) -> list[SubjectEntry]:
-        return [failure.subject for failure in self._failures.values() if failure.fingerprint == fingerprint]
+        return [self._failures[key].subject for (_, its_own), key in self._first_with.items() if its_own == fingerprint]
 
     def by_urgency(self, counted: Iterable[tuple[SubjectEntry, Counted]]) -> list[Failure]:
         """Return the failures, each with the number of its runs that were only `counted`."""
-        alike = Counter((subject.identity, run.fingerprint) for subject, run in counted)
+        alike = Counter(self._first_with.get((subject.identity, run.fingerprint)) for subject, run in counted)
         compared = {(key.subject, group_of(key.fingerprint)) for key in self._failures if key.is_compared}
         for key, failure in self._failures.items():
-            failure.alike = alike.pop((key.subject, failure.fingerprint), 0)
+            failure.alike = alike[key]
             failure.not_compared = not key.is_compared and (key.subject, key.fingerprint) in compared
         return sorted(self._failures.values(), key=_urgency, reverse=True)
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 import os
 import re
 import time
+from collections.abc import Collection
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -267,11 +268,17 @@ def presented_failure(store: Path, *, newest: Path) -> Path | None:
     return None
 
 
-def seeds_run(store: Path, campaign: str) -> set[int]:
-    """The seeds of a campaign that have a verdict in `store`.  The next sweep leaves them out."""
+def seeds_run(store: Path, campaign: str, open_failures: Collection[str] | None = None) -> set[int]:
+    """Return the seeds of a campaign that have a verdict in `store`.  The next sweep leaves them out.
+
+    With `open_failures`, a seed that was counted as a duplicate is among them only if its fingerprint is one of these.
+    """
+    counted = [run for run in read_lines(store / COUNTED, Counted) if run.campaign == campaign]
+    if open_failures is not None:
+        counted = [run for run in counted if not run.fingerprint or run.fingerprint in open_failures]
     stored = (store / safe_name(campaign)).glob(f"*-*/{VERDICT}")
     return {
-        *(one.seed for one in read_lines(store / COUNTED, Counted) if one.campaign == campaign),
+        *(run.seed for run in counted),
         *(int(found[1]) for path in stored if (found := _RUN.fullmatch(path.parent.name))),
     }
 

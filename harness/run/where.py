@@ -16,6 +16,7 @@ from checkers.history import Header, HistoryError, SubjectEntry, read_header
 from faults.planned import PlannedFault
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.changed_keys import with_changed_keys
+from harness.fit.changed_roles import with_changed_roles
 from harness.fit.deadline import asked_deadline_ns, planned_deadline_ns, with_deadline
 from harness.fit.fit import Where
 from harness.plan.bundled import bundled, large
@@ -83,10 +84,11 @@ def with_raised_deadline(plan: Plan, where: Where) -> tuple[Plan, str | None]:
 
 
 def with_changed_subject(plan: Plan, where: Where) -> tuple[Plan, str | None]:
-    """Do what `with_raised_deadline` does, and the same for the other keys that a run may advise."""
+    """Do what `with_raised_deadline` does, and the same for the roles and for the other keys that a run may advise."""
+    plan, about_roles = with_changed_roles(plan, where.subject)
     plan, about_deadline = with_raised_deadline(plan, where)
     plan, about_others = with_changed_keys(plan, where.subject, where.backend)
-    return plan, "; ".join(filter(None, [about_deadline, *about_others])) or None
+    return plan, "; ".join(filter(None, [about_roles, about_deadline, *about_others])) or None
 
 
 def _as_stored(found: Path, backend: str | None, subject: Path | None) -> Replay:
@@ -97,7 +99,7 @@ def _as_stored(found: Path, backend: str | None, subject: Path | None) -> Replay
     if not history.is_file():
         return Replay(plan, where_to(backend or "sim", subject))
     header = _header(history)
-    where = where_to(backend or header.backend, subject or _subject_file(header, history))
+    where = where_to(backend or header.backend, subject or subject_file_of(header, history))
     now = f"{where.subject.name} on {where.backend}"
     if header.subject is None:
         known = header.backend == where.backend == "sim" and subject is None
@@ -151,8 +153,11 @@ def _header(history: Path) -> Header:
         raise BadInput(str(history), "", f"cannot be read: {error.strerror}") from None
 
 
-def _subject_file(header: Header, history: Path) -> Path | None:
-    """Return the file that describes the stored run's subject; None for the reference mesh."""
+def subject_file_of(header: Header, history: Path) -> Path | None:
+    """Return the file that describes the stored run's subject now; None for the reference mesh.  Raises BadInput.
+
+    Within the run's own project, the subject may have another name by now, and the project's subject another file.
+    """
     entry = header.subject
     if entry is None:  # 678abb5 named no subject; only the reference mesh had Byzantine nodes
         ours = header.backend == "sim" or any(name.startswith("byzantine") for name in header.capabilities)
@@ -160,9 +165,14 @@ def _subject_file(header: Header, history: Path) -> Path | None:
         return None
     if not entry.file:
         return None
+    project = find_project(history.parent)
+    if project.root is not None and entry.in_project and (project.root / entry.in_project).is_file():
+        return project.root / entry.in_project
     for path in _places(entry, history):
         if os.access(path, os.R_OK) and (str(path) == entry.file or _is_named(path, entry.name)):
             return path
+    if project.subject is not None and history.resolve().is_relative_to(project.store.resolve()):
+        return project.subject
     said = f"{entry.name} was described by {entry.file}, which is gone; --subject FILE names another for `knhk replay`"
     raise BadInput(str(history), "subject", said)
 

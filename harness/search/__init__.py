@@ -7,7 +7,7 @@ To follow a sweep, read these modules in this order:
     loop         gives batches of seeds to idle workers; `clusters` does so for real nodes that share a machine
     turns        which campaign is next in a timed sweep
     timed_sweep  which seeds are next
-    triage       what becomes of a failure; `likeness` says when two are one, and `shrink_time` when one is shrunk
+    triage       what becomes of a failure; `signature` says when two are one, and `shrink_time` when one is shrunk
     seed         one run, in a worker
     results      the totals, with the ledger from which `harness.outcome` concludes
 
@@ -18,7 +18,8 @@ failure red until it is repaired:
     retest           whether it is still there; `nearby` has the schedules that it tries
     stored_failures  the open failures of a store
     known_failures   what a search does before its new seeds, with `repeat_corpus` and `repeat_stored`
-    accepted         whether a failed run shows only accepted bugs
+    accepted         whether a failed run shows only accepted bugs; `cover` has what such a bug covers
+    find_cover       finds that out, with the faults from `substitutes`
 
 A failed run is compared with the accepted bugs in its worker, before any loop sees it.  So each command that searches
 gets the same answer, and no comparison is left over when the time ends.

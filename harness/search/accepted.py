@@ -1,157 +1,175 @@
 """Whether a failed run shows only bugs that the team has accepted.
 
-`likeness` says what can show that two failures are one.  A run that has none of an accepted bug's anomalies costs
-nothing here.  Any other one is shrunk at once, unless the place of its crash decides.  That happens in the worker that
-made the run, so that each command which searches gets the same answer.
+A run is accepted if both of these hold:
 
-A run may show an accepted bug and a new one together.  So it is also shrunk for each anomaly that the accepted bugs
-have not had.  Whatever stays in doubt is not accepted.
+1. Each of its symptoms is in the `Cover` of an accepted bug, and the run has the faults that this bug needs.
+2. It passes once those faults are removed or made milder.  If the bug needs two kinds, it must pass without each.
 
-If the smallest schedule has further kinds of steps than the accepted one, it must also fail without them, itself or as
-a nearby schedule.  If shrinking has used up its share of a sweep, the campaign of such runs waits.
+If the run still fails without those faults, it is judged by the other accepted bugs in the same way.  What they cannot
+explain is a further bug.  The run without the faults shows that bug alone, so the search reports this run.
+
+An acceptance counts only while the bug's own schedule still fails.  That run also shows where a crash is now, after
+the code was edited.
+
+This happens in the worker that made the run, so each command that searches gets the same answer.  It cannot see a
+second bug that has the symptoms and the faults of an accepted one, so each summary says what is covered.
 """
 
 from __future__ import annotations
 
-import re
-import time
-from collections.abc import Mapping
-from functools import partial
-from itertools import chain
-from pathlib import Path
-from shutil import rmtree
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from harness.backends.registry import has_virtual_time
-from harness.explain.render import is_repeated
-from harness.explain.schedule import targets
+from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.fit import Where
-from harness.fit.obstacles import plan_obstacles
-from harness.outcome.seed_result import SeedResult
-from harness.run.execution import Result, execute
-from harness.run.store import remove_run
-from harness.search.known_bug import Entry, unexpected_anomalies
-from harness.search.likeness import Shape, crash_places, only_steps_of, shape_of
-from harness.search.nearby import nearby_schedules
-from harness.search.stored_failures import settle
-from harness.shrink.shrink import BUDGET_S
-from harness.shrink.smallest import SMALLEST, Smallest, find_smallest
-from harness.shrink.target import Target
+from harness.outcome.ledger import Ledger
+from harness.plan.plan import Plan
+from harness.run.execution import Result
+from harness.search.cover import kinds_in, without_kinds
+from harness.search.known_bug import Entry
+from harness.search.retest import Retest, retest, run_if_possible
+from harness.search.signature import Symptom, symptoms_of
+from harness.shrink.frozen import frozen, is_reactive
 from harness.support.errors import BadInput
-from harness.workers.pool import tell_past_heal
-
-AcceptedBugs = Mapping[str, Entry]
-"""The accepted bugs of one subject, by their files."""
-LONGEST_S = 240.0
-"""For shrinking a slow server.  A sweep whose time is over waits longer than this for a run."""
-_LINE_NUMBER = re.compile(r":\d+")
 
 
-def compared(result: SeedResult, run: Result, where: Where, accepted: AcceptedBugs, *, keeps_run: bool) -> SeedResult:
-    """Return the result of a failed run after its comparison with the accepted bugs.
+class Judgement(NamedTuple):
+    """`file` is that of the accepted bug, or "" if the run is not accepted.
 
-    If the run is accepted, its directory goes, unless the search `keeps_run`.
+    Then `run` shows the failure best, and `symptoms` are those that no acceptance explains.
     """
-    tell_past_heal(True)  # a search whose time is over must wait for the answer
-    begun_at = time.monotonic()
-    directory = Path(result.kept) if result.kept is not None else None
-    file = accepted_bug_of(run, where, accepted, directory)
-    result = replace(result, compared_s=time.monotonic() - begun_at)
-    if file is None:
-        return result
-    result = replace(result, as_expected=True, accepted=file, lines=[], summary=[])
-    if directory is None:
-        return result
-    if keeps_run:
-        settle(directory, f"is the accepted bug {file}", accepted=file)
-        return result
-    remove_run(directory)
-    return replace(result, kept=None)
+
+    file: str
+    run: Result
+    symptoms: list[Symptom]
 
 
-def accepted_bug_of(run: Result, where: Where, accepted: AcceptedBugs, beside: Path | None = None) -> str | None:
-    """Return the file of the accepted bug that `run` shows, or None if the run may show any other bug.
+@dataclass
+class AcceptedBugs:
+    """The accepted bugs of one subject, by their files.  Make a new one when the subject's code may have changed."""
 
-    If the run is stored in `beside`, that directory gets the smallest schedule which has decided.
-    """
-    anomalies = targets(unexpected_anomalies(run.plan, run.verdict), run.verdict)
-    similar = {file: bug for file, bug in accepted.items() if not _anomalies_of(bug).isdisjoint(anomalies)}
-    if not similar:
+    bugs: dict[str, Entry] = field(default_factory=dict)
+    _symptoms: dict[str, frozenset[Symptom]] = field(default_factory=dict)
+    """What each bug that has been tested covers today.  That is nothing if it no longer shows."""
+
+    def judge(self, run: Result, where: Where) -> Judgement:
+        """Judge a run that has unexpected anomalies."""
+        return self._judge(run, where, list(self.bugs))
+
+    def note_in(self, ledger: Ledger) -> None:
+        for file, bug in self.bugs.items():
+            ledger.expect_accepted(file, bug=bug.bug, reason=bug.accepted, covers=bug.cover.in_words())
+
+    def accepts(self, run: Result, where: Where) -> bool:
+        return bool(self.judge(run, where).file)
+
+    def retest(self, file: str, where: Where) -> Retest:
+        """Test an accepted bug.  It "shows" only in a run that is accepted.  Raises BadInput."""
+        result = self._reproduce(file, where)
+        if result.run is None or result.state not in ("shows", "fails otherwise"):
+            return result
+        judgement = self.judge(result.run, where)
+        if not judgement.file:
+            return result._replace(state="fails otherwise", run=judgement.run)
+        return result if result.state == "shows" else Retest("gone")
+
+    def _judge(self, run: Result, where: Where, files: list[str]) -> Judgement:
+        symptoms = symptoms_of(run.plan, run.verdict)
+        plan = with_ordinary_faults(run)
+        covered = {file: self._covered_by(file, symptoms, plan, where) for file in files}
+        if uncovered := [symptom for symptom in symptoms if not any(symptom in found for found in covered.values())]:
+            return Judgement("", run, uncovered)
+        needing_none = [file for file in files if covered[file] and not self.bugs[file].cover.faults]
+        needing_faults = [symptom for symptom in symptoms if not any(symptom in covered[file] for file in needing_none)]
+        if not needing_faults:
+            return Judgement(next(iter(needing_none), ""), run, [])
+        file = next(file for file in files if needing_faults[0] in covered[file])
+        for kinds in self.bugs[file].cover.faults:
+            if failure := self._failure_without(kinds, file, run, where, files):
+                return failure
+        return Judgement(file, run, [])
+
+    def _failure_without(
+        self, kinds: Collection[str], file: str, run: Result, where: Where, files: list[str]
+    ) -> Judgement | None:
+        """Run the plan again without the `kinds` of faults that the bug in `file` needs.  Return None if it passes."""
+        plan = with_ordinary_faults(run)
+        removed = ", ".join(kind for kind in kinds if kind in kinds_in(plan))
+        note = f"without the faults that the accepted bug {file} needs: {removed}"
+        plan = without_kinds(replace(plan, fitted=(*plan.fitted, note)), kinds)
+        rest = run_if_possible(plan, where)
+        if rest is not None and symptoms_of(rest.plan, rest.verdict):
+            judgement = self._judge(rest, where, [other for other in files if other != file])
+            return None if judgement.file else judgement
+        if rest is None or not has_refuted(rest, run):
+            return Judgement("", run, symptoms_of(run.plan, run.verdict))
         return None
-    try:
-        return _compare(run, anomalies, where, similar, beside)
-    except BadInput:  # a smaller plan or an accepted one cannot run, which must not lose the failure
-        return None
+
+    def _covered_by(self, file: str, symptoms: list[Symptom], plan: Plan, where: Where) -> frozenset[Symptom]:
+        """Return those `symptoms` that the bug can have caused in a run of `plan`."""
+        cover = self.bugs[file].cover
+        anomalies = {symptom.anomaly for symptom in cover.symptoms}
+        if not cover.is_possible_in(plan) or not any(symptom.anomaly in anomalies for symptom in symptoms):
+            return frozenset()
+        if file not in self._symptoms:
+            with suppress(BadInput):  # the bug's own test says what is wrong
+                self._reproduce(file, where)
+        return self._symptoms[file].intersection(symptoms)
+
+    def _reproduce(self, file: str, where: Where) -> Retest:
+        """Run the bug's own schedule, and note what the bug covers today.  Raises BadInput."""
+        bug = self.bugs[file]
+        self._symptoms[file] = frozenset()
+        where = replace(where, backend=bug.backend, transport=None)
+        if has_virtual_time(bug.backend):
+            where = replace(where, subject=where.subject.simulated())
+        if obstacle := BACKENDS[bug.backend].setup_obstacle(where.subject):
+            return Retest("cannot run", obstacles=(obstacle,))
+        result = retest(_alone(bug), where)
+        if result.state == "shows" and result.run is not None:
+            self._symptoms[file] = _symptoms_today(bug, result.run)
+        return result
 
 
-def _compare(run: Result, anomalies: list[str], where: Where, bugs: AcceptedBugs, beside: Path | None) -> str | None:
-    places = crash_places(run.verdict)
-    matches = []
-    for place in places:
-        matches.append(_bug_at(place, where, bugs))
-        if matches[-1] is None:
-            return None
-    known = set().union(*map(_anomalies_of, bugs.values()))
-    leading, *others = anomalies
-    new = [name for name in others if name not in known and not is_repeated(run.verdict, name.partition("/")[2])]
-    for target in (*new, leading):
-        if target in places.values():
-            continue
-        matches.append(_bug_of_same_shape(run, target, where, bugs, beside))
-        if matches[-1] is None:
-            return None
-    return matches[-1]
+def with_ordinary_faults(run: Result) -> Plan:
+    """Return the plan of the run, in which each fault that reacts to the nodes is replaced by what it did."""
+    if is_reactive(run.plan) and has_virtual_time(run.history.header.backend):
+        return frozen(run.plan, run.history)
+    return run.plan
 
 
-def _anomalies_of(bug: Entry) -> set[str]:
-    return {*bug.anomalies, *bug.seen_with}
+def has_refuted(passed: Result, failed: Result) -> bool:
+    """Whether each checker that has found an anomaly in the `failed` run has judged the `passed` run."""
+    judges = {result.checker for result in passed.verdict.results if result.validity != "unknown"}
+    return judges.issuperset(result.checker for result in failed.verdict.results if result.anomalies)
 
 
-def _bug_at(place: str, where: Where, bugs: AcceptedBugs) -> str | None:
-    for file, bug in bugs.items():
-        if place in bug.crash_places or _has_moved_to(place, bug, where):
-            return file
-    return None
+def _alone(bug: Entry) -> Entry:
+    """Return the bug for a test in which only it can show: the plan before shrinking loses its other faults."""
+    whole = bug.before_shrinking
+    if whole is None:
+        return bug
+    if not is_reactive(whole):
+        whole = without_kinds(whole, kinds_in(whole) - kinds_in(bug.plan))
+    checkers = {symptom.anomaly.partition("/")[0] for symptom in bug.cover.symptoms if symptom.has_line}
+    checkers -= {check.name for check in bug.plan.checks}
+    checks = (*bug.plan.checks, *(check for check in whole.checks if check.name in checkers))
+    return replace(bug, plan=replace(bug.plan, checks=checks), before_shrinking=whole)
 
 
-def _has_moved_to(place: str, bug: Entry, where: Where) -> bool:
-    """An edit above a crash changes its line.  The bug's own schedule shows where that crash is now."""
-    without_lines = [_LINE_NUMBER.sub("", earlier) for earlier in bug.crash_places]
-    if without_lines and _LINE_NUMBER.sub("", place) not in without_lines:
-        return False
-    if not has_virtual_time(bug.backend) or plan_obstacles(bug.plan, bug.backend, where.subject):
-        return False
-    replay = execute(bug.plan, backend=bug.backend, subject=where.subject, repeat=False)
-    return crash_places(replay.verdict).get(place) in bug.anomalies
-
-
-def _bug_of_same_shape(run: Result, target: str, where: Where, bugs: AcceptedBugs, beside: Path | None) -> str | None:
-    if beside is not None:  # the search for another anomaly has ended there
-        rmtree(beside / SMALLEST, ignore_errors=True)
-    smallest = find_smallest(
-        run.plan, [target], where=where, beside=beside, budget_s=BUDGET_S, longest_s=LONGEST_S, jobs=1
-    )
-    if smallest is None or not smallest.finished:
-        return None
-    shape = shape_of(smallest.outcome.plan)
-    for file, bug in bugs.items():
-        if shape.is_like(shape_of(bug.plan)):
-            return file
-    return next((file for file, bug in bugs.items() if _can_be_cut_to(shape_of(bug.plan), smallest, where)), None)
-
-
-def _can_be_cut_to(shape: Shape, smallest: Smallest, where: Where) -> bool:
-    """Whether the schedule also fails without the kinds of steps that `shape` lacks.
-
-    A shrink keeps a step that only decides the timing, such as a pause that lets another node lead.  Without that step,
-    the schedule fails only with other times or on other nodes.
-    """
-    plan, backend = only_steps_of(shape, smallest.outcome.plan), smallest.outcome.history.header.backend
-    if not shape.is_like(shape_of(plan)) or plan_obstacles(plan, backend, where.subject):
-        return False
-    run = partial(execute, backend=backend, subject=where.subject, repeat=False)
-    wanted = Target.of(smallest.target, smallest.outcome.verdict)
-    first = run(plan)
-    others = (run(nearby.plan) for nearby in nearby_schedules(first, None))
-    return any(wanted.is_shown(tried.verdict) for tried in chain([first], others))
+def _symptoms_today(bug: Entry, run: Result) -> frozenset[Symptom]:
+    """Return the symptoms of the bug's cover, with the causes that they have in this run of its schedule."""
+    shown = symptoms_of(run.plan, run.verdict)
+    today: set[Symptom] = set()
+    for symptom in bug.cover.symptoms:
+        if not symptom.cause:  # a file from before 0.8.0 has not all causes
+            today.update(found for found in shown if found.anomaly == symptom.anomaly)
+        if symptom in shown or not symptom.has_line:
+            today.add(symptom)
+        elif moved := next(filter(symptom.may_have_moved_to, shown), None):
+            today.add(moved)
+    return frozenset(today)

@@ -13,6 +13,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -22,17 +23,17 @@ from msgspec.structs import replace
 
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.explain.event_words import EventWords
-from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines
 from harness.explain.summary import summary_lines
 from harness.fit.fit import SIMULATOR, Where
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.reading import read_bytes
-from harness.project import Project, find_project
+from harness.project import Project, find_project, project_of_file
 from harness.run.execution import Result, execute, store_outcome
 from harness.run.store import HISTORY, PLAN, VERDICT, RunDirectory, read_verdict, safe_name
 from harness.run.where import NOT_FIXED, predates_corrections, read_replay, where_to
-from harness.search.accepted import AcceptedBugs, accepted_bug_of
+from harness.search.accepted import AcceptedBugs
+from harness.search.find_cover import find_cover
 from harness.search.known_bug import Entry as Entry
 from harness.search.known_bug import best_evidence, entry_of_run, unexpected_anomalies
 from harness.search.known_bug import read_entry as read_entry
@@ -46,6 +47,7 @@ from harness.support.places import ROOT, in_checkout
 CORPUS = ROOT / "harness" / "corpus"
 """The known bugs of the reference mesh."""
 REPLAYS = 5
+_KEYS = ("bug", "anomalies", "before_shrinking")
 HEADLINES: dict[State, str] = {
     "shows": "a known bug shows",
     "fails otherwise": "a known bug could not be tested, because the subject fails otherwise",
@@ -65,45 +67,44 @@ def keep(run: Path, bug: str, accepted: str = "") -> Path:
     where = read_replay(shown, backend=None, subject=None).where
     is_our_bug = where.subject is REFERENCE and project.root is None and in_checkout()
     folder = CORPUS if is_our_bug else project.corpus
-    entry = replace(entry_of_run(shown), subject=_subject_field(where.subject.file, project, folder), accepted=accepted)
+    entry = replace(entry_of_run(shown), subject=_subject_field(where.subject.file, project, folder))
     path = _file_for(entry, folder)
     if path.exists():
         require(bool(accepted), str(path), "", "is there already")
-        accept(path, accepted, bug)
     else:
-        _save(replace(entry, bug=bug or entry.bug, seen_with=_other_anomalies(entry, where)), path)
+        _save(replace(entry, bug=bug or entry.bug), path)
+    if accepted:
+        accept(path, accepted, bug)
     return path
 
 
-def _other_anomalies(entry: Entry, where: Where) -> list[str]:
-    """Only one checker judges a smallest schedule.  Return what the others find there, if the bug still shows."""
-    if entry.before_shrinking is None or plan_obstacles(entry.plan, where.backend, where.subject):
-        return []
-    plan = replace(entry.plan, checks=entry.before_shrinking.checks)
-    with suppress(BadInput):  # without them, a comparison with this bug only takes longer
-        verdict = execute(plan, backend=where.backend, subject=where.subject, repeat=False).verdict
-        if entry.is_shown(verdict):
-            return [name for name in failing_anomalies(verdict) if name not in entry.anomalies]
-    return []
-
-
 def accept(path: Path, reason: str, bug: str = "") -> None:
-    """Accept the bug in a file of the corpus.  `bug` replaces its sentence.  Raises BadInput."""
-    entry = read_entry(path)
-    _save(replace(entry, accepted=reason, bug=bug or entry.bug), path)
+    """Accept the bug in a file of the corpus, and store its cover.  `bug` replaces its sentence.  Raises BadInput."""
+    entry, project = read_entry(path), find_project()
+    entry = replace(entry, accepted=reason, bug=bug or entry.bug)
+    _save(entry, path)  # the search for its cover may be interrupted
+    where = where_of(entry, path, project)
+    if not BACKENDS[where.backend].setup_obstacle(where.subject):
+        _save(replace(entry, covers=find_cover(entry, where, project.campaigns()) or entry.covers), path)
 
 
-def accepted_bugs(project: Project, subject: Subject) -> dict[str, Entry]:
-    """Return the accepted bugs of a subject by their files.  A damaged file accepts nothing, and fails its own test."""
+def accepted_bugs(project: Project, subject: Subject) -> AcceptedBugs:
+    """Return the accepted bugs of a subject.  A damaged file accepts nothing, and fails its own test."""
     found = {}
-    for path in entry_files(project.corpus):
+    for path in (path for folder in corpus_folders(project, subject.file) for path in json_files(folder)):
         with suppress(BadInput):
             if b'"accepted"' not in read_bytes(path):  # most files can be passed over without a check of their plans
                 continue
             entry = read_entry(path)
             if entry.accepted and where_of(entry, path, project).subject.file == subject.file:
                 found[name_of(path)] = entry
-    return found
+    return AcceptedBugs(found)
+
+
+def corpus_folders(project: Project, subject: Path | None) -> list[Path]:
+    """Return the project's corpus, and that of the project in which the subject's file lies."""
+    own = project_of_file(subject, project) if subject is not None else None
+    return [project.corpus] if own is None or own.root == project.root else [project.corpus, own.corpus]
 
 
 def name_of(path: Path) -> str:
@@ -161,7 +162,7 @@ def _odds(entry: Entry) -> str:
 def _smallest(run: Path, *, must_finish: bool) -> Path:
     """Return the run of the smallest schedule, after a search if there was none.  Return `run` if none is found.
 
-    Other failures are compared with an accepted one by their smallest schedules.  So its search `must_finish`.
+    The smallest schedule of an accepted bug decides which faults it covers.  So its search `must_finish`.
     """
     if must_finish and run.resolve().name == SMALLEST and (run.resolve().parent / VERDICT).is_file():
         run = run.resolve().parent
@@ -215,38 +216,53 @@ def _encoded(entry: Entry) -> bytes:
 
 
 def entry_files(folder: Path) -> list[Path]:
-    """Return the known bugs in a folder.  The folder may also hold other JSON files, such as those of a fuzzer."""
-    return [path for path in sorted(folder.glob("*.json")) if is_entry(path)]
+    """Return the known bugs in a folder and below it, also the damaged ones."""
+    return [path for path in json_files(folder) if is_entry(path)]
+
+
+def other_files(folder: Path) -> list[Path]:
+    """Return the JSON files of the folder that are no known bugs, such as the inputs of a fuzzer."""
+    return [path for path in json_files(folder) if not is_entry(path)]
+
+
+def json_files(folder: Path) -> list[Path]:
+    return sorted(path for path in folder.rglob("*.json") if not path.is_dir())
 
 
 def is_entry_file(path: Path) -> bool:
     """Whether a path on the command line names a known bug, and not a run, one of its files, or a copy of a plan."""
-    return path.is_file() and path.name not in (PLAN, HISTORY, VERDICT) and is_entry(path) and not _is_plan(path)
-
-
-def _is_plan(path: Path) -> bool:
-    """A plan has the words of an entry, too, but further down."""
-    try:
-        return "operations" in msgspec.json.decode(read_bytes(path), type=dict[str, msgspec.Raw])
-    except (BadInput, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    if not path.is_file() or path.name in (PLAN, HISTORY, VERDICT):
         return False
+    keys = _keys_of(path)
+    return not keys.isdisjoint(_KEYS) if keys else find_project(path.parent).lists(path)
 
 
 def is_entry(path: Path) -> bool:
-    """Whether the file begins like an entry.  A file that cannot be read counts as one, so that it fails aloud."""
+    """Whether a file of a corpus is a known bug.  An empty or damaged one counts, so that `read_entry` names it."""
+    keys = _keys_of(path)
+    return not keys or not keys.isdisjoint(_KEYS)
+
+
+def _keys_of(path: Path) -> set[str] | None:
+    """Return the keys at the top of a JSON file, or None if it cannot be read as JSON.  Any other value has one key."""
     try:
-        with path.open("rb") as stream:
-            head = stream.read(1 << 16)
-    except OSError:
-        return True
-    return b'"bug"' in head or b'"anomalies"' in head
+        content = msgspec.json.decode(read_bytes(path))
+    except (BadInput, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return None
+    return set(content) if isinstance(content, dict) else {""}
 
 
 def where_of(entry: Entry, path: Path, project: Project) -> Where:
-    """Return the backend and the subject that the entry in the file `path` is about."""
-    if entry.subject is None:
-        return where_to(entry.backend, None if path.resolve().parent == CORPUS else project.subject)
-    return where_to(entry.backend, path.parent / entry.subject if entry.subject else None)
+    """Return the backend and the subject that the entry in the file `path` is about.  Raises BadInput."""
+    if entry.subject is not None:
+        return where_to(entry.backend, path.parent / entry.subject if entry.subject else None)
+    if path.resolve().parent == CORPUS:
+        return where_to(entry.backend, None)
+    project = project_of_file(path, project) or project
+    is_of_mesh = entry.plan.subject_keys is None and entry.plan.subject_deadline_ns is None
+    problem = "is a bug of a project's subject, but no [tool.knhk] names one; --subject FILE does"
+    require(project.subject is not None or is_of_mesh, str(path), "", problem)
+    return where_to(entry.backend, project.subject)
 
 
 def relapse(
@@ -263,15 +279,15 @@ def relapse(
     return retest_lines(entry, result, store)
 
 
-def retest_entry(entry: Entry, where: Where, accepted: AcceptedBugs) -> Retest:
-    """Test a bug of the corpus.  Another bug that is `accepted` does not fail this test.  Raises BadInput."""
+def retest_entry(entry: Entry, path: Path, where: Where, accepted: AcceptedBugs, *, among: int = 1) -> Retest:
+    """Test the bug in the file `path`, which is one `among` so many.  Raises BadInput.
 
-    def is_another_accepted_bug(run: Result) -> bool:
-        if entry.accepted and entry.is_shown(run.verdict):
-            return False
-        return accepted_bug_of(run, where, accepted) is not None
-
-    return retest(entry, where, is_another_accepted_bug)
+    Another bug that is `accepted` does not fail this test.
+    """
+    if entry.accepted:
+        accepted.bugs.setdefault(name_of(path), entry)  # an option may have named another subject
+        return accepted.retest(name_of(path), where)
+    return retest(entry, where, partial(accepted.accepts, where=where), among=among)
 
 
 def retest_lines(entry: Entry, result: Retest, store: Path | None = None) -> list[str]:

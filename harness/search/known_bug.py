@@ -14,14 +14,15 @@ import msgspec
 
 from checkers.verdict import Verdict
 from harness.backends.registry import BACKENDS, has_virtual_time
-from harness.explain.render import failing_anomalies
+from harness.explain.render import causes, failing_anomalies
 from harness.plan.check import check_plan
 from harness.plan.plan import Plan
 from harness.plan.reading import decode, read_bytes
 from harness.plan.stored_plan import read_plan
 from harness.run.store import PLAN, VERDICT, read_trace_hash, read_verdict
 from harness.run.where import read_replay
-from harness.search.likeness import crash_places
+from harness.search.cover import Cover, kinds_in, with_harsher
+from harness.search.signature import Symptom, symptoms_of
 from harness.shrink.smallest import SMALLEST
 from harness.support.errors import require
 
@@ -48,11 +49,14 @@ class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
     shown: int = 0
     accepted: str = ""
     """Why the team lives with this bug.  An accepted bug fails nothing."""
+    covers: Cover | None = None
+    """What the acceptance covers.  Files from before 0.8.0 lack it, and so does a bug accepted in an editor."""
     trace_hash: str | None = None
     """That of the run which showed the bug.  Real nodes have none, and neither have the files from before 0.7.0."""
     seen_with: list[str] = []
-    """The anomalies that the other checkers of its campaign find in the same schedule."""
+    """The anomalies that the other checkers find in the same schedule.  Only files of 0.7.0 have them."""
     crash_places: list[str] = []
+    """The causes of its crashes."""
     before_shrinking: Plan | None = None
 
     @property
@@ -62,8 +66,29 @@ class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
             return 1
         return next((runs for runs in range(RUNS_MIN, RUNS_MAX) if self.miss(runs) <= MISS_MAX), RUNS_MAX)
 
+    @property
+    def cover(self) -> Cover:
+        """What an acceptance covers.  Without `covers`, that is the bug's anomalies under any fault of its schedule."""
+        if self.covers is not None:
+            return self.covers
+        kinds = with_harsher(sorted(kinds_in(self.plan)))
+        return Cover([*self._symptoms(), *map(Symptom, self.seen_with)], [kinds] if kinds else [])
+
+    def _symptoms(self) -> list[Symptom]:
+        return [Symptom(anomaly, cause) for anomaly in self.anomalies for cause in self._causes_of(anomaly) or [""]]
+
+    def _causes_of(self, anomaly: str) -> list[str]:
+        """The plan of a bug on real nodes has several checkers, and most of them give no causes."""
+        return self.crash_places if len(self.plan.checks) == 1 or anomaly.startswith("crashes/") else []
+
     def is_shown(self, verdict: Verdict) -> bool:
-        return not set(self.anomalies).isdisjoint(failing_anomalies(verdict))
+        """Whether a run has one of the bug's anomalies.  A crash must be of the same kind, but may have moved."""
+        shown = symptoms_of(self.plan, verdict)
+        for own in self._symptoms():
+            of_name = [symptom for symptom in shown if symptom.anomaly == own.anomaly]
+            if any(not own.cause or own.may_have_moved_to(symptom) for symptom in of_name):
+                return True
+        return False
 
     def miss(self, runs: int) -> float:
         """The probability that so many runs all miss the unfixed bug, by Laplace's rule of succession."""
@@ -108,7 +133,7 @@ def entry_of_run(run: Path, subject: Path | None = None) -> Entry:
         plan,
         backend=where.backend,
         trace_hash=read_trace_hash(run),
-        crash_places=list(crash_places(verdict)),
+        crash_places=causes(verdict),
         before_shrinking=plan_before_shrinking(run) if has_virtual_time(where.backend) else None,
     )
 

@@ -29,7 +29,6 @@ from harness.plan.plan import encode_plan
 from harness.project import Project
 from harness.run.execution import Result, store_outcome
 from harness.run.store import RunDirectory, read_trace_hash, safe_name
-from harness.search.accepted import accepted_bug_of
 from harness.search.corpus import (
     accepted_bugs,
 )
@@ -43,6 +42,7 @@ from harness.subjects.claims import claims_of
 from harness.subjects.subject import read_subject
 
 OVERTIME_S = 300.0
+PROGRESS_EVERY_S = 10.0
 KNOWN_BUGS, EARLIER_FAILURES = "known bugs", "earlier failures"
 
 
@@ -120,8 +120,7 @@ class KnownFailures:
 
     def __post_init__(self) -> None:
         self.accepted = accepted_bugs(self.project, read_subject(self.subject))
-        for file, bug in self.accepted.items():
-            self.ledger.expect_accepted(file, bug=bug.bug, reason=bug.accepted)
+        self.accepted.note_in(self.ledger)
 
     def store_run(self, run: Result) -> Path:
         """Store a run, unless an earlier search has stored one with the same trace.  Raises BadInput."""
@@ -138,12 +137,6 @@ class KnownFailures:
         for name in names:
             if name not in self.ledger.explanations:
                 self.ledger.explanations[name] = stored_lines(run, where)
-
-    def accepted_bug_of(self, run: Result, where: Where) -> str | None:
-        return accepted_bug_of(run, where, self.accepted)
-
-    def is_accepted(self, run: Result, where: Where) -> bool:
-        return self.accepted_bug_of(run, where) is not None
 
     def is_left_out(self, name: str, where: Where, findings: Findings) -> bool:
         if not has_virtual_time(where.backend) and self.only_backend not in (None, where.backend):

@@ -8,6 +8,10 @@ pass, too:
 2. The same steps with other seeds, and on other nodes.
 3. The plan before shrinking, with its own seed and with others.  It costs the most, but it has many chances to hit.
 
+A project with many fixed bugs would spend minutes on these runs at each commit.  So all failures of one command share
+a number of tries.  Each failure keeps the first few of its list, which have found the most.  The trace hash of the run
+that has passed chooses its other tries, so later commits try other schedules.
+
 The list depends only on the plans and on the run that has passed.  So each call tries the same schedules.
 """
 
@@ -15,6 +19,8 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
+from itertools import zip_longest
+from random import Random
 from statistics import median_low
 from typing import NamedTuple
 
@@ -39,6 +45,9 @@ SHIFTS_NS = (7 * MILLISECOND, 130 * MILLISECOND, 1100 * MILLISECOND)
 STRETCHES = (1.5, 3, 10)
 OTHER_SEEDS = 8
 WHOLE_RUNS = 6
+SHARED_SHORT, SHARED_LONG = 200, 24
+"""The tries that all failures of one command share."""
+SHORT_MIN = 4
 LONG_PLAN = 500
 """A plan with more steps costs as much as one before shrinking, and gets as few tries."""
 LONGER_MAX_NS = 20 * SECOND
@@ -55,24 +64,49 @@ class Nearby(NamedTuple):
     has_same_steps: bool = True
 
 
-def nearby_schedules(passed: Result, before_shrinking: Plan | None) -> list[Nearby]:
+class Tries(NamedTuple):
+    """The most runs for one failure: of its smallest schedule, and of long plans."""
+
+    short: int
+    long: int
+
+    @classmethod
+    def for_one_of(cls, failures: int) -> Tries:
+        share = max(1, failures)
+        return cls(max(SHORT_MIN, SHARED_SHORT // share), max(1, SHARED_LONG // share))
+
+
+def nearby_schedules(passed: Result, before_shrinking: Plan | None, tries: Tries) -> list[Nearby]:
     """Return the schedules near that of the run which has `passed`."""
     plan = without_questions(passed.plan)
-    found: list[Nearby] = []
+    short: list[Nearby] = []
+    long: list[Nearby] = []
     if size(plan) > LONG_PLAN or is_reactive(plan):
-        found += [Nearby(change, other) for change, other in _with_other_seeds(plan, WHOLE_RUNS)]
+        long += [Nearby(change, other) for change, other in _with_other_seeds(plan, WHOLE_RUNS)]
     else:
-        found += _at_other_times(plan, _latency_ns(passed))
-        found += [Nearby(change, other) for change, other in variants(plan, OTHER_SEEDS)]
+        other_seeds = (Nearby(change, other) for change, other in variants(plan, OTHER_SEEDS))
+        pairs = zip_longest(_at_other_times(plan, _latency_ns(passed)), other_seeds)
+        short += [nearby for pair in pairs for nearby in pair if nearby is not None]
     if before_shrinking is not None:
         # The other checkers could find another bug, which says nothing about this one.
         names = {check.name for check in plan.checks}
         checks = tuple(check for check in before_shrinking.checks if check.name in names)
         whole = replace(before_shrinking, checks=checks or plan.checks, expect=Expect())
-        found.append(Nearby("the plan before shrinking", whole, has_same_steps=False))
+        long.append(Nearby("the plan before shrinking", whole, has_same_steps=False))
         for change, other in _with_other_seeds(whole, WHOLE_RUNS - 1):
-            found.append(Nearby(f"the plan before shrinking and {change}", other, has_same_steps=False))
-    return [nearby for nearby in found if nearby.plan != plan and _can_run(nearby.plan)]
+            long.append(Nearby(f"the plan before shrinking and {change}", other, has_same_steps=False))
+    random = Random(passed.trace_hash or "")
+    short, long = ([near for near in found if near.plan != plan and _can_run(near.plan)] for found in (short, long))
+    return [*_chosen(short, tries.short, random), *_chosen(long, tries.long, random)]
+
+
+def _chosen(schedules: list[Nearby], count: int, random: Random) -> list[Nearby]:
+    """Return `count` of the schedules in their order: half of them from the front, and the others drawn."""
+    if len(schedules) <= count:
+        return schedules
+    first = count // 2
+    drawn = sorted(random.sample(range(first, len(schedules)), count - first))
+    return [*schedules[:first], *(schedules[index] for index in drawn)]
 
 
 def _can_run(plan: Plan) -> bool:

@@ -12,14 +12,17 @@ from harness.search.corpus import (
     CORPUS,
     HEADLINES,
     caveat,
+    corpus_folders,
     entry_files,
     name_of,
+    other_files,
     retest_entry,
     where_of,
 )
 from harness.search.known_bug import Entry, read_entry
 from harness.search.known_failures import (
     KNOWN_BUGS,
+    PROGRESS_EVERY_S,
     Findings,
     KnownFailures,
     ReturnedBug,
@@ -31,14 +34,21 @@ from harness.search.retest import Retest
 from harness.support.errors import BadInput
 from harness.support.progress import progress
 
+NAMES_SHOWN = 5
+
 
 def repeat_corpus(known: KnownFailures) -> Findings:
     """Test each bug of the subject.  One that has returned gets a run in the store, and breaks its claims."""
     findings = Findings(KNOWN_BUGS)
-    bugs = list(_bugs_of_subject(known, findings))
+    bugs, of_other_subjects = [], []
+    for path, bug, where in _readable_bugs(known, findings):
+        if where.subject.file == (known.subject and known.subject.resolve()):
+            bugs.append((path, bug, where))
+        else:
+            of_other_subjects.append(path)
     known.corpus = {path: bug for path, bug, _ in bugs}
     late, passed = [], 0
-    for path, bug, where in progress(bugs, total=len(bugs), what=KNOWN_BUGS):
+    for path, bug, where in progress(bugs, total=len(bugs), what=KNOWN_BUGS, every_s=PROGRESS_EVERY_S):
         if known.is_left_out(path.stem, where, findings):
             continue
         if not known.has_time(findings):
@@ -50,28 +60,41 @@ def repeat_corpus(known: KnownFailures) -> Findings:
             findings.add("unknown", f"{path.stem}: {error}")
     if findings.result == "passed" and passed:
         findings.lines.insert(0, f"{passed} tried, and none is back")
-    if known.accepted and not findings.lines:
+    if known.accepted.bugs and not findings.lines:
         findings.lines.append("all are accepted")
+    findings.lines += _not_tried(known, of_other_subjects)
     known.close(findings, late, advice="pytest runs all")
     return findings
 
 
-def _bugs_of_subject(known: KnownFailures, findings: Findings) -> Iterator[tuple[Path, Entry, Where]]:
+def _not_tried(known: KnownFailures, of_other_subjects: list[Path]) -> Iterator[str]:
+    if of_other_subjects:
+        yield f"not tried, because they are of another subject: {_names(of_other_subjects)}; pytest runs all"
+    if others := other_files(known.project.corpus):
+        yield f"not tried, because they have no key of a known bug: {_names(others)}"
+
+
+def _names(files: list[Path]) -> str:
+    names = ", ".join(path.name for path in files[:NAMES_SHOWN])
+    return f"{names} and {len(files) - NAMES_SHOWN} more" if len(files) > NAMES_SHOWN else names
+
+
+def _readable_bugs(known: KnownFailures, findings: Findings) -> Iterator[tuple[Path, Entry, Where]]:
     bundled = entry_files(CORPUS) if known.subject is None else []
-    for path in dict.fromkeys([*bundled, *entry_files(known.project.corpus)]):
+    kept = [path for folder in corpus_folders(known.project, known.subject) for path in entry_files(folder)]
+    for path in dict.fromkeys([*bundled, *kept]):
         try:
             bug = read_entry(path)
             where = where_of(bug, path, known.project)
         except BadInput as error:
             findings.add("failed", str(error))
-            continue
-        if where.subject.file == (known.subject and known.subject.resolve()):
+        else:
             yield path, bug, where
 
 
 def _repeat_bug(known: KnownFailures, path: Path, bug: Entry, where: Where, findings: Findings) -> bool:
     """Return whether the bug is gone."""
-    result = known.results[path] = retest_entry(bug, where, known.accepted)
+    result = known.results[path] = retest_entry(bug, path, where, known.accepted, among=len(known.corpus))
     if bug.accepted and result.state != "fails otherwise":
         _take_accepted(known, name_of(path), result, where)
         return False

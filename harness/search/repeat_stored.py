@@ -1,32 +1,32 @@
 """Repeats the open failures of a store at the beginning of a search.  `known_failures` has the rules.
 
 A failure that shows again counts as a failed run of this search.  One that is gone or accepted is named, and settled.
+Each run is settled only by a run of its own plan, however much it looks like another one.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
 
 from msgspec.structs import replace
 
 from checkers.words import counted
 from harness.backends.registry import has_virtual_time
-from harness.explain.render import failing_anomalies
 from harness.explain.schedule import folded
 from harness.fit.fit import Where
-from harness.fit.obstacles import plan_obstacles
 from harness.outcome.outcome import Judged
-from harness.run.execution import Result, execute, store_outcome
-from harness.run.store import RunDirectory, read_verdict
-from harness.run.where import NOT_FIXED, predates_corrections, where_to
+from harness.run.execution import Result, store_outcome
+from harness.run.store import RunDirectory
+from harness.run.where import NOT_FIXED, predates_corrections, read_replay, where_to
 from harness.search.corpus import (
     REPLAYS,
-    name_of,
 )
-from harness.search.known_bug import Entry, entry_of_run
+from harness.search.known_bug import Entry, entry_of_run, unexpected_anomalies
 from harness.search.known_failures import (
     EARLIER_FAILURES,
+    PROGRESS_EVERY_S,
     FailingAgain,
     Findings,
     KnownFailures,
@@ -34,8 +34,8 @@ from harness.search.known_failures import (
     note_as_smallest,
     with_broken_claims,
 )
-from harness.search.retest import Retest, retest
-from harness.search.stored_failures import StoredFailure, open_failures, read_failure
+from harness.search.retest import Retest, retest, run_if_possible
+from harness.search.stored_failures import StoredFailure, open_failures, read_failure, settle
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
 from harness.support.progress import progress
@@ -46,72 +46,99 @@ TO_GIVE_UP = "a stored failure keeps its own checks. If a campaign or a claim wa
 def repeat_stored(known: KnownFailures, stores: Iterable[Path]) -> Findings:
     """Call this after `repeat_corpus`, because the corpus has some of these failures, too."""
     findings = Findings(EARLIER_FAILURES)
-    failures, unreadable = open_failures(stores, read_subject(known.subject))
+    failures, unreadable, other_subjects = open_failures(stores, read_subject(known.subject))
     for line in unreadable:
         findings.add("unknown", line)
     late = []
-    for failure in progress(failures, total=len(failures), what=EARLIER_FAILURES):
-        where = where_to(failure.backend, known.subject)
-        try:
-            if _take_from_corpus(known, failure, findings):
-                continue
-            if known.is_left_out(str(failure.run), where, findings):
-                known.without_turn.append(failure)
-            elif known.has_time(findings):
-                _repeat_failure(known, failure, where, findings)
-            else:
+    for newest in progress(failures, total=len(failures), what=EARLIER_FAILURES, every_s=PROGRESS_EVERY_S):
+        for failure in (newest, *newest.duplicates):
+            if not known.has_time(findings):
                 known.without_turn.append(failure)
                 late.append(failure.plan.campaign)
-        except BadInput as error:
-            _take_doubt(known, failure, str(error), findings)
+                break
+            if not _is_closed(known, failure, findings, among=len(failures) if failure is newest else None):
+                break
     if known.failing_again:
         findings.lines.insert(0, f"{counted(len(known.failing_again), 'run')} of an earlier search failed again")
         findings.lines.append(TO_GIVE_UP)
+    if other_subjects:
+        names = ", ".join(dict.fromkeys(other_subjects))
+        findings.lines.append(f"not tried: {counted(len(other_subjects), 'failure')} of another subject ({names})")
     known.close(findings, late, advice="the next search goes on with them")
     return findings
 
 
-def _take_from_corpus(known: KnownFailures, failure: StoredFailure, findings: Findings) -> bool:
-    """If the corpus has the failure's schedule, give the failure that bug's result.  Return whether it has."""
+def _is_closed(known: KnownFailures, failure: StoredFailure, findings: Findings, *, among: int | None) -> bool:
+    """Test one failure, and return whether it is settled now.  `among` is None for a duplicate of a settled failure."""
+    where = where_to(failure.backend, known.subject)
     if any(returned.run == failure.run for returned in known.returned):
-        return True
-    steps = replace(failure.plan, checks=())  # a retest adds a check
-    same = next(((path, bug) for path, bug in known.corpus.items() if replace(bug.plan, checks=()) == steps), None)
-    if same is None:
         return False
-    path, bug = same
-    result = known.results.get(path)
-    if bug.accepted:
-        _settle_as_accepted(known, failure, name_of(path), findings)
-    elif result is not None and result.state == "gone":
-        _settle(known, failure, _gone(known, failure, Retest("gone")), findings)
-    elif result is not None and result.state == "shows":
-        known.returned_too.append(failure)
-    else:
-        known.without_turn.append(failure)
-    return True
+    try:
+        result = _result_in_corpus(known, failure)
+        if result is not None and result.state == "shows":
+            known.returned_too.append(failure)
+            return False
+        if result is None and known.is_left_out(str(failure.run), where, findings):
+            known.without_turn.append(failure)
+            return False
+        bug = entry_of_run(failure.evidence, known.subject)
+        result = result or _retest(known, bug, where, among)
+        return _take_result(known, failure, bug, result, findings, is_named=among is not None)
+    except BadInput as error:
+        _take_doubt(known, failure, str(error), findings)
+        return False
 
 
-def _repeat_failure(known: KnownFailures, failure: StoredFailure, where: Where, findings: Findings) -> None:
-    bug = entry_of_run(failure.evidence, known.subject)
+def _result_in_corpus(known: KnownFailures, failure: StoredFailure) -> Retest | None:
+    """Return the result of the bug in the corpus that has the failure's schedule, if that result holds for it, too."""
+    steps = replace(failure.plan, checks=())  # a retest adds a check
+    for path, result in known.results.items():
+        bug = known.corpus[path]
+        is_decided = result.state == "gone" or (result.state == "shows" and not bug.accepted)
+        if is_decided and replace(bug.plan, checks=()) == steps:
+            return result
+    return None
+
+
+def _retest(known: KnownFailures, bug: Entry, where: Where, among: int | None) -> Retest:
+    """A duplicate gets only its own schedule, because the nearby schedules of the newest run have passed."""
+    if among is None:
+        run = run_if_possible(bug.plan, where)
+        if run is not None and run.verdict.validity == "valid":
+            return Retest("gone")
     if not has_virtual_time(where.backend):
         bug = replace(bug, replays=REPLAYS, shown=REPLAYS)  # it was not measured, and gets the fewest runs
-    result = retest(bug, where, lambda run: known.is_accepted(run, where))
-    name = _in_words(failure)
+    return retest(bug, where, partial(known.accepted.accepts, where=where), among=among or 1)
+
+
+def _take_result(
+    known: KnownFailures, failure: StoredFailure, bug: Entry, result: Retest, findings: Findings, *, is_named: bool
+) -> bool:
+    """Return whether the failure is settled."""
+    where = where_to(failure.backend, known.subject)
+    accepted = ""
     if result.state == "cannot run":
-        _settle(known, failure, f"cannot be repeated with the subject as it is now ({result.obstacles[0]})", findings)
+        why = f"cannot be repeated with the subject as it is now ({result.obstacles[0]})"
     elif result.state == "gone":
-        _settle(known, failure, _gone(known, failure, result), findings)
+        why = _gone(known, failure, result)
     elif result.run is None or result.state == "unknown":
         _take_doubt(known, failure, result.about_nearby() or "its verdict is unknown", findings)
-    elif result.nearby is None and (file := known.accepted_bug_of(result.run, where)):
-        _settle_as_accepted(known, failure, file, findings)
+        return False
+    elif result.nearby is None and (accepted := known.accepted.judge(result.run, where).file):
+        known.now_accepted.add(failure.fingerprint)
+        why = f"is the accepted bug {accepted}"
     else:
         stored = _renewed(known, failure, bug, result)
-        findings.add("failed", *([f"{name}: {result.about_nearby()}"] if result.nearby else []))
+        findings.add("failed", *([f"{_in_words(failure)}: {result.about_nearby()}"] if result.nearby else []))
         _take_failing_again(known, stored, result.run, where)
         if known.takes_over and stored.run != failure.run:
-            failure.settle(f"has failed again in {stored.run}")
+            settle(failure.run, f"has failed again in {stored.run}")
+        return False
+    _repeat_whole_run(known, failure, findings)
+    findings.add("passed", *([f"{_in_words(failure)} {why}"] if is_named else []))
+    findings.is_partial |= failure.fingerprint in known.not_fixed
+    settle(failure.run, why, accepted=accepted)
+    return True
 
 
 def _gone(known: KnownFailures, failure: StoredFailure, result: Retest) -> str:
@@ -124,38 +151,26 @@ def _gone(known: KnownFailures, failure: StoredFailure, result: Retest) -> str:
     return f"no longer shows ({result.about_nearby()})" if result.tried else "no longer shows"
 
 
-def _settle(known: KnownFailures, failure: StoredFailure, why: str, findings: Findings, *, accepted: str = "") -> None:
-    for run in (failure.run, *failure.alike):
-        _repeat_other_anomalies(known, run, failure, findings)
-    findings.add("passed", f"{_in_words(failure)} {why}")
-    findings.is_partial |= failure.fingerprint in known.not_fixed
-    failure.settle(why, accepted=accepted)
-
-
-def _repeat_other_anomalies(known: KnownFailures, run: Path, failure: StoredFailure, findings: Findings) -> None:
-    """A run is shrunk for one anomaly.  If it still shows another one, that becomes a failure of its own."""
-    whole = entry_of_run(run, known.subject)
-    others = set(whole.anomalies).difference(failing_anomalies(read_verdict(failure.evidence)))
-    where = where_to(whole.backend, known.subject)
-    if not others or not has_virtual_time(where.backend) or plan_obstacles(whole.plan, where.backend, where.subject):
+def _repeat_whole_run(known: KnownFailures, failure: StoredFailure, findings: Findings) -> None:
+    """Run the plan from before shrinking.  It may have shown a second bug, which then becomes a failure of its own."""
+    if failure.evidence == failure.run:
         return
-    outcome = execute(whole.plan, backend=where.backend, subject=where.subject)
-    if others.isdisjoint(failing_anomalies(outcome.verdict)) or known.is_accepted(outcome, where):
+    plan, where, _ = read_replay(failure.run, backend=None, subject=known.subject)
+    outcome = run_if_possible(plan, where) if has_virtual_time(where.backend) else None
+    if outcome is None or not unexpected_anomalies(plan, outcome.verdict):
         return
-    directory = RunDirectory.in_store(known.store, whole.plan.campaign, whole.plan.seed)
+    file, outcome, _ = known.accepted.judge(outcome, where)
+    if file:
+        return
+    directory = RunDirectory.in_store(known.store, plan.campaign, plan.seed)
     store_outcome(outcome, directory)
     findings.add("failed")
     _take_failing_again(known, read_failure(directory.path), outcome, where)
 
 
-def _settle_as_accepted(known: KnownFailures, failure: StoredFailure, file: str, findings: Findings) -> None:
-    known.now_accepted.add(failure.fingerprint)
-    _settle(known, failure, f"is the accepted bug {file}", findings, accepted=file)
-
-
 def _take_doubt(known: KnownFailures, failure: StoredFailure, why: str, findings: Findings) -> None:
     known.without_turn.append(failure)
-    runs = " ".join(map(str, [failure.run, *failure.alike]))
+    runs = " ".join(str(stored.run) for stored in (failure, *failure.duplicates))
     findings.add("unknown", f"{_in_words(failure)} could not be tested: {why}. To give it up, remove {runs}")
 
 
@@ -180,7 +195,7 @@ def _renewed(known: KnownFailures, failure: StoredFailure, bug: Entry, result: R
     directory = known.store_run(result.run)
     is_smallest = failure.evidence != failure.run and result.state == "shows" and has_own_steps(result)
     if is_smallest:
-        note_as_smallest(directory, bug, is_finished=failure.shape is not None)
+        note_as_smallest(directory, bug, is_finished=failure.signature.shape is not None)
     return read_failure(directory)
 
 

@@ -25,13 +25,14 @@ from harness.fit.obstacles import plan_obstacles
 from harness.fit.unclaimed import unclaimed_obstacles
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import Expect
+from harness.plan.check import check_plan
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan, PlannedOperation
 from harness.plan.workloads import BY_TYPE, WORKLOADS
 from harness.run.execution import Result, execute, meets
 from harness.run.where import with_changed_subject
 from harness.search.known_bug import Entry, unexpected_anomalies
-from harness.search.nearby import Nearby, nearby_schedules
+from harness.search.nearby import Nearby, Tries, nearby_schedules
 from harness.support.errors import BadInput
 from harness.support.named import is_reference
 from harness.support.progress import progress
@@ -73,8 +74,11 @@ def nothing_is_accepted(_run: Result) -> bool:
     return False
 
 
-def retest(bug: Entry, where: Where, is_accepted: IsAccepted = nothing_is_accepted) -> Retest:
-    """Run the schedule of a known failure, and what else it takes to say that it is gone.  Raises BadInput."""
+def retest(bug: Entry, where: Where, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1) -> Retest:
+    """Run the schedule of a known failure, and what else it takes to say that it is gone.  Raises BadInput.
+
+    It is one `among` so many failures that the command tests, which share a limit of nearby schedules.
+    """
     plan, _ = with_changed_subject(bug.plan, where)
     obstacles = plan_obstacles(plan, where.backend, where.subject)
     if plan.campaign in bundled() | large():
@@ -86,7 +90,7 @@ def retest(bug: Entry, where: Where, is_accepted: IsAccepted = nothing_is_accept
     if all(check.name != "crashes" for check in plan.checks):
         plan = replace(plan, checks=(*plan.checks, CheckEntry("crashes")))
     if has_virtual_time(where.backend):
-        return _in_simulator(bug, plan, where, is_accepted)
+        return _in_simulator(bug, plan, where, is_accepted, among)
     result = Retest("gone")
     for _ in range(bug.runs):
         run = execute(plan, backend=where.backend, subject=where.subject)
@@ -97,7 +101,7 @@ def retest(bug: Entry, where: Where, is_accepted: IsAccepted = nothing_is_accept
     return result
 
 
-def _in_simulator(bug: Entry, plan: Plan, where: Where, is_accepted: IsAccepted) -> Retest:
+def _in_simulator(bug: Entry, plan: Plan, where: Where, is_accepted: IsAccepted, among: int) -> Retest:
     own = execute(plan, backend=where.backend, subject=where.subject)
     if bug.is_shown(own.verdict):
         return Retest("shows", own)
@@ -107,7 +111,7 @@ def _in_simulator(bug: Entry, plan: Plan, where: Where, is_accepted: IsAccepted)
     problem = _other_problem(must_pass, is_accepted)
     if problem is not None and problem.state == "fails otherwise":
         return problem
-    near = try_nearby(bug, own, where, is_accepted)
+    near = try_nearby(bug, own, where, is_accepted, among=among)
     if problem is not None and near.state == "gone":
         return problem
     return near
@@ -122,18 +126,20 @@ def _other_problem(run: Result, is_accepted: IsAccepted) -> Retest | None:
     return None if is_accepted(run) else Retest("fails otherwise", run)
 
 
-def try_nearby(bug: Entry, own: Result, where: Where, is_accepted: IsAccepted = nothing_is_accepted) -> Retest:
+def try_nearby(
+    bug: Entry, own: Result, where: Where, is_accepted: IsAccepted = nothing_is_accepted, *, among: int = 1
+) -> Retest:
     """Go on after `own`, a simulated run of the bug's schedule, has not shown it.  The first failed try ends this."""
     if bug.trace_hash is not None and own.trace_hash == bug.trace_hash:
         return Retest("gone")
     whole = bug.before_shrinking
     if whole is not None:
         whole, _ = with_changed_subject(whole, where)
-    schedules = nearby_schedules(own, whole)
+    schedules = nearby_schedules(own, whole, Tries.for_one_of(among))
     tried = judged = 0
     for nearby in progress(schedules, total=len(schedules), what=f"{own.plan.campaign}: nearby schedules"):
         tried += 1
-        run = _run_if_possible(nearby.plan, where)
+        run = run_if_possible(nearby.plan, where)
         if run is None:
             continue
         if not unexpected_anomalies(run.plan, run.verdict):
@@ -144,11 +150,13 @@ def try_nearby(bug: Entry, own: Result, where: Where, is_accepted: IsAccepted = 
     return Retest("gone" if judged else "unknown", tried=tried, judged=judged)
 
 
-def _run_if_possible(plan: Plan, where: Where) -> Result | None:
-    if plan_obstacles(plan, where.backend, where.subject):
-        return None
+def run_if_possible(plan: Plan, where: Where, *, repeat: bool = True) -> Result | None:
+    """Run a plan that the harness has derived from another one.  Return None if it cannot run."""
     try:
-        return execute(plan, backend=where.backend, subject=where.subject, sampled=False)
+        check_plan(plan, "")
+        if plan_obstacles(plan, where.backend, where.subject):
+            return None
+        return execute(plan, backend=where.backend, subject=where.subject, sampled=False, repeat=repeat)
     except BadInput:  # for example, a longer load has too many events
         return None
 

@@ -49,8 +49,7 @@ def _note_accepted_bugs(work: Work) -> None:
     accepted = {file: accepted_bugs(project, subject) for file, subject in subjects.items()}
     for progress in work.campaigns:
         progress.accepted = accepted[progress.where.subject.file]
-        for file, bug in progress.accepted.items():
-            work.totals.ledger.expect_accepted(file, bug=bug.bug, reason=bug.accepted)
+        progress.accepted.note_in(work.totals.ledger)
 
 
 def _loop_for(work: Work, until: Until) -> Loop:

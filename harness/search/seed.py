@@ -70,11 +70,12 @@ from harness.run.store import (
     count_run,
     remove_run,
 )
-from harness.search.accepted import AcceptedBugs, compared
-from harness.search.likeness import crash_places
+from harness.search.accepted import AcceptedBugs, Judgement
 from harness.search.neighbours import needs_try_alone
 from harness.search.restarts import restart_time
+from harness.search.signature import crash_places, symptoms_of
 from harness.search.skipped_runs import mark_skipped
+from harness.search.stored_failures import settle
 from harness.search.unfinished import keep_interrupted
 from harness.shrink.smallest import MESSAGE_SHOWN
 from harness.shrink.target import leading_anomaly
@@ -142,8 +143,12 @@ def run_seed(
         result = replace(left_out(seed, rule.name, [detail]), wall_s=outcome.wall_s, kept=tries.kept)
         return replace(result, retried=tries.repeated, in_doubt=retry is not None, retry=retry)
 
-    if not stores_each_try and not outcome.as_expected:
-        tries.store_afterwards(outcome)
+    judgement, compared_s = _compare_with_accepted(outcome, where, accepted)
+    wall_s = outcome.wall_s
+    if not stores_each_try:
+        outcome = judgement.run
+        if not outcome.as_expected and not judgement.file:
+            tries.store_afterwards(outcome)
     result = _with_claims(seed_result(outcome, tries.kept, tries.repeated), outcome, where)
     if advice := _advice_on_pace(attempt):
         result = replace(result, lines=_with_advice(result.lines, advice), summary=_with_advice(result.summary, advice))
@@ -153,12 +158,33 @@ def run_seed(
         result = replace(result, restart_s=restart_time(outcome.evidence))
     elif where.subject.kind.own_clients and not where.subject.kind.in_python and outcome.as_expected:
         result = replace(result, operation_s=_cost_of_operation(outcome, cost_s))
-    if accepted and result.anomalies and not outcome.as_expected:
-        result = compared(result, outcome, where, accepted, keeps_run=stores_each_try)
+    if compared_s:
+        result = replace(_as_judged(result, judgement, outcome), wall_s=wall_s, compared_s=compared_s)
     unstored = tries.unstored
     if count and store is not None and result.as_expected and result.kept is None:
         unstored = unstored or count_result(store, campaign.name, where, result)
     return replace(result, unstored=unstored, in_doubt=shared and needs_try_alone(outcome), retry=retry)
+
+
+def _compare_with_accepted(outcome: Result, where: Where, accepted: AcceptedBugs | None) -> tuple[Judgement, float]:
+    """Return the judgement and the time that it took, which is 0 if there was nothing to compare."""
+    if accepted is None or not accepted.bugs or not symptoms_of(outcome.plan, outcome.verdict):
+        return Judgement("", outcome, []), 0.0
+    tell_past_heal(True)  # a search whose time is over must wait for the answer
+    begun = time.monotonic()
+    return accepted.judge(outcome, where), time.monotonic() - begun
+
+
+def _as_judged(result: SeedResult, judgement: Judgement, outcome: Result) -> SeedResult:
+    """An accepted run counts as expected.  Any other run is shrunk for the anomalies that are not accepted."""
+    if judgement.file:
+        if result.kept is not None:
+            settle(Path(result.kept), f"is the accepted bug {judgement.file}", accepted=judgement.file)
+        return replace(result, as_expected=True, accepted=judgement.file, lines=[], summary=[])
+    anomalies = [name for name in dict.fromkeys(s.anomaly for s in judgement.symptoms) if name in result.anomalies]
+    if not anomalies:
+        return result
+    return replace(result, anomalies=anomalies, main_anomaly=anomalies[0], sentence=_sentence(outcome, anomalies[0]))
 
 
 def _advice_on_pace(attempt: Attempt) -> str:
@@ -318,8 +344,7 @@ def run_batch(
                 break
             raise
         results.append(result)
-        has_failed = not result.as_expected and not result.lacking
-        if stop_early and (has_failed or result.accepted):
+        if stop_early and not result.as_expected and not result.lacking:
             break
     return results
 

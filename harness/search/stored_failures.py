@@ -10,11 +10,11 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
-from checkers.history import HistoryError, read_header
-from checkers.verdict import Verdict
+from checkers.history import Header, HistoryError, read_header
 from harness.backends.registry import has_virtual_time
 from harness.explain.probes import is_probe
 from harness.explain.schedule import fingerprint, size
@@ -23,13 +23,15 @@ from harness.plan.stored_plan import read_plan
 from harness.run.execution import meets
 from harness.run.header import subject_entry
 from harness.run.store import HISTORY, LATEST, PLAN, RETRIED, VERDICT, read_verdict
+from harness.run.where import subject_file_of
 from harness.search.known_bug import best_evidence, unexpected_anomalies
-from harness.search.likeness import Shape, crash_places, shape_of
+from harness.search.signature import Signature, signature_of
 from harness.search.skipped_runs import why_skipped
 from harness.shrink.smallest import UNFINISHED
 from harness.subjects.subject import REFERENCE, Subject
 from harness.support.errors import BadInput
 from harness.support.output import plain
+from harness.support.places import HARNESS
 
 SETTLED = "settled.json"
 
@@ -43,27 +45,18 @@ class StoredFailure:
     plan: Plan
     backend: str
     fingerprint: str
-    crash_place: str
-    shape: Shape | None
-    """None unless shrinking has finished."""
-    alike: list[Path] = field(default_factory=list)
-    """The other runs for which this one stands."""
+    signature: Signature
+    duplicates: list[StoredFailure] = field(default_factory=list)
+    """Older runs that look like this one.  They are tried only when this one no longer fails."""
 
-    @property
-    def is_compared(self) -> bool:
-        return bool(self.crash_place) or self.shape is not None
 
-    def is_same(self, other: StoredFailure) -> bool:
-        """The fingerprint has the order of the steps.  So a store errs on the side of keeping two runs of one bug."""
-        if self.fingerprint != other.fingerprint:
-            return False
-        if self.crash_place:
-            return True
-        return self.shape is not None and other.shape is not None and self.shape.is_like(other.shape)
+class OpenFailures(NamedTuple):
+    """`failures` are the subject's, the smallest first.  `unreadable` has a line for each run that cannot be read."""
 
-    def settle(self, why: str, *, accepted: str = "") -> None:
-        for run in (self.run, *self.alike):
-            settle(run, why, accepted=accepted)
+    failures: list[StoredFailure]
+    unreadable: list[str]
+    other_subjects: list[str]
+    """The names of the other subjects that have open failures."""
 
 
 class Settled(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -89,17 +82,15 @@ def read_failure(run: Path) -> StoredFailure:
     """Raises BadInput."""
     evidence = best_evidence(run)
     plan, verdict = read_plan(evidence / PLAN), read_verdict(evidence)
+    signature = signature_of(plan, verdict, is_smallest=evidence != run and not (evidence / UNFINISHED).exists())
+    return StoredFailure(run, evidence, plan, _header_of(evidence).backend, fingerprint(plan, verdict), signature)
+
+
+def _header_of(run: Path) -> Header:
     try:
-        backend = read_header(evidence / HISTORY).backend
+        return read_header(run / HISTORY)
     except (OSError, HistoryError) as error:
-        raise BadInput(str(evidence / HISTORY), "", f"cannot be read: {error}") from None
-    is_finished = evidence != run and not (evidence / UNFINISHED).exists()
-    shape = shape_of(plan) if is_finished else None
-    return StoredFailure(run, evidence, plan, backend, fingerprint(plan, verdict), _first_place(verdict), shape)
-
-
-def _first_place(verdict: Verdict) -> str:
-    return next(iter(crash_places(verdict)), "")
+        raise BadInput(str(run / HISTORY), "", f"cannot be read: {error}") from None
 
 
 def stores_of_nights(nights: Path) -> list[Path]:
@@ -107,27 +98,28 @@ def stores_of_nights(nights: Path) -> list[Path]:
     return [store for store in nights.glob("[0-9]*T*Z") if not store.is_symlink()]
 
 
-def open_failures(stores: Iterable[Path], subject: Subject) -> tuple[list[StoredFailure], list[str]]:
-    """Return the subject's distinct failures, the smallest first, and a line for each run that cannot be read.
-
-    Of runs that are one failure, the newest stands for all.
-    """
-    distinct: list[StoredFailure] = []
-    unreadable = []
+def open_failures(stores: Iterable[Path], subject: Subject) -> OpenFailures:
+    """Return the failures that no search has settled.  Of runs that look alike, the newest has the others."""
+    found = OpenFailures([], [], [])
     runs = [verdict.parent for store in stores for verdict in store.glob(f"*/*/{VERDICT}")]
     for run in sorted(filter(_may_be_open, runs), key=lambda run: run.name, reverse=True):
         try:
-            if not _is_failure_of(run, subject):
+            if not _has_failed(run):
+                continue
+            if other := _other_subject(run, subject):
+                found.other_subjects.append(other)
+            if other is not None:
                 continue
             failure = read_failure(run)
         except BadInput as error:
-            unreadable.append(f"{error}; to go on without this run, remove {run}")
+            found.unreadable.append(f"{error}; to go on without this run, remove {run}")
             continue
-        if newer := next((other for other in distinct if _stands_for(other, failure)), None):
-            newer.alike.append(run)
+        if newer := next((newer for newer in found.failures if _is_duplicate(failure, newer)), None):
+            newer.duplicates.append(failure)
         else:
-            distinct.append(failure)
-    return sorted(distinct, key=lambda failure: size(failure.plan)), unreadable
+            found.failures.append(failure)
+    found.failures.sort(key=lambda failure: size(failure.plan))
+    return found
 
 
 def is_open_failure(run: Path) -> bool:
@@ -143,29 +135,36 @@ def _may_be_open(run: Path) -> bool:
     return counts and not is_copy and read_settled(run) is None
 
 
-def _is_failure_of(run: Path, subject: Subject) -> bool:
+def _has_failed(run: Path) -> bool:
     verdict = read_verdict(run)
     if verdict.validity != "invalid":
-        return False
-    try:
-        header = read_header(run / HISTORY)
-    except (OSError, HistoryError) as error:
-        raise BadInput(str(run / HISTORY), "", f"cannot be read: {error}") from None
-    if header.subject is None:  # 678abb5 named no subject, but its simulator ran only the reference mesh
-        is_of_subject = subject.file is REFERENCE.file and has_virtual_time(header.backend)
-    else:
-        is_of_subject = header.subject.identity == subject_entry(subject).identity
-    if not is_of_subject:
         return False
     plan = read_plan(run / PLAN)
     is_scripted = plan.shows == SCRIPT_SHOWS  # its test may have asked for the anomaly, and otherwise fails itself
     return not is_scripted and bool(unexpected_anomalies(plan, verdict))
 
 
-def _stands_for(newer: StoredFailure, older: StoredFailure) -> bool:
-    """A sweep stores each failed run of real nodes, and cannot compare them.  To repeat all would take hours."""
-    if newer.is_same(older) or newer.plan == older.plan:
+def _other_subject(run: Path, subject: Subject) -> str | None:
+    """Return None if the run is of `subject`, else the name of its subject, or "" if both are bundled."""
+    header = _header_of(run)
+    if header.subject is None:  # 0.1.0 named no subject, but its simulator ran only the reference mesh
+        is_ours = subject.file is REFERENCE.file and has_virtual_time(header.backend)
+        return None if is_ours else "a subject that the run does not name"
+    if header.subject.identity == subject_entry(subject).identity:
+        return None
+    try:
+        file = subject_file_of(header, run / HISTORY)
+    except BadInput:  # its file is gone, and may have been renamed
+        return None if header.subject.name == subject.name else header.subject.name
+    if (file and file.resolve()) == subject.file:
+        return None
+    are_bundled = all(path is None or path.is_relative_to(HARNESS) for path in (file, subject.file))
+    return "" if are_bundled else header.subject.name
+
+
+def _is_duplicate(older: StoredFailure, newer: StoredFailure) -> bool:
+    """A sweep does not shrink the failures of real nodes.  So there, the symptom and the campaign must do."""
+    if older.signature.is_duplicate_of(newer.signature) or older.plan == newer.plan:
         return True
-    if has_virtual_time(newer.backend) or newer.backend != older.backend:
-        return False
-    return (newer.plan.campaign, newer.fingerprint) == (older.plan.campaign, older.fingerprint)
+    is_real = older.backend == newer.backend and not has_virtual_time(older.backend)
+    return is_real and (older.plan.campaign, older.signature.symptom) == (newer.plan.campaign, newer.signature.symptom)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from math import inf
 from pathlib import Path
 
@@ -12,13 +13,16 @@ from harness.fit.fit import SIMULATOR, Where, plan_for
 from harness.outcome.ledger import Ledger
 from harness.outcome.needed_claims import give_up_lines
 from harness.plan.campaign import read_campaign
+from harness.plan.stored_plan import read_plan
 from harness.project import Project
+from harness.run.store import PLAN
 from harness.search.coverage import Coverage
 from harness.search.results import SweepResult, SweepTotals
 from harness.search.search import search
 from harness.search.seed import SeedResult
 from harness.search.work import CampaignProgress, Until, Work
 from harness.shrink.smallest import REPEAT, find_smallest, found_lines, run_command, unshrunk_lines
+from harness.support.errors import BadInput
 
 
 def sweep_campaign(
@@ -97,6 +101,9 @@ def explain(path: Path, result: SeedResult, where: Where, shrink_s: float) -> li
     campaign = read_campaign(path)
     plan = plan_for(campaign, result.seed, where, source=path.name)
     beside = Path(result.kept) if result.kept is not None else None
+    if beside is not None and result.compared_s:  # the stored run may lack the faults of an accepted bug
+        with suppress(BadInput):
+            plan = read_plan(beside / PLAN)
     found = find_smallest(plan, result.anomalies, where=where, beside=beside, budget_s=shrink_s) if shrink_s else None
     lines = found_lines(found) if found else unshrunk_lines(plan, beside, where)
     repeat = lines.pop() if lines[-1].startswith(REPEAT) else f"{REPEAT}{run_command(path, result.seed, where)}"

@@ -2,7 +2,7 @@
 
 `turns` decides which campaign is next, and `loop` how many seeds it gets.  Each campaign counts its seeds upwards from
 the first seed, and leaves out those that have a verdict in the store.  So the next sweep into that store goes on with
-other seeds.
+other seeds.  A seed that was only counted as the duplicate of a failure runs again once that failure is closed.
 
 A sweep that names no campaign first repeats the subject's known failures (`known_failures`).
 
@@ -103,11 +103,12 @@ def sweep_for(
     """
 
     def with_new_seeds(campaign: Campaign, where: Where, margin_s: float = 0.0) -> CampaignProgress:
-        stored_seeds = seeds_run(store, campaign.name)
+        stored_seeds = seeds_run(store, campaign.name, {failing.stored.fingerprint for failing in earlier})
         seeds = (seed for seed in count(first_seed) if seed not in stored_seeds)
         stored_runs = len(stored_seeds)
         return CampaignProgress(campaign, where, seeds, named=options.named, margin_s=margin_s, stored_runs=stored_runs)
 
+    earlier = list(options.earlier)
     totals = SweepTotals()
     given_s = seconds
     workers = inf if options.dask is not None else options.jobs or processors()  # shrinks take no time from dask
@@ -115,7 +116,6 @@ def sweep_for(
     campaigns: list[CampaignProgress] = []
     try:
         totals.ledger.merge(ledger_before_runs(options))
-        earlier = list(options.earlier)
         if known_of is not None:
             begun = time.monotonic()
             earlier += _repeat_known(known_of, store, totals, until=begun + seconds * KNOWN_SHARE)
@@ -277,10 +277,7 @@ class _NewSeeds(Work):
     endless = True
 
     def choose(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
-        """A run that looks like an accepted bug is shrunk at once.  Its campaign waits while shrinks have no time."""
         self._note_missing_evidence()
-        if self.triage.time.is_ahead and opening_has_ended(self.campaigns):
-            campaigns = [progress for progress in campaigns if not _needed_comparison(progress)] or campaigns
         return next_campaign(campaigns)
 
     def takes_single_seeds(self, progress: CampaignProgress) -> bool:
@@ -340,11 +337,6 @@ class _NewSeeds(Work):
             known_s = progress.where.operation_s
             if progress.where.backend == backend and (not known_s or operation_s < known_s):
                 progress.where = replace(progress.where, operation_s=operation_s)
-
-
-def _needed_comparison(progress: CampaignProgress) -> bool:
-    """Whether the comparison of its last run with the accepted bugs took longer than that run."""
-    return progress.last_run is not None and progress.last_run.compared_s > progress.last_run.wall_s
 
 
 def keep(

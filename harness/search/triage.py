@@ -6,14 +6,14 @@ The failures with one anomaly form a group, whatever their campaigns.  A failed 
     shrinking   A worker searches for its smallest schedule.
     distinct    It stays in the store with its smallest schedule.
     unfinished  Its shrink has stopped early.  It stays, too, and is "not compared yet" unless it is its group's first.
-    counted     It has only a line in the store, because a run that stays is the same failure (`likeness`).
+    counted     It has only a line in the store, because a run that stays is the same failure (`signature`).
 
 So no run is counted for looking like another one.  The exception is the limit: of a group's runs that are not
 compared, NOT_COMPARED_MAX stay, from as many campaigns as possible.  A run on real nodes always stays, because it
 cannot be made again.
 
-A run that is the same failure as a stored one is stored, too, if its steps differ in number or order, or if it has an
-anomaly that no stored run has.
+A duplicate stays, too, if it has an anomaly that no stored run has.  A counted duplicate is not closed with the run
+that stays: a later sweep runs its seed again.
 
 `shrink_time` says when a shrink may begin.  The first failure of each group goes first.  Next is the failure that is
 most likely another bug: one that lacks a fault of each known smallest schedule.
@@ -80,7 +80,7 @@ class _Failed:
 
     @property
     def is_compared(self) -> bool:
-        return self.stored is not None and self.stored.is_compared and not self.has_more
+        return self.stored is not None and self.stored.signature.is_complete and not self.has_more
 
 
 @dataclass
@@ -129,22 +129,16 @@ class Triage:
     def take(self, progress: CampaignProgress, run: SeedResult) -> None:
         """Take any seed that has ended."""
         failed = _Failed(progress.campaign.name, progress.where, run, progress)
-        if run.accepted or not (run.as_expected or run.lacking):
-            self.time.note_failure()
-            self.time.charged_s += run.compared_s
         if run.as_expected:
             self._count(failed)
         elif not run.lacking:
+            self.time.note_failure()
             self._take_failure(failed)
 
     def _take_failure(self, failed: _Failed) -> None:
         group = self._group_of(failed)
         if _is_decided_by_key(failed.run) and group.all_runs() and not self._has_new_anomaly(failed):
             self._count_beside(failed, group)
-            return
-        if (shrunk := _shrunk_by_comparison(failed.run)) is not None:
-            group.shrinking.append(failed)
-            self._take_shrunk(failed, group, 0.0, shrunk)
             return
         group.waiting.append(failed)
         if len(group.not_compared()) > NOT_COMPARED_MAX and (spare := self._least_needed(group)):
@@ -158,7 +152,7 @@ class Triage:
         stored = failing.stored
         failed = _Failed(stored.plan.campaign, failing.where, failing.run, any_progress, is_earlier=True)
         group = self._group_of(failed)
-        if stored.evidence != stored.run and (stored.is_compared or not group.shrunk):
+        if stored.evidence != stored.run and (stored.signature.is_complete or not group.shrunk):
             failed.stored = stored
             self._add_shrunk(failed, group, stored.fingerprint)
         else:
@@ -244,11 +238,11 @@ class Triage:
         with suppress(BadInput):  # a full disk may have lost a file
             failed.stored = read_failure(Path(shrunk.directory))
         self._blame_faults(failed)
-        is_known = any(_are_same(failed, other) for other in group.shrunk)
-        failed.has_more = is_known and self._has_new_anomaly(failed)
+        original = _original_of(failed, group)
+        failed.has_more = original is not None and self._has_new_anomaly(failed)
         group.shrinking.remove(failed)
-        if is_known and not failed.has_more:
-            self._count(failed, shrunk.fingerprint)
+        if original is not None and not failed.has_more:
+            self._count(failed, original.fingerprint)
             return
         self._add_shrunk(failed, group, shrunk.fingerprint)
 
@@ -319,24 +313,18 @@ def _is_decided_by_key(run: SeedResult) -> bool:
     return not run.anomalies or run.has_crash_place
 
 
-def _shrunk_by_comparison(run: SeedResult) -> Shrunk | None:
-    """A run that looked like an accepted bug may have its smallest schedule already."""
-    if run.compared_s and run.kept is not None:
-        with suppress(BadInput):
-            stored = read_failure(Path(run.kept))
-            if stored.shape is not None:
-                return Shrunk(stored.fingerprint, run.kept, 0.0)
+def _original_of(failed: _Failed, group: _Group) -> StoredFailure | None:
+    """Return the stored failure of which this one is a duplicate."""
+    for other in group.shrunk:
+        if failed.stored and other.stored and failed.stored.signature.is_duplicate_of(other.stored.signature):
+            return other.stored
     return None
-
-
-def _are_same(failed: _Failed, other: _Failed) -> bool:
-    return failed.stored is not None and other.stored is not None and failed.stored.is_same(other.stored)
 
 
 def _may_be_known(failed: _Failed, group: _Group) -> bool:
     """Whether the run has all faults of one of the group's smallest schedules.  That only orders the runs."""
-    shapes = [other.stored.shape for other in group.shrunk if other.stored is not None and other.stored.shape]
-    return any(shape.faults.issubset(failed.run.kinds) for shape in shapes)
+    shapes = [other.stored.signature.shape for other in group.shrunk if other.stored is not None]
+    return any(shape.faults.issubset(failed.run.kinds) for shape in shapes if shape is not None)
 
 
 def _rank(failed: _Failed, group: _Group) -> tuple[bool, bool, bool, int]:

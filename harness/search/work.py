@@ -70,7 +70,7 @@ class CampaignProgress:
     """Whether the search ended while one of its batches still ran."""
     no_worker_can_run: bool = False
     """Whether every dask worker has an obstacle to the campaign."""
-    accepted: AcceptedBugs = field(default_factory=dict)
+    accepted: AcceptedBugs = field(default_factory=AcceptedBugs)
     """The accepted bugs of its subject."""
 
     def __post_init__(self) -> None:

@@ -12,6 +12,7 @@ import pytest
 
 from harness.cli.parser import main
 from harness.nightly import night, stored_nights
+from harness.plan.stored_plan import read_plan
 from harness.run.where import where_to
 from harness.search import known_failures, nearby, retest, timed_sweep
 from harness.search.known_bug import read_entry
@@ -35,6 +36,8 @@ class Sets:
             raise KeyError("a restart")
         if "forgets" in BUGS:
             self.pairs = []
+        if "invents" in BUGS and lines:
+            self.pairs.append([json.loads(lines[0])[0], -1])
         if "keeps eight" in BUGS:
             self.pairs = self.pairs[:8]
 
@@ -213,7 +216,7 @@ def test_a_pass_with_the_same_trace_needs_no_further_tries(project):
 def test_a_failure_is_unknown_if_no_nearby_schedule_can_be_judged(project, monkeypatch):
     run = project.fail("kill", "forgets")
     project.build(delay_s=0.001)
-    monkeypatch.setattr(retest, "_run_if_possible", lambda *_: None)
+    monkeypatch.setattr(retest, "run_if_possible", lambda *_: None)
     assert project.knhk("replay", run) == EXIT_UNKNOWN
     for _ in range(2):
         assert project.sweep() == EXIT_UNKNOWN
@@ -249,8 +252,9 @@ def test_an_accepted_bug_fails_nothing_and_each_summary_names_it(project):
     [
         (("power", "no sync"), ("no sync", "keeps eight"), "kill"),
         (("kill", "crashes"), ("crashes", "crashes with nine"), "power"),
+        (("kill", "forgets"), ("forgets", "invents"), "kill"),
+        (("kill", "forgets"), ("no sync",), "power"),
         *nightly(
-            (("kill", "keeps eight"), ("keeps eight", "forgets"), "kill"),
             (("kill", "twice"), ("twice", "forgets"), "kill"),
             (("kill", "forgets"), ("twice", "forgets"), "kill"),
         ),
@@ -287,3 +291,84 @@ def test_a_nightly_run_takes_over_the_failures_of_the_last_one(project):
     assert project.knhk("keep", "store/nights/latest", "--accept", "Later.") == EXIT_VALID
     assert json.loads(next(Path("corpus").iterdir()).read_text())["before_shrinking"]["operations"]
     assert project.nightly() == EXIT_VALID and ": accepted" in summary()
+
+
+def test_a_second_bug_with_the_accepted_anomaly_is_reported_without_the_accepted_fault(project):
+    file = project.keep("power", "no sync", options=["--accept", "Later."])
+    assert read_entry(file).covers.faults == [["power loss", "torn write"]]
+    project.build("no sync", "forgets")
+    assert project.knhk("sweep", "power.toml", "--seeds", "1", "--store", "later") == EXIT_INVALID
+    (plan,) = Path("later/power").glob("*Z-1/plan.json")
+    assert [planned.fault.disk for planned in read_plan(plan).faults] == ["keep"]
+    assert project.pytest(file) == pytest.ExitCode.TESTS_FAILED
+
+
+def test_the_summary_names_the_cover_that_hides_a_second_bug(project):
+    project.keep("kill", "keeps eight", options=["--accept", "Later."])
+    project.build("keeps eight", "forgets")
+    assert project.knhk("sweep", "kill.toml", "--seeds", "1") == EXIT_VALID
+    assert "covers durability/lost-write and set_full/lost under kill, power loss or torn write" in project.output
+
+
+def test_a_run_with_two_accepted_bugs_is_accepted(project):
+    project.keep("power", "no sync", options=["--accept", "Later."])
+    project.keep("kill", "twice", options=["--accept", "Later."])
+    project.build("no sync", "twice")
+    assert project.knhk("sweep", "power.toml", "--seeds", "1") == EXIT_VALID
+
+
+def test_a_failure_that_only_looks_like_a_fixed_one_stays_red(project, monkeypatch):
+    older = project.fail("kill", "keeps eight")
+    newer = project.fail("kill", "forgets")
+    monkeypatch.setattr("harness.search.stored_failures._is_duplicate", lambda *_: True)
+    monkeypatch.setattr("harness.search.known_bug.plan_before_shrinking", lambda _: None)
+    project.build("keeps eight")
+    (newer / "plan.json").write_text((newer / "smallest/plan.json").read_text())
+    assert project.sweep() == EXIT_INVALID
+    assert (newer / "settled.json").exists() and not (older / "settled.json").exists()
+
+
+@pytest.mark.parametrize("renamed", ["name", "file", "both"])
+def test_a_stored_failure_stays_with_its_renamed_subject(project, renamed):
+    run = project.fail("kill", "forgets")
+    if renamed != "file":
+        Path("subject.toml").write_text(Path("subject.toml").read_text().replace('"sets"', '"shop"'))
+    if renamed != "name":
+        Path("subject.toml").rename("shop.toml")
+        Path("pyproject.toml").write_text('[tool.knhk]\nsubject = "shop.toml"\n')
+    assert project.sweep() == EXIT_INVALID and "failed again" in project.output
+    assert project.knhk("replay", run) == EXIT_INVALID
+
+
+def test_a_damaged_file_of_the_corpus_is_refused_by_name(project):
+    file = project.keep("kill", "forgets")
+    project.build()
+    text = file.read_text()
+    for content in (b"", b"{}", b"\0" * 100, text.encode("utf-16"), text[:4].encode(), b"version https://git-lfs\n"):
+        file.write_bytes(content)
+        assert project.sweep("--store", "empty") == EXIT_INVALID and file.name in project.output
+        assert project.pytest("corpus") == pytest.ExitCode.TESTS_FAILED and file.name in project.output
+        assert project.knhk("replay", file) == EXIT_BAD_INPUT and file.name in project.output
+    file.write_text('{"input": [1, 2]}')
+    assert project.sweep("--store", "empty") == EXIT_VALID and file.name in project.output
+
+
+def test_a_kept_failure_follows_new_roles(project):
+    file = project.keep("kill", "forgets")
+    roles = "roles.metrics = { load = false, final_reads = false }\nroles.store = {}\n"
+    Path("subject.toml").write_text(Path("subject.toml").read_text().replace("nodes = 1\n", roles))
+    assert project.pytest(file) == pytest.ExitCode.TESTS_FAILED and "a known bug shows" in project.output
+    project.build()
+    assert project.pytest(file) == pytest.ExitCode.OK
+
+
+def test_many_fixed_bugs_share_their_nearby_schedules(project, monkeypatch):
+    file = project.keep("kill", "forgets")
+    project.build(delay_s=0.01)
+    monkeypatch.setattr(nearby, "SHARED_SHORT", 4)
+    monkeypatch.setattr(nearby, "SHORT_MIN", 1)
+    file.with_name("second.json").write_text(file.read_text())
+    assert project.pytest("corpus") == pytest.ExitCode.OK
+    assert project.output.count("3 nearby schedules were tried") == 2
+    project.build("forgets", delay_s=0.2)
+    assert project.pytest("corpus") == pytest.ExitCode.TESTS_FAILED and "2 failed" in project.output

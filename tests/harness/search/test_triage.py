@@ -19,9 +19,9 @@ from harness.run.store import COUNTED, Counted
 from harness.search import shrink_time
 from harness.search import triage as triage_module
 from harness.search.ending import problem_lines
-from harness.search.likeness import Shape
 from harness.search.results import SweepTotals
 from harness.search.shrink_time import ShrinkTime
+from harness.search.signature import Shape, Signature, Symptom
 from harness.search.stored_failures import StoredFailure
 from harness.search.triage import NOT_COMPARED_MAX, Shrunk, Triage
 from harness.search.work import CampaignProgress
@@ -51,7 +51,7 @@ class Sweep:
         self.triage = Triage(SweepTotals(), store, ShrinkTime(120.0, workers=1))
 
     def _read(self, run):
-        return StoredFailure(run, run, None, "sim", LOST, "", self.shapes[run])
+        return StoredFailure(run, run, None, "sim", LOST, Signature(Symptom(LOST), shape=self.shapes[run]))
 
     def fail(self, *kinds, campaign="a", anomalies=(LOST,), wall_s=0.1, **more):
         directory = self.store / campaign / f"run-{self.seeds}"
@@ -115,7 +115,7 @@ def test_no_claim_holds_about_the_faults_of_a_failure_without_a_smallest_schedul
     run = sweep.fail("kill", "skew")
     if is_shrunk:
         without_faults = plan_for(parse_campaign(TINY, source="x"), 0, SIMULATOR, source="x")
-        stored = StoredFailure(run, run / "smallest", replace(without_faults, faults=()), "sim", LOST, "", None)
+        stored = StoredFailure(run, run / "smallest", replace(without_faults, faults=()), "sim", LOST, Signature(None))
         monkeypatch.setattr(triage_module, "read_failure", lambda _: stored)
     sweep.shrink_next(None)
     rows = {row.name: row for row in conclude(sweep.end().ledger).claims}

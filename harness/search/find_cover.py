@@ -1,0 +1,183 @@
+"""Finds out what an accepted bug covers.  `keep --accept` does this once, and stores the result with the bug.
+
+1. *Needed faults.*  Each kind of fault is taken out of the smallest schedule.  It is needed if the bug then no longer
+   shows, not even in nearby schedules.
+2. *Alternatives.*  Each other kind that the subject gets takes the place of a needed one, in the same schedule.  So a
+   bug that was found under a partition may also be covered under a pause.
+3. *Symptoms.*  One bug makes several checkers fail, and a long run has more anomalies than a schedule of three steps.
+   So the subject's campaigns run with only the bug's faults.  An anomaly is covered if it comes together with the
+   bug's own, and goes with these faults.  A crash is covered only if the smallest schedule has it.
+
+A sweep that learned from any failure would accept each other bug with the same anomaly.  That is why the alternatives
+must show the bug in its own schedule.
+
+Runs on real nodes are slow, and a pass proves little.  So they get only the first step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import islice
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from harness.backends.registry import has_virtual_time
+from harness.backends.simulator.forked.proxy import processor_time
+from harness.fit.fit import Where, fault_kinds, plan_for
+from harness.fit.obstacles import plan_obstacles
+from harness.plan.campaign import read_campaign
+from harness.plan.plan import Plan
+from harness.run.execution import Result
+from harness.run.where import with_changed_subject
+from harness.search.accepted import with_ordinary_faults
+from harness.search.cover import Cover, kinds_in, with_harsher, without_kinds
+from harness.search.known_bug import Entry
+from harness.search.nearby import Tries, nearby_schedules
+from harness.search.retest import run_if_possible
+from harness.search.signature import Symptom, symptoms_of
+from harness.search.substitutes import samples_by_kind, with_substitute
+from harness.shrink.frozen import is_reactive
+from harness.support.errors import BadInput
+from harness.support.progress import state_of
+
+NEARBY_TRIES = Tries(short=8, long=1)
+SWARM_SEEDS = 3
+CAMPAIGN_RUNS = 16
+STEP_S = 120.0
+"""The CPU time after which a step ends early, for a slow server.  The cover is then narrower."""
+PROGRESS_EVERY_S = 10.0
+
+
+def find_cover(bug: Entry, where: Where, campaigns: Iterable[Path]) -> Cover | None:
+    """Return the cover of a bug, or None if its schedule does not show it.  `campaigns` are the project's."""
+    with state_of("which faults show the bug", every_s=PROGRESS_EVERY_S) as show_progress:
+        return _Experiments(bug, where, show_progress).find_cover(campaigns)
+
+
+class _Experiments:
+    def __init__(self, bug: Entry, where: Where, show_progress: Callable[[float, str], None]) -> None:
+        self._bug, self._where, self._show_progress = bug, where, show_progress
+        self._is_simulated = has_virtual_time(where.backend)
+        self._runs = self._steps = 0
+        self._step_ends_at = 0.0
+        self._own_symptoms: set[Symptom] = set()
+
+    def find_cover(self, campaigns: Iterable[Path]) -> Cover | None:
+        self._begin_step()
+        smallest = self._reproduce()
+        if smallest is None:
+            return None
+        symptoms = symptoms_of(smallest.plan, smallest.verdict)
+        self._own_symptoms = {symptom for symptom in symptoms if symptom.anomaly in self._bug.anomalies}
+        plan = self._with_needed_faults(with_ordinary_faults(smallest))
+        needs = _kinds_of_faults(plan)
+        if not self._is_simulated:
+            return Cover(symptoms, [with_harsher(sorted(kinds_in(plan)))] if needs else [])
+        plans = list(_plans_of(campaigns, self._where))
+        self._begin_step()
+        cover = Cover(symptoms, [self._with_alternatives(kinds, plan, plans) for kinds in needs])
+        self._begin_step()
+        if self._bug.before_shrinking is not None:
+            plans.insert(0, with_changed_subject(self._bug.before_shrinking, self._where)[0])
+        return replace(cover, symptoms=list(dict.fromkeys([*symptoms, *self._further_symptoms(cover, plans)])))
+
+    def _reproduce(self) -> Result | None:
+        """Return a run that shows the bug, with all the checkers of its campaign."""
+        plan, _ = with_changed_subject(self._bug.plan, self._where)
+        whole = self._bug.before_shrinking or plan
+        plans = [replace(plan, checks=whole.checks), plan] * self._bug.runs
+        runs = filter(None, map(self._run, plans))
+        return next((run for run in runs if self._bug.is_shown(run.verdict)), None)
+
+    def _with_needed_faults(self, plan: Plan) -> Plan:
+        """Return a plan that shows the bug with as few kinds of faults as possible."""
+        for kinds in _kinds_of_faults(plan):
+            first = self._run(without_kinds(plan, kinds))
+            if first is None:
+                continue
+            if self._shows_bug(first):
+                plan = first.plan
+                continue
+            nearby = [near.plan for near in nearby_schedules(first, None, NEARBY_TRIES)] if self._is_simulated else []
+            plan = self._first_with_bug(nearby) or plan
+        return plan
+
+    def _with_alternatives(self, needed: Sequence[str], plan: Plan, plans: list[Plan]) -> list[str]:
+        """Return the `needed` kinds, and those that show the bug in their place."""
+        kinds = with_harsher(needed)
+        for kind, samples in samples_by_kind(plans).items():
+            if kind not in kinds and self._first_with_bug(with_substitute(plan, needed, samples)):
+                kinds = with_harsher([*kinds, kind])
+        return kinds
+
+    def _further_symptoms(self, cover: Cover, plans: list[Plan]) -> Iterator[Symptom]:
+        covered_kinds = {kind for kinds in cover.faults for kind in kinds}
+        known = set(cover.symptoms)
+        telling = (plan for plan in plans if cover.is_possible_in(plan) and not is_reactive(plan))
+        for plan in islice(_most_varied_first(list(telling)), CAMPAIGN_RUNS):
+            run = self._run(without_kinds(plan, kinds_in(plan) - covered_kinds))
+            symptoms = symptoms_of(run.plan, run.verdict) if run is not None else []
+            new = [symptom for symptom in symptoms if symptom not in known and not _is_crash(symptom)]
+            if run is None or not new or not self._shows_bug(run):
+                continue
+            if covered_kinds:
+                calm = self._run(without_kinds(run.plan, covered_kinds))
+                without_faults = symptoms_of(calm.plan, calm.verdict) if calm is not None else new
+                new = [symptom for symptom in new if symptom not in without_faults]
+            known.update(new)
+            yield from new
+
+    def _first_with_bug(self, plans: Iterable[Plan]) -> Plan | None:
+        runs = filter(None, map(self._run, plans))
+        return next((run.plan for run in runs if self._shows_bug(run)), None)
+
+    def _shows_bug(self, run: Result) -> bool:
+        return not self._own_symptoms.isdisjoint(symptoms_of(run.plan, run.verdict))
+
+    def _begin_step(self) -> None:
+        self._steps += 1
+        self._step_ends_at = processor_time() + STEP_S
+
+    def _run(self, plan: Plan) -> Result | None:
+        """Return None if the plan cannot run, or if the time of this step is over."""
+        if processor_time() > self._step_ends_at:
+            return None
+        self._runs += 1
+        self._show_progress((self._steps - 1) / 3, f"step {self._steps} of 3, run {self._runs}")
+        return run_if_possible(plan, self._where, repeat=False)
+
+
+def _kinds_of_faults(plan: Plan) -> list[tuple[str, ...]]:
+    """Return the kinds of each fault, each once.  One fault may have several, as a slow and lossy link does."""
+    return [kinds for kinds in dict.fromkeys(fault_kinds(plan).values()) if kinds]
+
+
+def _is_crash(symptom: Symptom) -> bool:
+    return symptom.has_line or symptom.anomaly.startswith("crashes/")
+
+
+def _plans_of(campaigns: Iterable[Path], where: Where) -> Iterator[Plan]:
+    """Yield a plan of each campaign that the subject can run, and several of a swarm."""
+    for path in campaigns:
+        with suppress(BadInput):  # a sweep says what is wrong with this campaign
+            campaign = read_campaign(path)
+            for seed in range(SWARM_SEEDS if campaign.is_swarm else 1):
+                plan = plan_for(campaign, seed, where, source=path.name)
+                if not plan_obstacles(plan, where.backend, where.subject):
+                    yield plan
+
+
+def _most_varied_first(plans: list[Plan]) -> Iterator[Plan]:
+    """Yield the first plan, and then each time the one that adds the most checkers and types, or else the shortest."""
+    seen: set[str] = set()
+    while plans:
+        plan = min(plans, key=lambda plan: (-len(_judged_in(plan) - seen), len(plan.operations))) if seen else plans[0]
+        plans.remove(plan)
+        seen |= _judged_in(plan)
+        yield plan
+
+
+def _judged_in(plan: Plan) -> set[str]:
+    return {*(check.name for check in plan.checks), *(entry.type for entry in plan.objects)}
