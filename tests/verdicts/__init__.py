@@ -10,4 +10,5 @@ A *cell* is a correct system with one type, and with a defect or a harmless vari
     sweep.py         runs the default sweep, bounded by a count of runs
     scores.py        compares the sweep's result with the right one
     known.toml       the cells that are known to be wrong
+    commits/         sequences of commits to one project, in place of single sweeps
 """

@@ -14,6 +14,7 @@ from multiprocessing import get_context
 from pathlib import Path
 
 from verdicts.cell import Cell
+from verdicts.commits.command import play_sequences
 from verdicts.expectations import expectation_of
 from verdicts.matrix import CELLS, all_cells, chosen_cells, usual_cells
 from verdicts.project import PROGRAM, write_project
@@ -30,6 +31,9 @@ def build_parser() -> argparse.ArgumentParser:
     parser.add_argument("--results", type=Path, metavar="FILE", help="keep JSON lines there, and skip the cells it has")
     parser.add_argument("--list", action="store_true", help="only print the cells, with their right results")
     parser.add_argument("--write", type=Path, metavar="FOLDER", help="only write one cell there, as a project")
+    parser.add_argument(
+        "--sequences", type=int, metavar="N", help="play N sequences of commits instead, from --seed on"
+    )
     return parser
 
 
@@ -95,6 +99,9 @@ def main(arguments: list[str]) -> int:
     options = parser.parse_args(arguments)
     if min(1 if options.cells is None else options.cells, options.jobs, options.patience) < 1:
         parser.error("--cells, --jobs and --patience must be at least 1")
+    if options.sequences is not None:
+        first = options.seed or 0
+        return play_sequences(range(first, first + options.sequences), options.jobs)
     drawn = options.seed is not None
     chosen = chosen_cells(options.cells or CELLS, options.seed) if drawn else usual_cells()[: options.cells]
     try:
