@@ -34,6 +34,7 @@ from harness.search.known_bug import Entry
 from harness.search.retest import Retest, retest, run_if_possible
 from harness.search.signature import Symptom, symptoms_of
 from harness.shrink.frozen import frozen, is_reactive
+from harness.shrink.target import traits_for
 from harness.support.errors import BadInput
 
 
@@ -118,7 +119,10 @@ class AcceptedBugs:
         if file not in self._symptoms:
             with suppress(BadInput):  # the bug's own test says what is wrong
                 self._reproduce(file, where)
-        return self._symptoms[file].intersection(symptoms)
+        covered = self._symptoms[file].intersection(symptoms)
+        if cover.faults and any(traits_for(symptom.anomaly, None).explains_others for symptom in covered):
+            return frozenset(symptoms)  # after a fork anything may follow, so only the run without its faults can tell
+        return covered
 
     def _reproduce(self, file: str, where: Where) -> Retest:
         """Run the bug's own schedule, and note what the bug covers today.  Raises BadInput."""

@@ -12,12 +12,25 @@ from faults.kinds.kill import KILL, POWER_LOSS, TORN_WRITE, Kill
 from faults.planned import PlannedFault
 from harness.backends.support import kind_named
 from harness.fit.fit import fault_kinds
+from harness.plan.network import poor_links
 from harness.plan.plan import Plan
 from harness.search.signature import Symptom
-from harness.shrink.simpler import MILDER
+from harness.shrink.simpler import MILDER, with_ordinary_network
 
-HARSHER = {KILL.shown: (POWER_LOSS.shown, TORN_WRITE.shown), POWER_LOSS.shown: (TORN_WRITE.shown,)}
-"""The kinds of faults that do all that another kind does."""
+LOSS = kind_named("loss")
+LOST_OR_LATE = tuple(
+    map(
+        kind_named,
+        ("cut", "filter", "disconnect", "loss", "latency", "rate", "reorder", "late", "old-messages", "pause"),
+    )
+)
+"""These faults lose or delay messages, and a node cannot tell which of them does."""
+IMPLIED = {
+    KILL.shown: (POWER_LOSS.shown, TORN_WRITE.shown),
+    POWER_LOSS.shown: (TORN_WRITE.shown,),
+    **{kind: LOST_OR_LATE for kind in LOST_OR_LATE if kind != kind_named("pause")},
+}
+"""For a kind of fault, those that can do all that it does.  A pause also stops a node's timers, which no link does."""
 
 
 class Cover(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -39,7 +52,14 @@ class Cover(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         symptoms = _listed(map(str, self.symptoms), "and")
         if not self.faults:
             return f"{symptoms} under any fault or none"
-        return f"{symptoms} under {', together with '.join(_listed(kinds, 'or') for kinds in self.faults)}"
+        return f"{symptoms} under {', together with '.join(map(_kinds_in_words, self.faults))}"
+
+
+def _kinds_in_words(kinds: list[str]) -> str:
+    if set(kinds).issuperset(LOST_OR_LATE):
+        others = [kind for kind in kinds if kind not in LOST_OR_LATE]
+        kinds = [*others, "partition", "pause", "another fault that loses or delays messages"]
+    return _listed(kinds, "or")
 
 
 def _listed(words: Iterable[str], conjunction: str) -> str:
@@ -47,13 +67,22 @@ def _listed(words: Iterable[str], conjunction: str) -> str:
     return f"{', '.join(first)} {conjunction} {last}" if first else last
 
 
+def kinds_of_faults(plan: Plan) -> list[tuple[str, ...]]:
+    """Return the kinds of each fault, each once.  One fault may have several, as a slow and lossy link does.
+
+    A network that is poor throughout counts as a loss.
+    """
+    of_network = [(LOSS,)] if poor_links(plan.cluster) else []
+    return [kinds for kinds in dict.fromkeys([*fault_kinds(plan).values(), *of_network]) if kinds]
+
+
 def kinds_in(plan: Plan) -> set[str]:
-    return {kind for kinds in fault_kinds(plan).values() for kind in kinds}
+    return {kind for kinds in kinds_of_faults(plan) for kind in kinds}
 
 
-def with_harsher(kinds: Collection[str]) -> list[str]:
-    """Return the kinds, and after them those that do the same and more."""
-    return list(dict.fromkeys([*kinds, *(harsher for kind in kinds for harsher in HARSHER.get(kind, ()))]))
+def with_implied(kinds: Collection[str]) -> list[str]:
+    """Return the kinds, and after them those that can do the same."""
+    return list(dict.fromkeys([*kinds, *(implied for kind in kinds for implied in IMPLIED.get(kind, ()))]))
 
 
 def without_kinds(plan: Plan, kinds: Collection[str]) -> Plan:
@@ -61,6 +90,8 @@ def without_kinds(plan: Plan, kinds: Collection[str]) -> Plan:
 
     So a power loss becomes a kill, which keeps any bug of a restart in sight.
     """
+    if LOSS in kinds:
+        plan = with_ordinary_network(plan)
     kinds_of = fault_kinds(plan)
     faults = []
     for planned in plan.faults:

@@ -5,8 +5,8 @@
 2. *Alternatives.*  Each other kind that the subject gets takes the place of a needed one, in the same schedule.  So a
    bug that was found under a partition may also be covered under a pause.
 3. *Symptoms.*  One bug makes several checkers fail, and a long run has more anomalies than a schedule of three steps.
-   So the subject's campaigns run with only the bug's faults.  An anomaly is covered if it comes together with the
-   bug's own, and goes with these faults.  A crash is covered only if the smallest schedule has it.
+   So the subject's campaigns run.  An anomaly is covered if it needs just the bug's faults, and either comes together
+   with the bug's own anomaly or from the same checker.  A crash is covered only if the smallest schedule has it.
 
 A sweep that learned from any failure would accept each other bug with the same anomaly.  That is why the alternatives
 must show the bug in its own schedule.
@@ -16,6 +16,7 @@ Runs on real nodes are slow, and a pass proves little.  So they get only the fir
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
@@ -25,27 +26,28 @@ from msgspec.structs import replace
 
 from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.forked.proxy import processor_time
-from harness.fit.fit import Where, fault_kinds, plan_for
+from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan
 from harness.run.execution import Result
 from harness.run.where import with_changed_subject
 from harness.search.accepted import with_ordinary_faults
-from harness.search.cover import Cover, kinds_in, with_harsher, without_kinds
+from harness.search.cover import Cover, kinds_in, kinds_of_faults, with_implied, without_kinds
 from harness.search.known_bug import Entry
 from harness.search.nearby import Tries, nearby_schedules
 from harness.search.retest import run_if_possible
 from harness.search.signature import Symptom, symptoms_of
 from harness.search.substitutes import samples_by_kind, with_substitute
 from harness.shrink.frozen import is_reactive
+from harness.shrink.target import checker_of
 from harness.support.errors import BadInput
 from harness.support.progress import state_of
 
 NEARBY_TRIES = Tries(short=8, long=1)
-SWARM_SEEDS = 3
-CAMPAIGN_RUNS = 16
-STEP_S = 120.0
+SEEDS = 3
+CAMPAIGN_RUNS = 40
+STEP_S = 60.0
 """The CPU time after which a step ends early, for a slow server.  The cover is then narrower."""
 PROGRESS_EVERY_S = 10.0
 
@@ -72,9 +74,9 @@ class _Experiments:
         symptoms = symptoms_of(smallest.plan, smallest.verdict)
         self._own_symptoms = {symptom for symptom in symptoms if symptom.anomaly in self._bug.anomalies}
         plan = self._with_needed_faults(with_ordinary_faults(smallest))
-        needs = _kinds_of_faults(plan)
+        needs = _needs_of(plan)
         if not self._is_simulated:
-            return Cover(symptoms, [with_harsher(sorted(kinds_in(plan)))] if needs else [])
+            return Cover(symptoms, [with_implied(sorted(kinds_in(plan)))] if needs else [])
         plans = list(_plans_of(campaigns, self._where))
         self._begin_step()
         cover = Cover(symptoms, [self._with_alternatives(kinds, plan, plans) for kinds in needs])
@@ -93,7 +95,7 @@ class _Experiments:
 
     def _with_needed_faults(self, plan: Plan) -> Plan:
         """Return a plan that shows the bug with as few kinds of faults as possible."""
-        for kinds in _kinds_of_faults(plan):
+        for kinds in kinds_of_faults(plan):
             first = self._run(without_kinds(plan, kinds))
             if first is None:
                 continue
@@ -106,28 +108,43 @@ class _Experiments:
 
     def _with_alternatives(self, needed: Sequence[str], plan: Plan, plans: list[Plan]) -> list[str]:
         """Return the `needed` kinds, and those that show the bug in their place."""
-        kinds = with_harsher(needed)
+        kinds = with_implied(needed)
         for kind, samples in samples_by_kind(plans).items():
             if kind not in kinds and self._first_with_bug(with_substitute(plan, needed, samples)):
-                kinds = with_harsher([*kinds, kind])
+                kinds = with_implied([*kinds, kind])
         return kinds
 
     def _further_symptoms(self, cover: Cover, plans: list[Plan]) -> Iterator[Symptom]:
         covered_kinds = {kind for kinds in cover.faults for kind in kinds}
+        if covered_kinds:
+            telling = [plan for plan in plans if cover.is_possible_in(plan) or is_reactive(plan)]
+        else:  # only a run without any fault shows that an anomaly needs none
+            telling = [without_kinds(plan, kinds_in(plan)) for plan in plans if not is_reactive(plan)]
         known = set(cover.symptoms)
-        telling = (plan for plan in plans if cover.is_possible_in(plan) and not is_reactive(plan))
-        for plan in islice(_most_varied_first(list(telling)), CAMPAIGN_RUNS):
-            run = self._run(without_kinds(plan, kinds_in(plan) - covered_kinds))
-            symptoms = symptoms_of(run.plan, run.verdict) if run is not None else []
+        checkers = {checker_of(symptom.anomaly) for symptom in self._own_symptoms}
+        for run in filter(None, map(self._run, islice(_most_varied_first(telling), CAMPAIGN_RUNS))):
+            symptoms = symptoms_of(run.plan, run.verdict)
             new = [symptom for symptom in symptoms if symptom not in known and not _is_crash(symptom)]
-            if run is None or not new or not self._shows_bug(run):
-                continue
-            if covered_kinds:
-                calm = self._run(without_kinds(run.plan, covered_kinds))
-                without_faults = symptoms_of(calm.plan, calm.verdict) if calm is not None else new
-                new = [symptom for symptom in new if symptom not in without_faults]
+            if not self._shows_bug(run):
+                new = [symptom for symptom in new if checker_of(symptom.anomaly) in checkers]
+            if new and covered_kinds:
+                new = self._needing(cover, run, new)
             known.update(new)
             yield from new
+
+    def _needing(self, cover: Cover, run: Result, symptoms: list[Symptom]) -> list[Symptom]:
+        """Return those `symptoms` of the run that go with each of the bug's faults, and need no other fault."""
+        plan = with_ordinary_faults(run)
+        other_kinds = kinds_in(plan).difference(*cover.faults)
+        alone = self._run(without_kinds(plan, other_kinds)) if other_kinds else run
+        if alone is None or not cover.is_possible_in(alone.plan if other_kinds else plan):
+            return []
+        symptoms = [symptom for symptom in symptoms if symptom in symptoms_of(alone.plan, alone.verdict)]
+        for kinds in cover.faults if symptoms else ():
+            rest = self._run(without_kinds(plan, kinds))
+            staying = symptoms_of(rest.plan, rest.verdict) if rest is not None else symptoms
+            symptoms = [symptom for symptom in symptoms if symptom not in staying]
+        return symptoms
 
     def _first_with_bug(self, plans: Iterable[Plan]) -> Plan | None:
         runs = filter(None, map(self._run, plans))
@@ -149,9 +166,13 @@ class _Experiments:
         return run_if_possible(plan, self._where, repeat=False)
 
 
-def _kinds_of_faults(plan: Plan) -> list[tuple[str, ...]]:
-    """Return the kinds of each fault, each once.  One fault may have several, as a slow and lossy link does."""
-    return [kinds for kinds in dict.fromkeys(fault_kinds(plan).values()) if kinds]
+def _needs_of(plan: Plan) -> list[list[str]]:
+    """Return the kinds that can stand for each fault of the plan.  A loss and a partition make one list."""
+    needs: list[list[str]] = []
+    for kinds in sorted(map(with_implied, kinds_of_faults(plan)), key=len):
+        if not any(set(narrower).issubset(kinds) for narrower in needs):
+            needs.append(kinds)
+    return needs
 
 
 def _is_crash(symptom: Symptom) -> bool:
@@ -159,25 +180,29 @@ def _is_crash(symptom: Symptom) -> bool:
 
 
 def _plans_of(campaigns: Iterable[Path], where: Where) -> Iterator[Plan]:
-    """Yield a plan of each campaign that the subject can run, and several of a swarm."""
+    """Yield a plan of each campaign that the subject can run, and several if its seeds draw much."""
     for path in campaigns:
         with suppress(BadInput):  # a sweep says what is wrong with this campaign
             campaign = read_campaign(path)
-            for seed in range(SWARM_SEEDS if campaign.is_swarm else 1):
+            for seed in range(SEEDS if campaign.is_swarm or campaign.fit.opening else 1):
                 plan = plan_for(campaign, seed, where, source=path.name)
                 if not plan_obstacles(plan, where.backend, where.subject):
                     yield plan
 
 
 def _most_varied_first(plans: list[Plan]) -> Iterator[Plan]:
-    """Yield the first plan, and then each time the one that adds the most checkers and types, or else the shortest."""
-    seen: set[str] = set()
-    while plans:
-        plan = min(plans, key=lambda plan: (-len(_judged_in(plan) - seen), len(plan.operations))) if seen else plans[0]
-        plans.remove(plan)
-        seen |= _judged_in(plan)
+    """Yield the first plan, and then each time the one whose features have had the fewest runs, or else the shortest."""
+    runs_with = Counter[str]()
+    left = [(plan, _features_of(plan)) for plan in plans]
+    while left:
+        novelty = [sum(1 / (1 + runs_with[feature]) ** 2 for feature in features) for _, features in left]
+        best = max(range(len(left)), key=lambda index: (novelty[index], -len(left[index][0].operations)))
+        plan, features = left.pop(best if runs_with else 0)
+        runs_with.update(features)
         yield plan
 
 
-def _judged_in(plan: Plan) -> set[str]:
-    return {*(check.name for check in plan.checks), *(entry.type for entry in plan.objects)}
+def _features_of(plan: Plan) -> list[str]:
+    """Return what decides which anomalies a run can have: its checkers, its types and the size of its cluster."""
+    types = {f"{entry.type} on {plan.cluster.nodes} nodes" for entry in plan.objects}
+    return sorted({plan.campaign, *types, *(check.name for check in plan.checks)})

@@ -21,7 +21,7 @@ from harness.plan.reading import decode, read_bytes
 from harness.plan.stored_plan import read_plan
 from harness.run.store import PLAN, VERDICT, read_trace_hash, read_verdict
 from harness.run.where import read_replay
-from harness.search.cover import Cover, kinds_in, with_harsher
+from harness.search.cover import Cover, kinds_in, with_implied
 from harness.search.signature import Symptom, symptoms_of
 from harness.shrink.smallest import SMALLEST
 from harness.support.errors import require
@@ -71,7 +71,7 @@ class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
         """What an acceptance covers.  Without `covers`, that is the bug's anomalies under any fault of its schedule."""
         if self.covers is not None:
             return self.covers
-        kinds = with_harsher(sorted(kinds_in(self.plan)))
+        kinds = with_implied(sorted(kinds_in(self.plan)))
         return Cover([*self._symptoms(), *map(Symptom, self.seen_with)], [kinds] if kinds else [])
 
     def _symptoms(self) -> list[Symptom]:

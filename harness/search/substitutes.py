@@ -21,6 +21,7 @@ from faults.planned import At, PlannedFault
 from harness.fit.fit import fault_kinds
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.plan import Plan
+from harness.search.cover import without_kinds
 
 SAMPLES = 2
 """Of each kind, such as a short latency and a long one."""
@@ -64,6 +65,17 @@ def with_substitute(plan: Plan, kinds: Collection[str], samples: Sequence[Fault]
             except ValueError:  # the sample cannot have these nodes or links
                 break
             yield replace(plan, faults=(*others, *substitutes), load_ns=plan.load_ns + longer_ns)
+        if needs_disk and isinstance(sample, Disk):  # it harms the writes before the kill, which stays
+            early = [_from_the_start(planned, sample, plan) for planned in replaced]
+            milder = without_kinds(plan, kinds)
+            yield replace(milder, faults=(*early, *milder.faults))
+
+
+def _from_the_start(planned: PlannedFault, sample: Disk, plan: Plan) -> PlannedFault:
+    until_ns = planned.start.at_ns if isinstance(planned.start, At) else plan.load_ns
+    fault = replace(sample, nodes=_nodes_hit(planned))
+    early = PlannedFault(id=f"before-{planned.id}", fault=fault, start=At(0), duration_ns=until_ns + 1, required=False)
+    return redescribed(early, plan.roles)
 
 
 def _harms_disk(fault: Fault) -> bool:
