@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from checkers.laws.parts import parts_of
+from checkers.laws.parts import has_save_and_load, parts_of
 from checkers.laws.search import Search
 from checkers.laws.tally import STEP_KINDS, StepKind
 from checkers.words import clip
@@ -21,6 +21,8 @@ def coverage(search: Search) -> Iterator[str]:
     lacked = [f"{kind} ({reasons[kind]})" for kind in STEP_KINDS if kind in reasons and kind not in tally.kinds]
     if lacked:
         yield "lacked: " + ", ".join(lacked)
+    if has_save_and_load(search.kind) and not parts_of(search.kind).has_snapshot:
+        yield "not tested as a snapshot: `save` and `load`, which seem to be helpers of the class"
 
 
 def _reasons(search: Search) -> dict[str, str]:
@@ -34,6 +36,10 @@ def _reasons(search: Search) -> dict[str, str]:
         StepKind.RESTARTS: NO_RUN if can_restart else "no `tell`, and no `save` and `load`",
         StepKind.SYNC: NO_RUN if parts.has_sync else "no `sync_send` and `sync_receive`",
     }
+    if not can_restart and has_save_and_load(kind):
+        reasons[StepKind.RESTARTS] = "no `tell`, and no snapshot"
+    if not parts.has_sync and hasattr(kind, "sync_send") and hasattr(kind, "sync_receive"):
+        reasons[StepKind.SYNC] = "the class calls `sync_send` and `sync_receive` itself, or they take other arguments"
     if search.sends_messages:
         reasons[StepKind.OVERTAKING_MESSAGES] = 'the order is "causal"' if kind.order == "causal" else NO_RUN
         reasons[StepKind.REPEATED_MESSAGES] = "`once` is set" if kind.once else NO_RUN

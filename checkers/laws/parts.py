@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from inspect import getattr_static, isfunction, signature
+from itertools import islice
 from typing import Any, NamedTuple, cast
 from weakref import WeakKeyDictionary
 
+from checkers.laws.own_calls import is_own_helper
 from checkers.laws.replica import Distant, Replica
+
+TRIAL_REQUESTS = 3
 
 
 class Parts(NamedTuple):
@@ -18,6 +22,16 @@ class Parts(NamedTuple):
     """`sync_send` and `sync_receive`"""
     has_connections: bool
     """`sync_start`"""
+
+
+class _Trial(NamedTuple):
+    """What a restart by `save` and `load` has done."""
+
+    saves_nothing: bool = False
+    load_raises: bool = False
+    load_returns: bool = False
+    keeps_value: bool = False
+    keeps_attributes: bool = False
 
 
 _FOUND: WeakKeyDictionary[type[Replica], Parts] = WeakKeyDictionary()
@@ -33,25 +47,74 @@ def _find_parts(kind: type[Replica]) -> Parts:
     return Parts(
         has_state=kind.tell is not Replica.tell,
         has_snapshot=_has_snapshot(kind),
-        has_sync=_has_method(kind, "sync_send", 1) and _has_method(kind, "sync_receive", 2),
+        has_sync=_has_sync(kind),
         has_connections=_has_method(kind, "sync_start", 1),
     )
 
 
-def _has_snapshot(kind: type[Replica]) -> bool:
-    """A class may have helpers with the names `save` and `load`, which encode and decode for `tell` and `hear`.
-
-    Such a `load` returns what it has decoded.  To take it for ours would make each restart lose the state.
-    """
-    if not (_has_method(kind, "save", 0) and _has_method(kind, "load", 1)):
+def _has_sync(kind: type[Replica]) -> bool:
+    if not (_has_method(kind, "sync_send", 1) and _has_method(kind, "sync_receive", 2)):
         return False
-    if kind.tell is Replica.tell or kind.hear_returns_updates or issubclass(kind, Distant):
+    return not (is_own_helper(kind, "sync_send") and is_own_helper(kind, "sync_receive"))
+
+
+def has_save_and_load(kind: type[Replica]) -> bool:
+    return _has_method(kind, "save", 0) and _has_method(kind, "load", 1)
+
+
+def _has_snapshot(kind: type[Replica]) -> bool:
+    """Whether `save` and `load` are a snapshot, and not the class's own helpers with these names.
+
+    A failed trial alone never makes them helpers, because a snapshot that loses state fails it, too.  The class must
+    also use them itself, or they must pass no snapshot from one to the other.
+    """
+    if not has_save_and_load(kind):
+        return False
+    if issubclass(kind, Distant):
         return True
+    has_state = kind.tell is not Replica.tell
+    uses_save, uses_load = is_own_helper(kind, "save"), is_own_helper(kind, "load")
+    trial = _try_restart(kind)
+    if trial.load_returns and has_state:  # it decodes a message for `hear`
+        return False
+    if uses_save and uses_load:  # `hear` may do more than `load`, such as advance a clock
+        return trial.keeps_attributes if has_state else trial.keeps_value
+    if trial.keeps_value:
+        return True
+    is_no_pair = trial.load_raises or trial.load_returns
+    if trial.saves_nothing:
+        return not (is_no_pair or uses_save or uses_load)
+    return not (is_no_pair and uses_load)
+
+
+def _try_restart(kind: type[Replica]) -> _Trial:
+    """Load into a new replica what a replica has saved after a few requests."""
     try:
         old, new = cast(Any, kind(0)), cast(Any, kind(0))
-        return new.load(old.save()) is None
+        for fresh in range(1, TRIAL_REQUESTS + 1):
+            for request in islice(old.requests(fresh), 1):
+                old.do(request)
+        saved, value = old.save(), old.value()
     except Exception:
-        return True  # the first restart reports the error, with a script
+        return _Trial()  # a run reports the error, with a script
+    try:
+        returned = new.load(saved)
+        keeps_value = bool(new.value() == value)
+    except Exception:
+        return _Trial(saves_nothing=saved is None, load_raises=True)
+    return _Trial(
+        saves_nothing=saved is None,
+        load_returns=returned is not None and not kind.hear_returns_updates,
+        keeps_value=keeps_value,
+        keeps_attributes=keeps_value and _have_equal_attributes(old, new),
+    )
+
+
+def _have_equal_attributes(old: Replica, new: Replica) -> bool:
+    try:
+        return bool(old.__getstate__() == new.__getstate__())
+    except Exception:  # an array, for example, has no truth value
+        return False
 
 
 def _has_method(kind: type[Replica], name: str, arguments: int) -> bool:
