@@ -96,8 +96,20 @@ def check(evidence: Evidence, options: LatencyOptions) -> CheckResult:
     anomalies = [found for found in findings if isinstance(found, Anomaly)]
     unknown = [found for found in findings if isinstance(found, str | Doubt)]
     own_delays = percentiles_ms("own_delay", [wait.own_delay_ns for wait in waits if wait.event is not None])
-    notes = [*_how_measured(evidence, waits, own_delays), *kept]
+    notes = [*_about_quantiles(options.budgets), *_how_measured(evidence, waits, own_delays), *kept]
     return result(NAME, anomalies, unknown=unknown, notes=notes, figures={"budgets": figures, **own_delays})
+
+
+def _about_quantiles(budgets: Iterable[LatencyBudget]) -> list[Remark]:
+    """Warn of each percentile that may be meant as a quantile, such as 0.99 for 99."""
+    return [
+        not_tested(
+            f"{budget.name} limits only the fastest {budget.percentile:g} % of the requests; "
+            f"if you mean {100 * budget.percentile:g} %, write percentile = {100 * budget.percentile:g}"
+        )
+        for budget in budgets
+        if budget.percentile <= 1
+    ]
 
 
 def histogram(waits: Iterable[Wait]) -> Any:

@@ -100,10 +100,3 @@ def is_beyond_chance(count: int, tries: int, usual_share: float) -> bool:
     if share < 1:
         divergence += (1 - share) * log((1 - share) / (1 - usual_share))
     return tries * divergence > -log(CHANCE)
-
-
-def why_no_percentile(percentile: object) -> str:
-    """Return why a file cannot mean this percentile, or "".  A stored plan may still have it."""
-    if not isinstance(percentile, int | float) or not 0 < percentile <= 1:
-        return ""
-    return f"is in percent, so {percentile:g} would allow nearly all requests to be slow; write {100 * percentile:g}"

@@ -19,7 +19,7 @@ import msgspec
 from msgspec.structs import replace
 
 from checkers.service import latency
-from checkers.service.latency_budget import LatencyBudget, why_no_percentile
+from checkers.service.latency_budget import LatencyBudget
 from faults.kinds.burst import BurstSpec
 from harness.fit.fitting import ROUNDS_TO_RECOVER
 from harness.fit.types import as_type
@@ -30,7 +30,6 @@ from harness.plan.load import can_have_spare_clients
 from harness.plan.plan import Plan
 from harness.subjects.latency import TIMEOUT_FACTOR, LatencyClaim
 from harness.subjects.subject import Subject
-from harness.support.errors import require
 
 WARM_UP_S_MIN = 1.0
 CALM_S_MIN, CALM_S_AIM = 3.0, 10.0
@@ -48,15 +47,6 @@ CLIENT_BUSY_SHARE = 0.25
 
 def asks_for_budgets(campaign: Campaign) -> bool:
     return any(map(_lacks_budgets, campaign.checks))
-
-
-def check_percentiles(campaign: Campaign, source: str) -> None:
-    """Refuse a quantile in place of a percentile.  Raises BadInput.  The compiler names other wrong options."""
-    for number, check in enumerate(campaign.checks):
-        budgets = check.options.get("budgets") if check.name == latency.NAME else None
-        for index, budget in enumerate(budgets if isinstance(budgets, list | tuple) else ()):
-            problem = why_no_percentile(budget.get("percentile")) if isinstance(budget, dict) else ""
-            require(not problem, source, f"checks[{number}].options.budgets[{index}].percentile", problem)
 
 
 def why_no_budgets(campaign: Campaign, subject: Subject) -> str:

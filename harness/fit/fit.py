@@ -37,7 +37,6 @@ from harness.fit.affordable import slowdown_of_commands, with_affordable_load
 from harness.fit.ambush import with_fitted_ambush
 from harness.fit.budgets import (
     asks_for_budgets,
-    check_percentiles,
     why_no_budgets,
     with_budgets,
     with_claimed_load,
@@ -95,7 +94,7 @@ from harness.fit.slow_motion import in_slow_motion, slow_motion_factor
 from harness.fit.unclaimed import is_unclaimed, without_unclaimed
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport
 from harness.plan.claim import wiped_by
-from harness.plan.compiler import compile_campaign, judges_latency, with_link_limit
+from harness.plan.compiler import compile_campaign, with_link_limit
 from harness.plan.limits import MILLISECOND
 from harness.plan.members import CHECK
 from harness.plan.plan import Damage, Plan, byzantine_seats, link_limit, strategy_seats
@@ -156,8 +155,6 @@ def _draw_for(campaign: Campaign, seed: int, where: Where) -> Draw:
 
 
 def _plan_of_run(campaign: Campaign, seed: int, where: Where, source: str, outline: bool) -> Plan:
-    if judges_latency(campaign.checks):
-        check_percentiles(_drawn(campaign, seed, source), source)
     if asks_for_budgets(campaign):
         return _plan_with_budgets(campaign, seed, where, source, outline)
     if campaign.is_bundled and (plan := _plan_with_claimed_faults(campaign, seed, where, source, outline)):

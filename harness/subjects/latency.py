@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec import Meta
 
-from checkers.service.latency_budget import LatencyBudget, why_no_percentile
+from checkers.service.latency_budget import LatencyBudget
 from harness.plan import limits
 from harness.support.errors import require
 
@@ -43,8 +43,6 @@ class LatencyClaim(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_o
         longest_ms = (limits.OPERATION_TIMEOUT_MS.le or 0) / TIMEOUT_FACTOR
         for index, budget in enumerate(self.budgets):
             place = f"latency.budgets[{index}]"
-            problem = why_no_percentile(budget.percentile)
-            require(not problem, source, f"{place}.percentile", problem)
             problem = "a budget under faults depends on which faults these are, so it belongs into a campaign"
             require(budget.window == "calm", source, f"{place}.window", problem)
             require(0 < budget.max_ms <= longest_ms, source, f"{place}.max_ms", f"is not in 0 .. {longest_ms:g}")

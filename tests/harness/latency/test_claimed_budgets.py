@@ -79,7 +79,6 @@ def test_a_check_without_budgets_has_those_of_the_file(tmp_path):
         ("budgets = [{ max_ms = 0 }]", "latency.budgets[0].max_ms"),
         ("budgets = [{ max_ms = 5, window = 'faulted' }]", "latency.budgets[0].window"),
         ("budgets = [{ max_ms = 5, percentile = 99.9999 }]", "latency.budgets[0].percentile"),
-        ("budgets = [{ max_ms = 5, percentile = 0.99 }]", "latency.budgets[0].percentile"),
         ("route = 'leader'\nbudgets = [{ max_ms = 5 }]", "latency.route"),
         ("rate = 0\nbudgets = [{ max_ms = 5 }]", "latency.rate"),
     ],

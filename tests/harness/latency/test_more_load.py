@@ -6,7 +6,6 @@ import pytest
 from checkers.service.requests import MORE_LOAD
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import execute
-from harness.support.errors import BadInput
 from tests.harness.latency.timed_subjects import BUDGET, bundled_plan, latency_of, own_plan, service
 
 P90 = "[latency]\nrate = 20\nbudgets = [{ max_ms = 50, percentile = 90 }]"
@@ -42,11 +41,17 @@ def test_a_plan_without_an_early_end_runs_its_whole_load_and_no_more(tmp_path):
     assert "a longer load would tell" in latency_of(run).anomalies[0].message
 
 
-@pytest.mark.parametrize(("quantile", "hint"), [(0.99, "write 99"), (0.999, "write 99.9"), (1, "write 100")])
-def test_a_campaign_cannot_give_a_quantile(tmp_path, quantile, hint):
-    with pytest.raises(BadInput) as raised:
-        own_plan(service(tmp_path), budget={"max_ms": 50, "percentile": quantile})
-    assert raised.value.place == "checks[0].options.budgets[0].percentile" and raised.value.problem.endswith(hint)
+@pytest.mark.parametrize(("quantile", "hint"), [(0.99, "99"), (0.999, "99.9"), (1, "100")])
+def test_a_small_percentile_is_in_percent_and_gets_a_warning(tmp_path, quantile, hint):
+    subject = service(tmp_path)
+    plan = own_plan(subject, budget={"max_ms": 50, "percentile": quantile}, duration_s=0.2)
+    found = latency_of(execute(plan, subject=subject, repeat=False))
+    assert found.validity == "valid" and found.remarks[0].note.endswith(f"write percentile = {hint}")
+
+
+def test_a_subject_file_may_have_a_small_percentile(tmp_path):
+    subject = service(tmp_path, more="[latency]\nbudgets = [{ max_ms = 50, percentile = 1 }]")
+    assert subject.latency.budgets[0].percentile == 1
 
 
 def test_a_stored_plan_with_a_quantile_still_runs(tmp_path):
