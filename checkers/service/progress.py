@@ -9,7 +9,8 @@ This checker is never invalid, because a correct system may refuse under faults.
       raised, or it was tried ten times.  A `cas`, or an action of a user's workload, may be refused throughout one run,
       but not throughout a sweep.
     - Before the first fault, a fifth of all requests, or of those with one action, ended in exceptions or time-outs.
-      This needs at least ten such requests.  Errors of a node that is still starting do not count.
+      This needs at least ten such requests.  Errors of a node that is still starting do not count.  For a stored
+      plan from before version 0.7.0, this is only a note.
     - Most planned operations never began, because their clients were still waiting.
 
 Cannot see: a stall of the writes while reads go on (see `availability`).
@@ -29,7 +30,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.serving import exception_of, is_refusal
 from checkers.evidence.spans import Span
-from checkers.service.calm_errors import calm_requests, too_many_errors
+from checkers.service.calm_errors import calm_requests, plan_allows_errors, too_many_errors
 from checkers.service.errors import frequent_errors
 from checkers.service.requests import Requests
 from checkers.verdict import CheckResult, Doubt, result
@@ -61,12 +62,15 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     unknown: list[str | Doubt] = [busy.about(reason) if busy else reason for reason in slow]
     failing = list(_never_succeeded(evidence))
     figures = {}
-    if errors := list(too_many_errors(calm_requests(evidence))):
+    errors, notes = list(too_many_errors(calm_requests(evidence))), []
+    if plan_allows_errors(evidence.header):
+        errors, notes = [], [f"a new run would be unknown: {reason}" for reason in errors]
+    if errors:
         figures["calm_errors"] = True
         unknown = [*(busy.about(reason) if busy else reason for reason in errors), *unknown]
     if never > begun and not stalls and not failing and not errors:
         figures["clients_waited"] = True
-    return result(NAME, [], unknown=[*failing, *unknown], figures=figures)
+    return result(NAME, [], unknown=[*failing, *unknown], notes=notes, figures=figures)
 
 
 def _faults(evidence: Evidence) -> list[_Fault]:

@@ -6,6 +6,7 @@ A replay must not silently use another mesh, because its verdict would be about 
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -26,11 +27,13 @@ from harness.plan.stored_plan import read_plan
 from harness.project import find_project
 from harness.run.packed import read_packed
 from harness.run.store import HISTORY, PLAN, find
+from harness.subjects.option_choices import as_tables
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput, require
 from harness.support.system import require_posix
 
 DISK_FAULTS = {"disk-full", "disk-io", "disk-sync", "kill-lose-unsynced", "kill-torn", "crash-points"}
+FIRST_WITH_CHOICES = (0, 7)
 MAY_DIFFER = "the simulator was corrected after this plan was stored, so the replay may differ from the stored run"
 NOT_FIXED = "no longer shows, which does not count as fixed: the simulator was corrected after it was stored"
 
@@ -100,15 +103,32 @@ def _as_stored(found: Path, backend: str | None, subject: Path | None) -> Replay
         return Replay(plan, where_to(backend or "sim", subject))
     header = _header(history)
     where = where_to(backend or header.backend, subject or subject_file_of(header, history))
+    instead = _other_subject(header, where, found, subject)
+    if not where.subject.option_choices or not _predates_choices(header) or plan.settings:
+        return Replay(plan, where, instead)
+    plan = replace(plan, settings=as_tables(where.subject.option_choices))
+    names = ", ".join(setting.name for setting in plan.settings)
+    as_written = f"the stored run is older than choices in options, so the adapter gets the whole table of {names}"
+    return Replay(plan, where, "; ".join(filter(None, [instead, as_written])))
+
+
+def _predates_choices(header: Header) -> bool:
+    """Whether the run was made when `one_of` in a subject's options was a key like any other."""
+    version = re.findall(r"\d+", header.versions.get("knhk-harness", ""))
+    return "subject_keys" not in header.plan and tuple(map(int, version)) < FIRST_WITH_CHOICES
+
+
+def _other_subject(header: Header, where: Where, found: Path, subject: Path | None) -> str | None:
+    """Return a line if the replay may have another subject or backend than the stored run."""
     now = f"{where.subject.name} on {where.backend}"
     if header.subject is None:
         known = header.backend == where.backend == "sim" and subject is None
-        return Replay(plan, where, None if known else f"the stored run does not name its subject; this one is of {now}")
+        return None if known else f"the stored run does not name its subject; this one is of {now}"
     was = f"{header.subject.name} on {header.backend}"
     stored_file = header.subject.file and str(found.parent.resolve() / header.subject.file)  # a packed one is relative
     if str(where.subject.file or "") != stored_file:
         now += f" ({subject or where.subject.file})"
-    return Replay(plan, where, None if was == now else f"the stored run was of {was}; this one is of {now}")
+    return None if was == now else f"the stored run was of {was}; this one is of {now}"
 
 
 def is_replayable(run: Path) -> bool:

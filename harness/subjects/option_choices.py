@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from harness.plan.settings import OPTIONS, Setting, chosen_options
 from harness.plan.workloads.workload import as_json
-from harness.support.errors import BadInput, require
+from harness.support.errors import BadInput
 
 ONE_OF = "one_of"
 
@@ -18,9 +19,17 @@ class Choices(NamedTuple):
 
 
 def read_choices(options: Mapping[str, Any], source: str) -> tuple[dict[str, Any], tuple[Choices, ...]]:
-    """Return the options with each first choice, and the choices.  Raises BadInput."""
+    """Return the options with each first choice, and the choices.
+
+    A table whose `one_of` is no list of JSON values stays as it is, because it may be meant for the adapter.
+    """
     found = tuple(_choices_in(options, (OPTIONS,), source))
     return chosen_options(options, [Setting(path, values[0], values[0]) for path, values in found]), found
+
+
+def as_tables(choices: Iterable[Choices]) -> tuple[Setting, ...]:
+    """Return the settings that give the adapter each table as it is written, in place of one of its values."""
+    return tuple(Setting(path, {ONE_OF: values}, usual={ONE_OF: values}) for path, values in choices)
 
 
 def _choices_in(table: Mapping[str, Any], outer: tuple[str, ...], source: str) -> Iterator[Choices]:
@@ -31,9 +40,7 @@ def _choices_in(table: Mapping[str, Any], outer: tuple[str, ...], source: str) -
         if list(value) != [ONE_OF]:
             yield from _choices_in(value, path, source)
             continue
-        place, values = ".".join((*path, ONE_OF)), value[ONE_OF]
-        require(isinstance(values, list) and bool(values), source, place, "is a list of choices, such as [10000, 5]")
-        try:
-            yield Choices(path, as_json(values, source))
-        except BadInput as error:
-            raise BadInput(source, place, error.problem) from None
+        values = value[ONE_OF]
+        if isinstance(values, list) and values:
+            with suppress(BadInput):  # a plan cannot hold such a value, so the table is no choice
+                yield Choices(path, as_json(values, source))

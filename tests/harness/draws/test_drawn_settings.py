@@ -46,9 +46,9 @@ def test_a_failed_start_names_its_choice(tmp_path):
 
 
 @pytest.mark.parametrize("choices", ["[]", "5", "[2020-01-01]", "[nan]"])
-def test_wrong_choices_are_refused_with_their_place(tmp_path, choices):
-    with pytest.raises(BadInput, match=r"box.toml: options.size.one_of: "):
-        box(tmp_path, f"{{ size = {{ one_of = {choices} }} }}")
+def test_a_table_that_cannot_be_a_choice_goes_to_the_adapter(tmp_path, choices):
+    subject = box(tmp_path, f"{{ size = {{ one_of = {choices} }} }}").subject
+    assert list(subject.options["size"]) == ["one_of"] and not subject.option_choices
 
 
 def test_a_choice_for_a_key_that_the_file_has_lost_is_left_out():
