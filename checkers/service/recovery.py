@@ -25,8 +25,9 @@ The result is unknown if one of these is true:
     - The requests only timed out, on a network that loses a tenth of its frames or more even after the heal.
     - A fifth of the requests still ends in errors, a deadline after the nodes began to serve again.
     - A write succeeded only in a last try, for which the harness waits half a deadline.
-    - An action of your own workload is only refused, and the workload neither lists it in `refusable` nor has an
-      `example`.
+    - An action of your own workload is only refused, and is neither in the workload's `refusable` nor in its `example`.
+      This does not apply if the workload has no `refusable`, and a control run without faults ends with the same
+      refusal.
     - Errors have used up the writes that your own workload has planned for this check.
 
 Cannot see: a node to which the load sent no such request; a single node that takes no writes of a workload without
@@ -35,7 +36,7 @@ Cannot see: a node to which the load sent no such request; a single node that ta
 For maintainers: The writes come after the final reads, because a new write could repair or hide what the faults have
 broken.  If no node answers a final read, only outside load makes that unknown.  A plan older than
 `recovery.reads_new_writes` does not show whether new writes spread.  See `evidence.serving`, `evidence.stuck`,
-`absent_nodes`, `new_writes`, `repeated_load` and `workers`.
+`absent_nodes`, `new_writes`, `repeated_load`, `lasting_refusals` and `workers`.
 
 Complexity: O(1) an operation.
 """
@@ -57,11 +58,18 @@ from checkers.evidence.spans import FOREVER, Span
 from checkers.service import repeated_load
 from checkers.service.absent_nodes import fell_silent, have_had_their_time, never_served, never_started
 from checkers.service.errors import frequent_errors, is_error
+from checkers.service.lasting_refusals import (
+    LastingRefusal,
+    is_rightful,
+    is_users_action,
+    is_users_refusal,
+    lasting_refusals,
+)
 from checkers.service.lateness import TIME_OUTS
 from checkers.service.new_writes import is_read, lags
 from checkers.service.workers import LATE_WORKER, STUCK_WORKER, before_turns, judge_workers
 from checkers.traits import Property, Traits
-from checkers.verdict import Anomaly, CheckResult, Doubt, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, Note, actions_not_tested, result
 from checkers.words import nodes
 
 NAME = "recovery"
@@ -94,7 +102,12 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     found = (*_unserved(evidence), *_behind(evidence), *_unserved_load(evidence))
     findings = [finding for finding in found if not finding.is_early]
     unknown = [*_lasting_errors(evidence), *_late_answers(evidence), *_out_of_values(evidence)]
-    notes = []
+    notes: list[Note] = []
+    for refusal in lasting_refusals(evidence):
+        if is_rightful(evidence, refusal):
+            notes.append(actions_not_tested("it is refused in the end even without faults", [refusal.action]))
+        else:
+            unknown.append(_about_refusal(evidence, refusal))
     for call in evidence.told("recover"):
         if error := call.data.get("error"):
             unknown = [f"the adapter's recover failed: {error}", *(finding.anomaly.message for finding in findings)]
@@ -106,9 +119,6 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         busy = evidence.starvation(finding.waited)
         if busy and _explains(busy, finding, evidence):
             unknown.append(busy.about(finding.anomaly.message))
-        elif _may_be_rightly_refused(finding, evidence):
-            advice = "if a healthy node may refuse this action, list it in the workload's `refusable`"
-            unknown.append(f"{finding.anomaly.message}; {advice}")
         elif _loss_explains(finding, evidence):
             loss = f"the network still lost {evidence.header.network.loss:.0%} of its frames"
             unknown.append(f"{finding.anomaly.message}; but {loss}. Make that loss a fault, which ends at the heal")
@@ -116,7 +126,11 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
             anomalies.append(finding.anomaly)
     anomalies += workers.anomalies
     return result(
-        NAME, anomalies, unknown=[*unknown, *workers.unknown], notes=[*notes, *workers.notes], figures=workers.figures
+        NAME,
+        anomalies,
+        unknown=[*unknown, *workers.unknown],
+        notes=[*dict.fromkeys(notes), *workers.notes],
+        figures=workers.figures,
     )
 
 
@@ -126,17 +140,12 @@ def _explains(busy: Doubt, finding: _Finding, evidence: Evidence) -> bool:
     return not evidence.are_stuck(finding.requests, {op.node for op in finding.requests})
 
 
-def _may_be_rightly_refused(finding: _Finding, evidence: Evidence) -> bool:
-    """Only the actions in the `example` of a user's workload are known to be possible at any time."""
-    last = finding.requests[-1]
-    return bool(repeated_load.series_of(last)) and not is_error(last) and _users_spares(evidence, last) > 0
-
-
-def _users_spares(evidence: Evidence, op: Operation) -> int:
-    """Count the plan's spare operations for this action, if it belongs to a user's workload."""
-    workload = next((entry.workload for entry in evidence.header.objects if entry.name == op.object), "")
-    spare = evidence.header.plan["recovery"].get("spare_operations", {}).get(workload, ())
-    return sum(action == op.action for action, _, _ in spare) if ":" in workload else 0
+def _about_refusal(evidence: Evidence, refusal: LastingRefusal) -> str | Doubt:
+    finding = _unserved_series(evidence, refusal.tries)
+    busy = evidence.starvation(finding.waited)
+    if busy and _explains(busy, finding, evidence):
+        return busy.about(finding.anomaly.message)
+    return f"{finding.anomaly.message}; if a healthy node may refuse this action, list it in the workload's `refusable`"
 
 
 def _out_of_values(evidence: Evidence) -> Iterator[str]:
@@ -145,7 +154,7 @@ def _out_of_values(evidence: Evidence) -> Iterator[str]:
         return
     writes = [op for op in evidence.recovery if op.writes and repeated_load.series_of(op)]
     for last in {(op.object, op.action): op for op in writes}.values():
-        if last.outcome != "info" or not _users_spares(evidence, last):
+        if last.outcome != "info" or not is_users_action(evidence.header, last):
             continue
         tries = [op for op in writes if (op.object, op.action) == (last.object, last.action) and not op.ok]
         yield (
@@ -208,6 +217,12 @@ def _unserved_load(evidence: Evidence) -> Iterator[_Finding]:
     last = failed[-1]
     if any(call.number > last.number for call in evidence.told("recover") if not call.data.get("error")):
         return
+    if not is_users_refusal(evidence.header, last):  # `lasting_refusals` has those
+        yield _unserved_series(evidence, failed)
+
+
+def _unserved_series(evidence: Evidence, failed: list[Operation]) -> _Finding:
+    last = failed[-1]
     waited = Span(evidence.healed or 0, last.end_ns)
     message = (
         f"{last.object}: no {repeated_load.in_words(last)} succeeded on {nodes({op.node for op in failed})} in the "
@@ -216,7 +231,7 @@ def _unserved_load(evidence: Evidence) -> Iterator[_Finding]:
     )
     last_tries = {op.node: op.number for op in failed}
     data = {"object": last.object, "action": last.action, "nodes": sorted(last_tries)}
-    yield _Finding(Anomaly(NOT_RECOVERED, message, sorted(last_tries.values()), data), failed, waited)
+    return _Finding(Anomaly(NOT_RECOVERED, message, sorted(last_tries.values()), data), failed, waited)
 
 
 def _late_answers(evidence: Evidence) -> Iterator[str]:

@@ -30,6 +30,7 @@ from checkers.names import names_for
 from checkers.queue.job_effects import EFFECTS, SUBMIT, are_effects, queues_of
 from checkers.service.commands import exit_words, templates_of
 from checkers.service.downtime import RESTART_TOOK
+from checkers.service.lasting_refusals import CONTROL
 from checkers.service.requests import LOAD_WAITED, MORE_LOAD
 from checkers.service.waits import STOOD_STILL
 from checkers.types import TYPES
@@ -261,6 +262,9 @@ class EventWords:
             return f"may be late: the harness saw no idle processor on its machine for {busy}{cause}"
         if name == MORE_LOAD:
             return "gets more load, as all nodes do: a budget is missed so far, but chance can explain that"
+        if name == CONTROL:
+            actions = ", ".join(sorted({refusal["action"] for refusal in data["refusals"]})) or "nothing"
+            return f"is compared with a control run without faults, which refuses {actions} in the end"
         if name == RESTART_TOOK:
             return f"is back, {duration(data['for_ns'] / 1e9)} after its restart began"
         if name == LOAD_WAITED:

@@ -33,6 +33,7 @@ from harness.plan.campaign import Expect
 from harness.plan.custom import checkers_named, fault_of, workload_of
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, liar_seats
+from harness.run.control_run import needs_control_run, record_control_run
 from harness.run.failed_start import record_failed_start, seed_that_starts
 from harness.run.forked import run_plan
 from harness.run.header import header_for
@@ -237,6 +238,9 @@ def _execute(
         recorder.flush()
         with doing("judging the history"):
             verdict = check(recorder.history, custom=custom)
+        run_control = partial(_evidence_of, backend=backend, subject=subject)
+        if needs_control_run(plan, verdict) and record_control_run(plan, recorder, cluster.now(), run_control):
+            verdict = check(recorder.history, custom=custom)
         if isinstance(cluster, ForkedBackend):
             has_failed = verdict.validity != "valid"
             was_repeated = spin_s is None and check_spares(cluster, header, obstacles_to, failed=repeat and has_failed)
@@ -282,6 +286,10 @@ def _execute(
         unstored=unstored,
         path=path,
     )
+
+
+def _evidence_of(plan: Plan, *, backend: str, subject: Subject) -> Evidence:
+    return execute(plan, backend=backend, subject=subject, repeat=False).evidence
 
 
 def _needs_second_run(cluster: ForkedBackend, subject: Subject, verdict: Verdict, *, sampled: bool) -> bool:

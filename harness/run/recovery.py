@@ -28,6 +28,7 @@ from checkers.history import RECOVERY, Complete, History, Invoke, ObjectEntry, P
 from checkers.service import repeated_load
 from checkers.service.absent_nodes import TRIES_MIN
 from checkers.service.errors import ERRORS_MIN, is_error
+from checkers.service.lasting_refusals import is_refused_repeatedly, is_users_refusal
 from checkers.service.new_writes import FIRST_VALUE, lags, must_spread
 from checkers.service.recovery import NAME, not_recovered
 from faults.streams import stream
@@ -63,6 +64,7 @@ class Recovery:
         self._written: list[Op] = []  # the new writes that nodes have acknowledged
         self._shows_new_writes = True  # if none shows, no single worker is to blame
         self._repeats_load = self._plan.recovery is not None and self._plan.recovery.repeats_load
+        self._refused: list[Series] = []  # the user's actions that are still refused after a deadline
         self._timeout_ns = self._plan.operation_timeout_ns
         self._has_operator = self._plan.recovery is not None and self._plan.recovery.operator
 
@@ -71,7 +73,7 @@ class Recovery:
         if self._plan.recovery is None or all(check.name != NAME for check in self._recorder.history.header.checks):
             return
         has_served = await self._served()
-        if not has_served and await self.operator():
+        if (self._refused or not has_served) and await self.operator():
             has_served = await self._served()
         if has_served and self._shows_new_writes and any(role.workers for role in self._plan.roles):
             await WorkerTurns(self._observer, self._faults, self._values, self._spare, self._ending).take_turns()
@@ -100,19 +102,34 @@ class Recovery:
             self._plan, self._backend, self._send, self._values, self._observer.core, serving, self._spare
         )
         series = load.series_of(evidence, self._plan.objects)
+        self._refused = []
         if not await self._each_is_served(load, series):
             return False
+        self._refused = [refused for refused in self._refused if not await load.serves_another_value(refused)]
+        series = [served for served in series if served not in self._refused]
         errors = map(is_error, repeated_load.on_serving_nodes(self._requests()))
         return not any(errors) or await self._go_on_while_errors(load, series)
 
     async def _each_is_served(self, load: RepeatedLoad, series: list[Series]) -> bool:
-        """Each series has its own deadline, so the time that the others took is not held against the subject."""
+        """Return whether each series is served, or noted in `_refused`.  A refusal that may be right must hide no bug.
+
+        Each series has its own deadline, so the time that the others took is not held against the subject.  But the
+        run waits for only one refusal, because a sold-out system would cost a deadline for each object.
+        """
+        header = self._recorder.history.header
+        is_served = partial(load.is_served, pause_ns=self._pause_ns)
         for next_series in series:
-            within_ns = self._observer.deadline_ns
-            if not await load.is_served(
-                next_series, within_ns=within_ns, pause_ns=self._pause_ns, goes_on=self._waits_longer
-            ):
+            if self._refused:
+                if await is_served(next_series, within_ns=0):
+                    continue
+                if is_refused_repeatedly(header, self._requests()):
+                    self._refused.append(next_series)
+                    continue
+            if await is_served(next_series, within_ns=self._observer.deadline_ns, goes_on=self._waits_longer):
+                continue
+            if not is_users_refusal(header, self._requests()[-1]):
                 return False
+            self._refused.append(next_series)
         return True
 
     async def _go_on_while_errors(self, load: RepeatedLoad, series: list[Series]) -> bool:

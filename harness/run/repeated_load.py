@@ -38,6 +38,7 @@ OBJECTS_MAX = 16
 """Of each type.  Those whose last writes have failed come first."""
 FOR_ONE_NODE_MAX, KEYS_ON_ONE_NODE_MAX = 12, 4
 """The series of each type that are for a certain node, and those of them for one object on one node."""
+OTHER_VALUES_MAX = 8
 SENDS_MAX = 4
 """A request that follows a write is sent so often.  On a lossy network, two requests in a row may seldom succeed."""
 
@@ -153,6 +154,18 @@ class RepeatedLoad:
                 break
             saving_ns = stock.pause_ns(left_before - len(stock.left), until - self._backend.now()) if stock else 0
             await sleep(self._backend, max(pause_ns, saving_ns))
+        return False
+
+    async def serves_another_value(self, series: Series) -> bool:
+        """Try a refused series with the next spare operations.  Its own value may be at fault, as a taken seat is."""
+        number, stock = next(self._numbers), self._stock_of(series)
+        for _ in range(OTHER_VALUES_MAX):
+            if not stock or not stock.allows_new_series:
+                break
+            stock.advance(may_repeat=True)
+            for node in self._in_order(series, number):
+                if stock.left and await self._try(series, number, node):
+                    return True
         return False
 
     def _stock_of(self, series: Series) -> Stock | None:
