@@ -24,7 +24,8 @@ The result is unknown if one of these is true:
       still invalid.
     - The requests only timed out, on a network that loses a tenth of its frames or more even after the heal.
     - A fifth of the requests still ends in errors, a deadline after the nodes began to serve again.
-    - A write succeeded only in a last try, for which the harness waits half a deadline.
+    - A write succeeded only in a last try, for which the harness waits half a deadline.  This does not apply to an
+      action of your own workload that is also late in a control run without faults, as a long poll is.
     - An action of your own workload is only refused, and is neither in the workload's `refusable` nor in its `example`.
       This does not apply if the workload has no `refusable`, and a control run without faults ends with the same
       refusal.
@@ -59,6 +60,7 @@ from checkers.service import repeated_load
 from checkers.service.absent_nodes import fell_silent, have_had_their_time, never_served, never_started
 from checkers.service.errors import frequent_errors, is_error
 from checkers.service.lasting_refusals import (
+    CONTROL,
     LastingRefusal,
     is_rightful,
     is_users_action,
@@ -234,20 +236,40 @@ def _unserved_series(evidence: Evidence, failed: list[Operation]) -> _Finding:
     return _Finding(Anomaly(NOT_RECOVERED, message, sorted(last_tries.values()), data), failed, waited)
 
 
-def _late_answers(evidence: Evidence) -> Iterator[str]:
-    """A real timer may be a little late, so an answer must have taken clearly longer than clients wait."""
+def late_requests(evidence: Evidence) -> Iterator[Operation]:
+    """Yield the requests that succeeded only because the harness waited longer than clients do.
+
+    A real timer may be a little late, so an answer must have taken clearly longer.
+    """
     timeout_ns = evidence.header.plan.get("operation_timeout_ns", FOREVER)
     has_timed_out = False
     for op in evidence.recovery if _repeats_load(evidence) else ():
-        took_ns = op.end_ns - op.start_ns
-        if op.ok and has_timed_out and took_ns > CLEARLY_LATE * timeout_ns:
-            yield (
-                f"{op.object}: a {op.action} took {took_ns / 1e9:.1f} s after the heal, and clients wait only "
-                f"{timeout_ns / 1e9:g} s. If the system is that slow by design, write timeout_s = "
-                f"{min(ceil(2 * took_ns / 1e9), TIMEOUT_S_MAX)} in the subject's file"
-            )
-            return
+        if op.ok and has_timed_out and op.end_ns - op.start_ns > CLEARLY_LATE * timeout_ns:
+            yield op
         has_timed_out |= op.complete.error == client_errors.TIME_OUT
+
+
+def late_users_actions(evidence: Evidence) -> list[list[str]]:
+    """Return the [object, action] of the late requests that may be long polls of a user's workload."""
+    late = {(op.object, op.action) for op in late_requests(evidence) if is_users_action(evidence.header, op)}
+    return [list(pair) for pair in sorted(late)]
+
+
+def _late_answers(evidence: Evidence) -> Iterator[str]:
+    """An action that is also late in the control run is slow by design, and has not been slowed by a fault."""
+    workloads = {entry.name: entry.workload for entry in evidence.header.objects}
+    in_control = [pair for control in evidence.told(CONTROL) for pair in control.data.get("late", ())]
+    by_design = {(workloads.get(name), action) for name, action in in_control}
+    for op in late_requests(evidence):
+        if (workloads.get(op.object), op.action) in by_design:
+            continue
+        took_ns, timeout_ns = op.end_ns - op.start_ns, evidence.header.plan["operation_timeout_ns"]
+        yield (
+            f"{op.object}: a {op.action} took {took_ns / 1e9:.1f} s after the heal, and clients wait only "
+            f"{timeout_ns / 1e9:g} s. If the system is that slow by design, write timeout_s = "
+            f"{min(ceil(2 * took_ns / 1e9), TIMEOUT_S_MAX)} in the subject's file"
+        )
+        return
 
 
 def _repeats_load(evidence: Evidence) -> bool:

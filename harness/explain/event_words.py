@@ -263,8 +263,7 @@ class EventWords:
         if name == MORE_LOAD:
             return "gets more load, as all nodes do: a budget is missed so far, but chance can explain that"
         if name == CONTROL:
-            actions = ", ".join(sorted({refusal["action"] for refusal in data["refusals"]})) or "nothing"
-            return f"is compared with a control run without faults, which refuses {actions} in the end"
+            return "is compared with a control run, which has the same load and no faults"
         if name == RESTART_TOOK:
             return f"is back, {duration(data['for_ns'] / 1e9)} after its restart began"
         if name == LOAD_WAITED:

@@ -23,7 +23,7 @@ bug had left out.
 
 Some runs need more than their plan:
 
-    control_run.py    repeats the load without faults, if a user's action is only refused after the heal
+    control_run.py    repeats the load without faults, if a user's action is only refused, or late, after the heal
     failed_start.py   tries other seeds if a simulated node does not start.  If one starts, the failure is a bug of the
                       subject.  Otherwise it is bad input
     more_load.py      lets the load go on if chance may explain a missed budget for latency

@@ -4,6 +4,8 @@ The *control run* sends the same load to a new cluster, without faults.  It begi
 had begun after the heal.  If the action succeeds there at first, and is refused in the same way at the end, then the
 requests alone cause the refusal.  A system that a fault has broken serves in the control run, and a system that stops
 at a certain time never serves in it.  `checkers.service.lasting_refusals` compares the two runs.
+
+The same holds for an action that answers later than clients wait, as a long poll does when no other client is active.
 """
 
 from __future__ import annotations
@@ -33,17 +35,20 @@ def needs_control_run(plan: Plan, verdict: Verdict) -> bool:
 
 
 def record_control_run(plan: Plan, recorder: Recorder, now: int, run: Callable[[Plan], Evidence]) -> bool:
-    """Make a control run if the history has a refusal in doubt, and record its refusals.  Return whether it did."""
-    in_doubt = [refusal for refusal in lasting_refusals(Evidence(recorder.history)) if not refusal.entry.refusable]
-    if not in_doubt:
+    """Make a control run if a user's action is refused or late, and record how it ends.  Return whether it did."""
+    evidence = Evidence(recorder.history)
+    has_refusals = any(not refusal.entry.refusable for refusal in lasting_refusals(evidence))
+    if not has_refusals and not recovery.late_users_actions(evidence):
         return False
-    delay_ns = min(refusal.tries[0].start_ns for refusal in in_doubt)
+    first_failures = {op.action: op.start_ns for op in reversed(evidence.recovery) if not op.ok}
+    delay_ns = max(first_failures.values())
     try:
         with doing("repeating the load without faults"):
             control = run(_control_plan(plan, delay_ns))
     except BadInput:  # the judged run stands, and stays unknown
         return False
-    recorder.node(0, CONTROL, now, now, 0, {"refusals": [refusal.summary for refusal in lasting_refusals(control)]})
+    refusals = [refusal.summary for refusal in lasting_refusals(control)]
+    recorder.node(0, CONTROL, now, now, 0, {"refusals": refusals, "late": recovery.late_users_actions(control)})
     recorder.flush()
     return True
 

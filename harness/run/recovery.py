@@ -28,7 +28,7 @@ from checkers.history import RECOVERY, Complete, History, Invoke, ObjectEntry, P
 from checkers.service import repeated_load
 from checkers.service.absent_nodes import TRIES_MIN
 from checkers.service.errors import ERRORS_MIN, is_error
-from checkers.service.lasting_refusals import is_refused_repeatedly, is_users_refusal
+from checkers.service.lasting_refusals import is_refused_repeatedly, is_users_action, is_users_refusal
 from checkers.service.new_writes import FIRST_VALUE, lags, must_spread
 from checkers.service.recovery import NAME, not_recovered
 from faults.streams import stream
@@ -162,7 +162,8 @@ class Recovery:
         longer_ns = self._observer.deadline_ns // 2
         if self._timeout_ns >= longer_ns or not self._repeats_load:
             return False
-        latest = {op.node: op for op in self._requests() if op.writes}
+        header = self._recorder.history.header
+        latest = {op.node: op for op in self._requests() if op.writes or is_users_action(header, op)}
         if not any(op.complete.error == client_errors.TIME_OUT for op in latest.values()):
             return False
         self._timeout_ns = longer_ns

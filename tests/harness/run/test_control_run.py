@@ -20,6 +20,7 @@ def operations(shares, random, values):
         yield "rate", value
 
 PLAIN = knhk.Workload(type="shop", operations=operations)
+READING = knhk.Workload(type="shop", operations=operations, reads=["rate"])
 DECLARED = knhk.Workload(type="shop", operations=operations, refusable=["rate"])
 """
 SHOP = """
@@ -117,3 +118,21 @@ def test_a_refused_value_is_followed_by_others(run):
     recovery = result_of(outcome, "recovery")
     assert recovery.validity == "valid" and not recovery.remarks
     assert {op.outcome for op in outcome.evidence.recovery if op.action == "order"} == {"ok", "fail"}
+
+
+LONG_POLL = "await asyncio.sleep(2 if value > 1000 else 0)"
+"""Only the requests after the load have such values."""
+
+
+@pytest.mark.parametrize(
+    ("rate", "workload", "validity"),
+    [
+        (LONG_POLL, "PLAIN", "valid"),
+        (LONG_POLL, "READING", "valid"),
+        (f"if self.was_paused: {LONG_POLL}", "PLAIN", "unknown"),
+        ("await asyncio.sleep(2 if time.monotonic() - self.began > 2.9 else 0)", "PLAIN", "unknown"),
+        ("await asyncio.sleep(1000 if value > 1000 else 0)", "READING", "invalid"),
+    ],
+)
+def test_a_late_answer_is_valid_only_if_the_requests_cause_it(run, rate, workload, validity):
+    assert result_of(run("pass", rate, workload), "recovery").validity == validity
