@@ -15,6 +15,7 @@ from checkers.evidence.operations import Operation
 from checkers.words import clip, counted
 from harness.plan.workloads.transactions import TXN, written_keys
 from harness.subjects.adapter.adapter import OPTIONAL_ACTIONS, no_method
+from harness.subjects.maelstrom.replies import is_not_supported
 from harness.support.named import is_reference
 
 ERROR_CHARS_MAX = 120
@@ -36,13 +37,14 @@ ActionCounts = dict[str, dict[str, ActionCount]]
 
 
 def count_actions(evidence: Evidence) -> ActionCounts:
-    """An optional action that the adapter lacks is not counted."""
+    """An optional action that the subject lacks is not counted, nor are its requests that a fault has cut off."""
     counts: ActionCounts = {}
+    absent = {op.action for op in evidence.operations if _is_absent(op)}
     for entry in evidence.header.objects:
         is_users = is_reference(entry.workload)
         by_action: dict[str, list[Operation]] = {}
         for op in evidence.on(entry.name)[0]:
-            if op.invoke.by_client and (op.ok or op.complete.error != no_method(op.action)):
+            if op.invoke.by_client and (op.ok or op.action not in absent):
                 by_action.setdefault(op.action if is_users else _kind_of(op), []).append(op)
         of_object = {action: _count(requests) for action, requests in by_action.items()}
         add_actions(counts, {entry.workload if is_users else entry.type: of_object})
@@ -66,6 +68,12 @@ def why_untested(counts: ActionCounts, types: tuple[str, ...]) -> str:
                     words += f'. If the system has no {action}, write unclaimed = ["{action}"] in the subject\'s file'
                 return words if len(types) == 1 else f"{type}: {words}"
     return ""
+
+
+def _is_absent(op: Operation) -> bool:
+    """Whether the subject has answered that it has no such action.  Any other refusal may be a bug."""
+    error = "" if op.ok else op.complete.error or ""
+    return error == no_method(op.action) or (op.action in OPTIONAL_ACTIONS and is_not_supported(error))
 
 
 def _kind_of(op: Operation) -> str:

@@ -15,10 +15,10 @@ import msgspec
 
 from harness.subjects.maelstrom.messages import Body, as_text
 
-NO_SUCH_KEY, PRECONDITION_FAILED, UNAVAILABLE = 20, 22, 11
+NO_SUCH_KEY, PRECONDITION_FAILED, UNAVAILABLE, NOT_SUPPORTED = 20, 22, 11, 10
 DEFINITE_ERRORS = {
     1: "node-not-found",
-    10: "not-supported",
+    NOT_SUPPORTED: "not-supported",
     UNAVAILABLE: "temporarily-unavailable",
     12: "malformed-request",
     14: "abort",
@@ -48,6 +48,11 @@ class ErrorReply(Exception):
     @property
     def is_definite(self) -> bool:
         return self.code in DEFINITE_ERRORS
+
+
+def is_not_supported(error: str) -> bool:
+    """Whether a history's error is the reply by which a program says that it has no such request."""
+    return error.startswith(str(ErrorReply({"code": NOT_SUPPORTED})))
 
 
 class MalformedReply(Exception):

@@ -34,6 +34,12 @@ def test_only_the_load_counts_and_no_action_that_the_adapter_lacks():
     assert counts_of(request("read", final=True), request(process="observer"), lacking) == {}
 
 
+def test_a_maelstrom_program_may_lack_only_an_optional_action():
+    error = "error 10 (not-supported): later"
+    requests = (request(action, outcome="fail", error=error) for action in ("cas", "write"))
+    assert counts_of(*requests, request("cas", outcome="info")) == {"register": {"write": ActionCount(1, 0, error)}}
+
+
 def test_transactions_are_told_apart_by_the_keys_that_they_write_except_those_of_a_user():
     steps = [[["r", 1, None]], [["w", 1, 1], ["w", 1, 2]], [["w", 1, 1], ["w", 2, 1]]]
     counts = counts_of(*(request("txn", object, value=value) for value in steps for object in "ru"))
