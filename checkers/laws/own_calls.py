@@ -6,7 +6,7 @@ The bytecode is read, because a trial would miss a rare call, such as a `save` a
 from __future__ import annotations
 
 import dis
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from inspect import isfunction, unwrap
 from itertools import pairwise
 from typing import Any
@@ -16,10 +16,10 @@ from checkers.laws.replica import Replica
 REQUIRED_METHODS = ("__init__", "requests", "do", "hear", "tell", "value")
 
 
-def is_own_helper(kind: type[Replica], name: str) -> bool:
-    """Whether the methods of `Replica` call this method on `self`, directly or not, or are another name for it."""
+def is_own_helper(kind: type[Replica], name: str, callers: Iterable[str] = REQUIRED_METHODS) -> bool:
+    """Whether the `callers` call this method on `self`, directly or not, or are another name for it."""
     used: set[Callable[..., Any]] = set()
-    waiting = list(REQUIRED_METHODS)
+    waiting = list(callers)
     while waiting:
         for function in _definitions(kind, waiting.pop()):
             if function not in used:

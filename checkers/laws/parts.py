@@ -84,7 +84,8 @@ def _has_snapshot(kind: type[Replica]) -> bool:
     is_no_pair = trial.load_raises or trial.load_returns
     if trial.saves_nothing:
         return not (is_no_pair or uses_save or uses_load)
-    return not (is_no_pair and uses_load)
+    saves_on_change = has_state and is_own_helper(kind, "save", callers=("do", "hear"))
+    return not (is_no_pair and (uses_load or saves_on_change))
 
 
 def _try_restart(kind: type[Replica]) -> _Trial:

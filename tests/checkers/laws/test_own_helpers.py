@@ -63,6 +63,10 @@ class CountsWhatItSaves(WritesThrough):
         return len(self.tags)
 
 
+class CountsButNeverLoads(CountsWhatItSaves):
+    merge = Tags.merge
+
+
 class ExportsText(Tags):
     def save(self):
         return json.dumps(self.tags)
@@ -121,7 +125,16 @@ class SyncsWithAServer(Tags):
 
 
 @pytest.mark.parametrize(
-    "kind", [WritesThrough, NeverCallsThem, CountsWhatItSaves, ExportsText, SetsItsNumberInHear, SendsWhatIsUnsaved]
+    "kind",
+    [
+        WritesThrough,
+        NeverCallsThem,
+        CountsWhatItSaves,
+        CountsButNeverLoads,
+        ExportsText,
+        SetsItsNumberInHear,
+        SendsWhatIsUnsaved,
+    ],
 )
 def test_helpers_are_no_snapshot_and_the_result_says_so(kind, capsys):
     assert_passes(kind, examples=1)
