@@ -18,6 +18,7 @@ This checker is never invalid.  It is unknown if one of these is true:
     - A node ran twice under a required fault `twins`, and one of the two instances got no write.
     - A value reached a node although faults blocked every way to it.
     - A second run of a simulated program differed, so the simulator does not control all that the program does.
+    - The faults began although no write had gone through the whole system, for example because no worker had started.
     - Too few operations were answered during the load.
 
 A busy machine can hide the effect of a fault.  If no processor was idle, the verdict says so.  If other programs caused
@@ -51,6 +52,7 @@ from checkers.exposure.crossing import Shown, crossings
 from checkers.exposure.lies import failed_hooks, lies_heard, lies_told
 from checkers.exposure.situations import reached
 from checkers.exposure.snapshots import snapshot_notes
+from checkers.exposure.warm_up import missing_work
 from checkers.history import FaultEntry, FaultEvent
 from checkers.verdict import (
     CheckResult,
@@ -108,6 +110,7 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
             load = _load_during(Span(event.begun or event.t, event.t), evidence)
             unknown.append(load.about(reason) if load else reason)
     unknown += failed_hooks(evidence)
+    unknown += missing_work(evidence)
     for repeated in evidence.told("repeated"):
         difference = repeated.data.get("difference")
         if not difference:

@@ -26,6 +26,7 @@ from checkers.checker import Checker, Options
 from checkers.deadline import deadline_advice
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
+from checkers.exposure.warm_up import is_of_warm_up
 from checkers.history import FaultEvent, Header, History
 from checkers.queue.job_effects import EFFECTS, NAME, Job, Queue, queues_of, workers_of
 from checkers.service.errors import frequent_errors
@@ -71,7 +72,8 @@ def check(evidence: Evidence, options: JobOptions) -> CheckResult:
         unknown.append(busy.about(overdue[0].message))
     else:
         anomalies += overdue
-    figures = _figures([job for queue in queues for job in queue.jobs.values() if not _is_new(evidence, job)])
+    jobs = (job for queue in queues for job in queue.jobs.values() if not any(map(is_of_warm_up, job.submissions)))
+    figures = _figures([job for job in jobs if not _is_new(evidence, job)])
     if not figures["jobs_accepted"]:
         if not unknown:
             figures["too_few_answers"] = True

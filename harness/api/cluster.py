@@ -170,7 +170,7 @@ class Cluster:
             check_nodes(absent, plan.core, name, "late")
         initial = (*plan.faults, *map(absence, absent))
         plan = replace(plan, objects=(), operations=(), faults=(*map(seat, seats), *initial), load_ns=LOAD_NS_MAX)
-        plan = replace(plan, recovery=None, quiet=None)  # a script says itself what must work after its faults
+        plan = replace(plan, recovery=None, quiet=None, warm_up_ns=None)  # a script says itself what must work
         plan = replace(plan, start_date=FIRST_DATE)  # a script may name times
         if not types and MEMBERS not in where.subject.offers:  # without data, a campaign would judge the members
             plan = replace(plan, checks=tuple(entry for entry in plan.checks if entry.name != MEMBERSHIP))

@@ -14,6 +14,8 @@ from harness.backends.backend import Answer, Op
 from harness.plan.custom import workload_of
 from harness.plan.method_calls import CALL_SECONDS, is_method_call
 from harness.plan.plan import SCRIPT_SHOWS, Plan, nodes_under
+from harness.plan.workloads import BY_TYPE
+from harness.plan.workloads.workload import Workload
 from harness.subjects.adapter import LISTENS
 from harness.subjects.adapter.adapter import JOIN, Host, WrongAdapter, arguments_of
 from harness.subjects.adapter.results import checked, has_result
@@ -21,6 +23,8 @@ from harness.subjects.subject import Subject, first_reads
 
 HARNESS = "(harness)"
 """The client that makes the calls which are not in the history."""
+OBSERVER = "observer"
+"""The harness's own client, whose requests are in the history."""
 ATTEMPT_SECONDS, ATTEMPT_EVERY_S = 10.0, 0.1
 START_SECONDS = 60.0
 """The time that the process of clients has to import the adapter."""
@@ -39,6 +43,13 @@ class Call(NamedTuple):
     timeout_s: float
     result: bool
     key_type: str = ""
+
+
+def declared(op: Op, workload: Workload) -> Op:
+    """Return `op` with what a backend must know of its workload.  A bundled type is always called in the same way."""
+    of, action = BY_TYPE.get(op.type, workload), op.action
+    op = replace(op, nameless=True) if of.nameless else op
+    return replace(op, spread=action in of.spread, void=action in of.void, refusable=action in of.refusable)
 
 
 def call_of(op: Op, host: Host | None, timeout_s: float) -> Call:

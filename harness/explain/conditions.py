@@ -37,6 +37,8 @@ def condition_lines(plan: Plan, backend: str, late_nodes: Collection[int] = ()) 
         late = f"sometimes wakes up to {duration(LATE_NS / 1e9)} late, and takes what has come meanwhile in one turn"
         conditions.append(f"the event loop of {nodes(late_nodes)} {late}")
     load_lines = [f"    throughout the load: {text}" for text in under_load]
+    if plan.warm_up_ns:
+        load_lines.insert(0, "    after a warm-up, which waits until a first write has gone through the system")
     return [*_as_lines(conditions), *load_lines, *dated, *network_lines(plan)]
 
 

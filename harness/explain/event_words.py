@@ -15,6 +15,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.liars_writes import SIGNED
 from checkers.evidence.operations import Operation
 from checkers.exposure.lies import BELIEVED, HOOK_FAILED, HOOK_UNCONFIRMED, LIED
+from checkers.exposure.warm_up import WARM_UP
 from checkers.history import (
     FIRST_LINE,
     QUIET,
@@ -266,6 +267,9 @@ class EventWords:
             return "is compared with a control run, which has the same load and no faults"
         if name == RESTART_TOOK:
             return f"is back, {duration(data['for_ns'] / 1e9)} after its restart began"
+        if name == WARM_UP:
+            shown = "no write" if data["waiting"] else "a first write"
+            return f"has shown {shown} in the {duration(data['for_ns'] / 1e9)} before the load"
         if name == LOAD_WAITED:
             return f"gets load again, as all nodes do: it waited {duration(data['for_ns'] / 1e9)} for a restart"
         if name == STOOD_STILL:

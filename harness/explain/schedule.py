@@ -27,6 +27,7 @@ from faults.kinds.small_frames import SmallFrames
 from faults.moments import moment_of
 from faults.planned import At, PlannedFault, Trigger
 from faults.roles import names_of
+from harness.backends.adapter_calls import OBSERVER
 from harness.backends.simulator.messages import Messages
 from harness.backends.support import kind_named
 from harness.explain.conditions import condition_lines, network_lines
@@ -39,7 +40,6 @@ from harness.explain.scenes import played_steps
 from harness.explain.steps import Step, step_lines
 from harness.explain.twin_scenes import scene_steps
 from harness.plan.plan import WOKE_LATE, Plan, PlannedOperation
-from harness.run.observer import OBSERVER
 
 EVENTS_SHOWN = 20
 MOMENT_NS = 50_000

@@ -92,6 +92,7 @@ from harness.fit.scenes import with_fitted_scenes
 from harness.fit.single_node import is_trial, judged_by_data
 from harness.fit.slow_motion import in_slow_motion, slow_motion_factor
 from harness.fit.unclaimed import is_unclaimed, without_unclaimed
+from harness.fit.warm_up import with_warm_up
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport
 from harness.plan.claim import wiped_by
 from harness.plan.compiler import compile_campaign, with_link_limit
@@ -284,6 +285,7 @@ def _for_claims(plan: Plan, campaign: Campaign, where: Where) -> Plan:
     plan = with_claims(plan, subject)
     plan = with_stops_under_skew(plan, subject)
     plan = with_long_wait(plan, subject)
+    plan = with_warm_up(plan, _drawn(campaign, plan.seed, campaign.name), subject)
     if subject.kind.has_adapter:
         plan = with_server_checks(plan)
     if subject.kind.unmodified:

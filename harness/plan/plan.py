@@ -278,6 +278,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
 
     The final reads then also wait for a node that is still starting.
     """
+    warm_up_ns: Annotated[int, Meta(ge=1)] | None = None
+    """The load begins when a write has gone through the whole system, or after this time.  None is no such wait."""
     drawn_listings: bool = False
     """Whether the seed draws the order in which a simulated program's directories are listed."""
     spares_disks: bool = False

@@ -26,12 +26,13 @@ from msgspec.structs import replace
 from checkers import client_errors
 from checkers.history import Complete, Invoke, ObjectEntry
 from faults.planned import Trigger
+from harness.backends.adapter_calls import declared
 from harness.backends.backend import Answer, Connection, Op
 from harness.plan.custom import workload_of
 from harness.plan.limits import OPERATIONS_MAX
 from harness.plan.method_calls import for_history, time_limit_ns
 from harness.plan.plan import Plan, PlannedOperation, requests_of
-from harness.plan.workloads import BY_TYPE, WORKLOADS
+from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import Workload
 from harness.run.chain import Chain
 from harness.run.leader import Following
@@ -318,13 +319,6 @@ class Client:
 
 def _op(operation: PlannedOperation, process: str, also: tuple[Op, ...] = ()) -> Op:
     return Op(operation.object, operation.type, operation.action, operation.value, operation.level, also, process)
-
-
-def declared(op: Op, workload: Workload) -> Op:
-    """Return `op` with what a backend must know of its workload.  A bundled type is always called in the same way."""
-    of, action = BY_TYPE.get(op.type, workload), op.action
-    op = replace(op, nameless=True) if of.nameless else op
-    return replace(op, spread=action in of.spread, void=action in of.void, refusable=action in of.refusable)
 
 
 def _effect(resolved: Sequence[Any] | None, place: int) -> Any:

@@ -27,6 +27,7 @@ from checkers.queue.jobs import awaits_repeats
 from checkers.queue.runs import may_repeat
 from checkers.service.membership import WITHIN_S
 from faults.kinds.leave import Leave
+from harness.backends.adapter_calls import OBSERVER, declared
 from harness.backends.backend import Answer, Backend, Op
 from harness.plan.bounds import deadline_on
 from harness.plan.custom import workload_of
@@ -35,13 +36,12 @@ from harness.plan.members import CHECK, MEMBERS
 from harness.plan.network import poor_links
 from harness.plan.plan import Plan, Quiet, nodes_under
 from harness.run.awaited import lacks_writes
-from harness.run.clients import Number, declared
+from harness.run.clients import Number
 from harness.run.drain import drain, drain_early
 from harness.run.recorder import Recorder
 from harness.run.survey import Survey
 from harness.run.tasks import Future, sleep
 
-OBSERVER = "observer"
 POLL_NS = 100 * MILLISECOND
 PAUSES_IN_WAIT = 8
 """With `slower_polls`, a pause lasts up to this part of the time that the observer has waited."""

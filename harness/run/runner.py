@@ -7,12 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
+from checkers.exposure.warm_up import WARM_UP
+from checkers.history import Complete, Invoke, Outcome
 from checkers.service.requests import MORE_LOAD
 from checkers.values.decisions import DECIDED
 from harness.backends.backend import Backend
 from harness.backends.registry import has_virtual_time
+from harness.backends.warm_up import Sent, WarmedUp
 from harness.plan.limits import SECOND
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, PlannedOperation
@@ -158,5 +161,18 @@ class Runner:
     def _record_node_event(self, node: int, name: str, monotonic: int, wall: int, data: dict[str, Any]) -> None:
         if name == DECIDED:  # a simulated class shows all its decisions when its process ends
             self._decisions.take(node, data)
-        else:
-            self.recorder.node(node, name, self.backend.now(), monotonic, wall, data)
+            return
+        if name == WARM_UP and self.plan.warm_up_ns:
+            warmed_up = WarmedUp(**data)
+            self._record_requests(warmed_up.sent)
+            data = {"for_ns": warmed_up.for_ns, "waiting": warmed_up.waiting}
+        self.recorder.node(node, name, self.backend.now(), monotonic, wall, data)
+
+    def _record_requests(self, requests: Iterable[Sent]) -> None:
+        """Record the requests of the warm-up.  They came one after the other, before the run's clock began."""
+        for node, op, answer in requests:
+            number, now, process = self.clients.number(), self.backend.now(), f"{op.client}{node}.{WARM_UP}"
+            asked = {"object": op.object, "action": op.action, "value": op.value}
+            self.recorder.record(Invoke(op=number, process=process, node=node, t=now, intended=now, **asked))
+            outcome = cast(Outcome, answer.outcome)
+            self.recorder.record(Complete(op=number, t=now, outcome=outcome, value=answer.value, error=answer.error))

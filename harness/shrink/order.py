@@ -78,7 +78,7 @@ def _of_setting(plan: Plan) -> int:
             plan.scheduling.clock_stall_share,
             plan.scheduling.go_processors > 1,
         ]
-    conditions.append(plan.start_date != FIRST_DATE)
+    conditions += [plan.start_date != FIRST_DATE, plan.warm_up_ns is not None]
     conditions += [not setting.is_usual for setting in plan.settings]
     compared_objects = sum(entry.converges for entry in plan.objects)
     return _count(*conditions) + len(plan.objects) + compared_objects

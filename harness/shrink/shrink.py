@@ -311,6 +311,7 @@ class Shrinker:
         if self._traits.needs_whole_load:
             yield (smaller for _, smaller in without_each_fault(self.plan))
             return
+        yield _if_changed(self.plan, simpler.without_warm_up(self.plan))  # its write could stand in for a step
         yield clues.only_its_transactions(self.plan, self._run, self.target)
         yield from self._by_clues()
         yield from with_fewer_lies(self._best, lambda: self._run)

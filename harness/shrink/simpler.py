@@ -265,6 +265,10 @@ def on_first_date(plan: Plan) -> Plan:
     return replace(plan, start_date=FIRST_DATE)
 
 
+def without_warm_up(plan: Plan) -> Plan:
+    return replace(plan, warm_up_ns=None)
+
+
 def with_punctual_loops(plan: Plan) -> Plan:
     return replace(plan, machines=replace(plan.machines, late_loops=False))
 

@@ -16,6 +16,7 @@ from typing import Any, cast
 
 from checkers import client_errors
 from checkers.evidence.stops import STOPPED
+from checkers.exposure.warm_up import WARM_UP
 from checkers.service.downtime import RESTART_TOOK
 from checkers.service.waits import STOOD_STILL
 from faults.fault import Proof
@@ -41,6 +42,7 @@ from harness.backends.real.telemetry import Receiver
 from harness.backends.real.tick_sources import TickSources
 from harness.backends.real.timers import Timers
 from harness.backends.real.twins import TWIN_EVENTS
+from harness.backends.warm_up import WarmedUp, WarmUp
 from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan
 from harness.plan.workloads import WORKLOADS
@@ -200,6 +202,18 @@ class RealBackend:
         if "events" in self._subject.offers:
             for node in range(self._plan.cluster.nodes):
                 self._spawn(self._listen(node))
+        if self._plan.warm_up_ns:
+            await self._warm_up()
+
+    async def _warm_up(self) -> None:
+        result: asyncio.Future[WarmedUp] = self._loop.create_future()
+
+        def done(warmed_up: WarmedUp) -> None:
+            if not result.cancelled():  # by a signal
+                result.set_result(warmed_up)
+
+        WarmUp(self._plan, self, done, lambda: bool(self._crashed)).begin()
+        self._tell(self._plan.core[0], WARM_UP, (await result)._asdict())
 
     def call_at(self, at: int, call: Callable[[], None]) -> None:
         """Call `call` at the time `at`, and record how late this was."""

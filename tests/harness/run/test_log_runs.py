@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 import knhk
+from harness.backends.adapter_calls import declared
 from harness.backends.backend import Op
 from harness.explain.render import failing_anomalies
 from harness.fit.fit import Where, plan_for
@@ -13,7 +14,6 @@ from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.custom import object_of, workload_of
 from harness.plan.workloads import BUNDLED
-from harness.run.clients import declared
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 

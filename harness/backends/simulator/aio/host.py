@@ -295,13 +295,15 @@ class AsyncioMesh(Mesh):
             if host.life is not None and host.life.alive:
                 host.life.stack.follow(move)
 
-    def end_setup(self, hosts: Iterable[Machine], now: int) -> None:
+    def end_setup(self, hosts: Iterable[Machine]) -> None:
         self.in_setup = False
+        for host in hosts:
+            host.disk.ready()
+
+    def begin_load(self, now: int) -> None:
         if self._late_loops:
             for slots in self.busy_slots:
                 slots.begin(now)
-        for host in hosts:
-            host.disk.ready()
 
     def new_directory(self) -> Path:
         """The members come first, so each gets the directory that its peers expect."""

@@ -119,7 +119,10 @@ class AsyncioRemote(Remote):
             for node in asked:
                 node.attempt(method)
             self._until_ready(asked)
-        self._mesh.end_setup((node.life.host for node in nodes), self._loop.now)
+        self._mesh.end_setup(node.life.host for node in nodes)
+
+    def _begin_load(self) -> None:
+        self._mesh.begin_load(self._loop.now)
 
     def _until_ready(self, nodes: list[Calls]) -> None:
         start_s = self._subject.start_s

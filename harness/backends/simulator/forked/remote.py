@@ -1,7 +1,8 @@
 """The simulator of one run, as a backend in its own process.  A job from `proxy` drives it, usually a runner.
 
-A run begins with a set-up, in which all nodes start and become ready.  The job's clock shows 0 at the end of that,
-`_origin` on the simulator's clock.  So each time that passes between the two is shifted.
+A run begins with a set-up, in which all nodes start and become ready, and which may end with a warm-up.  The job's
+clock shows 0 at the end of that, `_origin` on the simulator's clock.  So each time that passes between the two is
+shifted.
 
 The process never returns or unwinds, because an asyncio program could catch an exception, and its `finally` would run.
 Each way out sends a last message, and exits at once: `_end` and `_fail`.
@@ -16,12 +17,13 @@ from contextlib import suppress
 from functools import partial
 from os import _exit
 from time import process_time
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple, NoReturn, cast
 
 from msgspec.structs import replace
 
+from checkers.exposure.warm_up import WARM_UP
 from faults.planned import Action, PlannedFault, Trigger
-from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
+from harness.backends.backend import Answer, Connection, FaultDone, NodeObserver, Op
 from harness.backends.simulator.backend import SimulatorBackend
 from harness.backends.simulator.forked.channel import Last, RunEnd
 from harness.backends.simulator.forked.trace import KeepingLoop, Trace
@@ -30,6 +32,7 @@ from harness.backends.simulator.loop import do_nothing
 from harness.backends.simulator.messages import Messages
 from harness.backends.simulator.view import Look, View
 from harness.backends.steps import Listener
+from harness.backends.warm_up import WarmedUp, WarmUp
 from harness.plan.bounds import Allowance
 from harness.plan.plan import Plan
 from harness.support.errors import BadInput, NotReady, RunBroken
@@ -46,6 +49,14 @@ class _Event(NamedTuple):
     at: int
     wall: int
     data: dict[str, Any]
+
+
+class _SetUpClock(NamedTuple):
+    """A `Connection` on the simulator's own clock.  Its callbacks pass on no events, which have no time yet."""
+
+    now: Callable[[], int]
+    call_at: Callable[[int, Callable[[], None]], None]
+    invoke: Callable[[int, Op, Callable[[Answer], None]], None]
 
 
 class Remote:
@@ -77,6 +88,10 @@ class Remote:
 
     def _set_up(self) -> None:
         """Start the nodes with `_start_nodes`, and run until all are ready."""
+        raise NotImplementedError
+
+    def _begin_load(self) -> None:
+        """Begin what the nodes meet only from the start of the load."""
         raise NotImplementedError
 
     def _close_logs(self) -> None:
@@ -157,6 +172,9 @@ class Remote:
         if self.look is not None and self.look.at_ns < 0:
             self._backend.look_at(self.look, self._show, origin=self.look.set_up_ns)
         self._set_up()
+        if self.plan.warm_up_ns:
+            self._warm_up()
+        self._begin_load()
         self._backend.set_quick_disks(False)
         self._origin = self._loop.now
         if self.look is not None and self.look.at_ns >= 0:
@@ -169,6 +187,17 @@ class Remote:
         for trigger, call in self._triggers:
             self._backend.when(trigger, partial(self._call_back, call))
         self._pass_on_events()
+
+    def _warm_up(self) -> None:
+        def has_crashed() -> bool:
+            return any(host.node is None and not host.killed for host in self._backend.hosts)
+
+        results: list[WarmedUp] = []
+        clock = _SetUpClock(self._backend.now, self._backend.call_at, self._invoke)
+        WarmUp(self.plan, cast(Connection, clock), results.append, has_crashed).begin()
+        while not results:
+            self._wait_a_little()
+        self._backend.hosts[self.plan.core[0]].tell(WARM_UP, results[0]._asdict())
 
     def _show(self, view: View) -> None:
         """If the run is to stop here, the harness closes the channel, which ends this process."""
@@ -229,9 +258,12 @@ class Remote:
         self._loop.schedule(at + (self._origin or 0), partial(self._call_back, call))
 
     def invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
+        self._invoke(node, ask, partial(self._call_back, done))
+
+    def _invoke(self, node: int, ask: Op, done: Callable[[Answer], None]) -> None:
         """The program gets a copy, because it may change the value that the history has."""
         name, value = pickle.loads(pickle.dumps((ask.object, ask.value)))
-        self._backend.invoke(node, replace(ask, object=name, value=value), partial(self._call_back, done))
+        self._backend.invoke(node, replace(ask, object=name, value=value), done)
 
     def inject(self, planned: PlannedFault, done: FaultDone) -> None:
         self._backend.inject(planned, partial(self._loop.at, 0, self._call_back, done))

@@ -199,7 +199,7 @@ class LockstepMesh(Mesh):
         return now > self.subject.start_s * SECOND
 
     def end_set_up(self) -> None:
-        """Is called when all nodes are ready, and the load begins."""
+        """Is called when all nodes are ready.  The warm-up or the load comes next."""
 
     def last_look(self, done: Callable[[], None]) -> None:
         """Is called when the run is over, before the nodes end."""

@@ -45,6 +45,8 @@ class LockstepRemote(Remote):
                     self._fail_to_start(host, f"{what}: {host.why_not_ready()}")
             self._wait_a_little()
         self.mesh.end_set_up()
+
+    def _begin_load(self) -> None:
         plan = self.mesh.plan
         if plan.scheduling:
             self._set_scheduling(plan.scheduling)
