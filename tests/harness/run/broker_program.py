@@ -7,6 +7,8 @@ deaf          a worker never connects again
 lock          only the oldest connection gets jobs
 lease_s       with `lock`: the broker closes a connection whose job is not done in this time
 job_s         the broker passes on one job in this time
+boot_s        a worker connects only after this time
+work_s        a worker needs this time for a job
 ticks         the broker wakes 100 times in a second
 """
 
@@ -82,10 +84,14 @@ class Worker:
 
     async def work(self, broker, options):
         writer = None
+        if "boot_s" in options:
+            await asyncio.sleep(options["boot_s"])
         while not (writer and options.get("deaf")):
             with suppress(OSError):
                 reader, writer = await asyncio.open_connection(broker, 7000)
                 async for line in reader:
+                    if "work_s" in options:
+                        await asyncio.sleep(options["work_s"])
                     writer.write(line)
             await asyncio.sleep(0.05)
 
