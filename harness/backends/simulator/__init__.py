@@ -4,6 +4,7 @@ Equal plans give equal histories and equal trace hashes, in any process.
 
     backend.py         the whole: loop.py has the clock, network.py the links, disk.py the disks, and host.py a machine
     faults.py          the handler of each kind of fault
+    fault_times.py     when faults may next begin or end, so that no blocking call outlasts one unseen
     liars.py           gives the frames of Byzantine nodes to `faults.lies`.  voices.py calls each kind of host's hooks
     twins.py           runs a second instance of a node
     storm.py           limits the work of a run

@@ -177,6 +177,7 @@ class SimulatorBackend:
             if self._plan.machines.any_wake_order:
                 host.wake_order = stream(self._plan.seed, "wake", number)
             host.disk.is_quick = self._has_quick_disks
+            host.would_miss_fault = partial(self.faults.times.would_miss_change, number)
             self.hosts.append(host)
         self._watch_hosts()
         self._liars.tap(self._number_of.get)
@@ -422,6 +423,7 @@ class SimulatorBackend:
     def begin_load(self) -> None:
         """Steps and messages are numbered from here on."""
         self.steps.count_anew()
+        self.faults.times.begin_load()
         self._liars.begin_load()
         if self._wiretap is not None:
             self._wiretap.forget()

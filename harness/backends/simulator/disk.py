@@ -49,6 +49,16 @@ class Lost(NamedTuple):
     """The files that had replaced an older content without a sync, and have lost the new one."""
 
 
+class Delay(NamedTuple):
+    """A fault delays each sync by `ns`.  At its end, the syncs that wait go on at once, as they do on real nodes."""
+
+    ns: int
+    ends_at: float
+
+    def of_sync_at(self, now: int) -> int:
+        return int(max(0, min(self.ns, self.ends_at - now)))
+
+
 def sync_ns_max_of(plan: Plan, node: int) -> int:
     """Return the longest time that a sync of this node's disk can take."""
     is_fast = plan.machines.uneven_disks and stream(plan.seed, "fast disk", node).random() < FAST_DISKS
@@ -74,18 +84,18 @@ class Disk:
         self.errors: dict[str, str] = {}  # disk fault in force -> "full", "io" or "sync"
         self.fails_once: set[str] = set()  # the faults under which only the first sync fails
         self.failures: Counter[str] = Counter()  # by fault
-        self.delays_ns: dict[str, int] = {}  # by fault in force
+        self.delays: dict[str, Delay] = {}  # by fault in force
         self.delayed: Counter[str] = Counter()  # by fault
 
-    def sync_ns(self, *, is_quick: bool = False) -> int:
-        """Draw how long the next sync takes.  `is_quick` does for this sync what the attribute does for all."""
+    def sync_ns(self, now: int, *, is_quick: bool = False) -> int:
+        """Draw how long a sync takes that begins now.  `is_quick` does for this sync what the attribute does for all."""
         range_ns = self._sync_ns_range
         if is_quick or self.is_quick:
             range_ns = min(range_ns, SYNC_NS_MAX - SYNC_NS_MIN)
         span = SYNC_NS_MIN + int(self._random.random() * range_ns)
-        if self.delays_ns:
-            self.delayed.update(self.delays_ns.keys())
-            span += max(self.delays_ns.values())
+        if self.delays:
+            self.delayed.update(self.delays.keys())
+            span += max(delay.of_sync_at(now) for delay in self.delays.values())
         return span
 
     def fails(self, *, syncs: bool = True) -> bool:
@@ -159,7 +169,7 @@ class Disk:
     def cloned_to(self, empty: Disk) -> Disk:
         """Return the disk of a twin, whose host was made with `empty`."""
         twin = deepcopy(self)
-        twin.delays_ns.clear()  # no fault would end them
+        twin.delays.clear()  # no fault would end them
         return twin
 
     def restore(self, copy: list[bytes]) -> bool:
@@ -173,7 +183,7 @@ class Disk:
             self._written = True
             data = _encode(record)
             self._blocks.append(len(data).to_bytes(4, "big") + crc32(data).to_bytes(4, "big") + data)
-        self._last_sync = max(self._last_sync, now + self.sync_ns())
+        self._last_sync = max(self._last_sync, now + self.sync_ns(now))
         return self._last_sync, len(self._blocks)
 
     def synced(self, mark: int) -> None:

@@ -110,11 +110,13 @@ class SimulatedFaults(NameFaults):
         if self._injected_at < self._loop.now:
             self._observe_clocks()
         self._injected_at = self._loop.now
+        self.times.has_begun(planned)
         return HANDLERS[type(planned.fault)].inject(self, planned.id, planned.fault) or {}
 
     def lift(self, planned: PlannedFault) -> Proof:
         """End a fault, and return its observed effects."""
         self._loop.note(b"lift " + planned.id.encode())
+        self.times.has_ended(planned)
         self._observe_clocks()
         return HANDLERS[type(planned.fault)].lift(self, planned.id, planned.fault)
 

@@ -137,6 +137,8 @@ class Host:
         self.on_disk_exit: Callable[[], None] = lambda: None
         self.stops_under_skew: Callable[[str], bool] = lambda why: False
         """Is called when a program ends by itself.  If a skew excuses that, it kills the node and returns True."""
+        self.would_miss_fault: Callable[[int], bool] = lambda until: False
+        """Whether a program that ran ahead to this time could pass the beginning or the end of a fault."""
         self._failed: list[int] = []  # tokens of failed writes that the node does not know of yet
         self._make_node = make_node
         self._another: Callable[..., Host] = partial(type(self), number, make_node)
@@ -205,6 +207,7 @@ class Host:
             sync_ns_max=0,
             wall_start_ns=self.wall_start_ns,
         )
+        twin.would_miss_fault = self.would_miss_fault
         twin.disk, twin._boots = self.disk.cloned_to(twin.disk), self._boots
         return twin
 

@@ -17,6 +17,8 @@ from faults.kinds.restore import Restore
 from faults.kinds.slow_disk import SlowDisk
 from faults.kinds.stranger import Stranger
 from faults.kinds.upgrade import Upgrade, Version
+from harness.backends.simulator.disk import Delay
+from harness.backends.simulator.fault_times import FaultTimes
 from harness.backends.simulator.host import Host
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.strangers import Strangers
@@ -43,6 +45,7 @@ class Lifecycle:
         self._copies: dict[str, dict[int, list[bytes]]] = {}
         self._were_running: dict[str, list[bool]] = {}  # restart -> whether each of its nodes ran when it began
         self.has_hit_disks = False
+        self.times = FaultTimes(plan, loop)
 
     def stop(self, fault: str, stopping: NodesFault) -> None:
         for node in stopping.nodes:
@@ -142,11 +145,11 @@ class Lifecycle:
     def slow_disks(self, fault: str, slow: SlowDisk) -> None:
         self.has_hit_disks = True
         for node in slow.nodes:
-            self._hosts[node].disk.delays_ns[fault] = int(slow.delay_ms * 1e6)
+            self._hosts[node].disk.delays[fault] = Delay(int(slow.delay_ms * 1e6), self.times.latest_end(fault))
 
     def hasten_disks(self, fault: str, slow: SlowDisk) -> Proof:
         for node in slow.nodes:
-            del self._hosts[node].disk.delays_ns[fault]
+            del self._hosts[node].disk.delays[fault]
         syncs = [self._hosts[node].disk.delayed.pop(fault, 0) for node in slow.nodes]
         return _proof(syncs) | {"syncs": sum(syncs)} | self._skipped("no slow syncs", slow.nodes)
 

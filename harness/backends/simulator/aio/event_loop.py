@@ -59,6 +59,7 @@ class Life(Protocol):
     now: int
     uptime_ns: int
     executor_threads: bool
+    may_stand_still: bool
     gathers_events: bool
     busy_slots: BusySlots
     entropy: Random
@@ -180,6 +181,7 @@ class NodeLoop(Numbered, BaseSelectorEventLoop):
             if future.cancelled():
                 return
             begun = node.now
+            node.may_stand_still = False
             asyncio._set_running_loop(None)  # a pool's thread has no loop, and an empty context
             try:
                 result = Context().run(func, *args)
@@ -189,6 +191,7 @@ class NodeLoop(Numbered, BaseSelectorEventLoop):
                 settle = future.set_exception
             finally:
                 asyncio._set_running_loop(self)
+                node.may_stand_still = True
             ended = node.now
             node.rewind(begun)  # the loop was not blocked meanwhile
 

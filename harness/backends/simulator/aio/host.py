@@ -211,7 +211,7 @@ class AsyncioHost(Host):
     def _end_life(self, life: AsyncioNode) -> None:
         """The kernel closes the connections of a killed process.  A machine without power stays silent."""
         if self._has_power:  # the connections may hold data that waits for a sync
-            self.disk.keep_power_until(life.now)
+            self.disk.keep_power_until(life.has_run_until)
         life.now = self.simulator.now  # so the last frames leave at once, while the life is still alive
         life.kept.extend(self._waiting)  # the base class drops these, which could run the program's finalizers
         life.report()

@@ -11,8 +11,12 @@ Without threads nothing can be parked, so the call returns at once, and the node
 The invariant is that other nodes see no effect early: frames leave at the node's time, and the node's events wait until
 the simulator has caught up.
 
-So a step is put off in three states: until then if the node is ahead, until the end of a pause, and for ever after a
-kill.
+A node that is ahead would not see a fault begin or end.  So if a blocking call would pass such a change
+(`..fault_times`), the whole node *stands still*: its event loop gets a real thread, which is parked until the simulator
+has caught up.  The rest of the callback then runs in a step of its own, and meets the faults of that time.
+
+So a step is put off in four states: until the simulator has caught up if the node is ahead, until the node goes on if
+it stands still, until the end of a pause, and for ever after a kill.
 """
 
 from __future__ import annotations
@@ -57,6 +61,7 @@ class Machine(Protocol):
 
     number: int
     paused: bool
+    deferred: int
     wall_start_ns: int
     wall_offset_ns: int
     executor_threads: bool
@@ -72,6 +77,7 @@ class Machine(Protocol):
     exceptions: Exceptions
     watch: Callable[..., None] | None
     after_step: Callable[[Any], None] | None
+    would_miss_fault: Callable[[int], bool]
 
     def defer(self, call: Callable[..., None], *arguments: object) -> None: ...
     def has_started(self, life: AsyncioNode) -> None: ...
@@ -109,6 +115,11 @@ class AsyncioNode:
         self.wakeups = Wakeups(self, self.loop.ready, host.simulator, host.busy_slots)
         self.kept: list[object] = []
         """What must not be freed, even after a kill."""
+        self.may_stand_still = True
+        """False during a job whose time `rewind` takes back."""
+        self._stands_still = False
+        self._still_since = 0
+        self._steps_held: list[tuple[Callable[..., object], tuple[object, ...]]] = []  # while it stands still
         self._busy_ns = 0
         self._continues_at = 0
 
@@ -128,7 +139,39 @@ class AsyncioNode:
         if can_park and not whole_node:
             threads.Waiters().wait(max(span_ns, 1), "time to pass")
         else:
+            since = self.now
             self.now += max(span_ns, 0)
+            if self.host.would_miss_fault(self.now):
+                self._stand_still(since)
+
+    @property
+    def has_run_until(self) -> int:
+        """The time of the latest code that has run.  It is ahead of the simulator's time if the node is."""
+        return max(self._still_since, self._simulator.now) if self._stands_still else self.now
+
+    def _stand_still(self, since: int) -> None:
+        """Return when the simulator has reached the node's time, and no fault pauses the node.  After a kill, never."""
+        in_import = bool(self.threads.import_locks)  # another node would see a shared module half made
+        if running.node is not self or not self.alive or not self.may_stand_still or in_import:
+            return
+        if not threads.own_loops:
+            threads.run_again()
+        if (strand := threads.current) is None:  # a finalizer or an invariant cannot wait
+            return
+        self._stands_still, self._still_since = True, since
+        self._simulator.at(self.now, self._go_on, strand)
+        strand.park()
+
+    def _go_on(self, strand: threads.Strand) -> None:
+        """Continue the blocked thread first.  It may hold a native lock, on which any other would stop the run."""
+        if self.alive and self.host.paused:
+            self.host.defer(self._go_on, strand)
+            return
+        self._stands_still = False
+        held, self._steps_held = self._steps_held, []
+        self.step(strand.run, ())
+        for call, arguments in held:
+            self.at(self.now, call, *arguments)
 
     def rewind(self, to: int) -> None:
         """Take back the time by which the node has run ahead since then."""
@@ -159,8 +202,10 @@ class AsyncioNode:
         """Count work against the run's budget."""
         self._simulator.events += events
 
-    def work_of(self, _step: object, planned: tuple[Any, ...]) -> Iterable[Work]:
+    def work_of(self, step: object, planned: tuple[Any, ...]) -> Iterable[Work]:
         """Name a step that `at` has planned."""
+        if step == self._go_on:
+            return
         call, arguments = planned
         owner = getattr(call, "__self__", None)
         if call == self.stack.receive:  # on the loopback device
@@ -187,7 +232,7 @@ class AsyncioNode:
     def step(self, call: Callable[..., object], arguments: tuple[object, ...]) -> None:
         """Every frame takes this path, so its usual case calls no helper."""
         now = self._simulator.now
-        if not self.alive or self.host.paused or now < self.now:
+        if not self.alive or self.host.paused or now < self.now or self._stands_still:
             self._put_off(call, arguments)
             return
 
@@ -255,6 +300,10 @@ class AsyncioNode:
     def _put_off(self, call: Callable[..., object], arguments: tuple[object, ...]) -> None:
         if not self.alive:
             self.kept.append((call, arguments))
+        elif self._stands_still:
+            self._steps_held.append((call, arguments))
+            if self.host.paused:
+                self.host.deferred += 1
         elif self.host.paused:
             self.host.defer(self.step, call, arguments)
         else:  # the node is ahead of the simulator

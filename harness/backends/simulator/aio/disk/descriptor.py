@@ -152,7 +152,7 @@ class Descriptor:
     def sync(self, number: int, *, data_only: bool, written: range | None = None, whole_node: bool = False) -> None:
         """What another thread writes during the sync is not saved by it.  With `written`, only those pages are."""
         self._report("sync", before=True)
-        span = self.disk.sync_ns()
+        span = self.disk.sync_ns(self.node.now)
         status = posix.fstat(number)
         done_at = self.node.now + span
         unsynced = self.disk.unsynced(self.path, status)
@@ -173,7 +173,7 @@ class Descriptor:
 
     def sync_directory(self, number: int) -> None:
         self._report("sync", before=True)
-        span = self.disk.sync_ns()
+        span = self.disk.sync_ns(self.node.now)
         self.disk.names.sync(self.node.now + span, posix.fstat(number).st_ino)
         self.disk.names.sync_sizes(self.node.now + span)
         self.node.block(span)

@@ -214,7 +214,7 @@ def _patch_syncs_of_macos() -> None:
 def _sync_all(node: AsyncioNode) -> None:
     disk = require_life(node).host.disk
     report_step(node, "sync", str(disk.path), before=True)
-    span = disk.sync_ns()
+    span = disk.sync_ns(node.now)
     disk.sync_all(node.now + span)
     node.block(span)
     report_step(node, "sync", str(disk.path))

@@ -246,7 +246,7 @@ class Directory(Disk):
 
     def _draw_sync_ns(self) -> int:
         """A slow disk is slow only once its node was ready, also after a wipe.  `initdb` syncs a thousand files."""
-        return self.sync_ns(is_quick=not self.watch.is_installed)
+        return self.sync_ns(self._loop.now, is_quick=not self.watch.is_installed)
 
     def _commit(self, done_at: int) -> None:
         self._names.sync(done_at)
