@@ -88,7 +88,7 @@ class Disk:
         self.delayed: Counter[str] = Counter()  # by fault
 
     def sync_ns(self, now: int, *, is_quick: bool = False) -> int:
-        """Draw how long a sync takes that begins now.  `is_quick` does for this sync what the attribute does for all."""
+        """Draw the length of a sync that begins now.  `is_quick` does for it what the attribute does for all."""
         range_ns = self._sync_ns_range
         if is_quick or self.is_quick:
             range_ns = min(range_ns, SYNC_NS_MAX - SYNC_NS_MIN)

@@ -19,7 +19,7 @@ PORT = 7000
 
 class Probes:
     def __init__(self, data, peer):
-        self.path, self.peer = os.path.join(data, "file"), peer
+        self.path, self.peer = f"{data}/file", peer
         self.clock_lead = time.time() - time.monotonic()
 
     def runs(self):
@@ -30,7 +30,7 @@ class Probes:
 
     def write(self, flags=0):
         begun = time.monotonic()
-        with open(os.open(self.path, os.O_WRONLY | os.O_CREAT | flags), "wb", buffering=0) as file:
+        with os.fdopen(os.open(self.path, os.O_WRONLY | os.O_CREAT | flags), "wb", buffering=0) as file:
             file.write(b"x")
             os.fsync(file.fileno())
         return time.monotonic() - begun < TICK_S
