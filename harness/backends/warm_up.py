@@ -27,9 +27,10 @@ from checkers.service.new_writes import must_spread, shows_numbers
 from checkers.types import type_named
 from harness.backends.adapter_calls import OBSERVER, declared
 from harness.backends.backend import Answer, Connection, Op
-from harness.plan.custom import workload_of
+from harness.plan.custom import object_of, workload_of
 from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan
+from harness.support.named import is_reference
 
 FIRST_NUMBER = 820_000_000
 """Of the values that the warm-up writes.  No other write has such a number."""
@@ -66,14 +67,18 @@ Steps = Generator[Request | None, Any, bool]
 def objects_to_warm_up(plan: Plan) -> list[ObjectEntry]:
     """Return one object of each bundled workload whose final action is known to show a new write."""
     firsts: dict[str, ObjectEntry] = {}
-    for entry in plan.objects:
+    for planned in plan.objects:
+        workload = planned.workload or planned.type
+        if workload in firsts or is_reference(workload):  # the simulator's process must not import a user's workload
+            continue
+        entry = object_of(planned.name, workload)  # with the final actions, which the shrinker may have taken away
         if _shows_writes(entry) and _writers(plan, entry):
-            firsts.setdefault(entry.workload or entry.type, entry)
+            firsts[workload] = entry
     return list(firsts.values())
 
 
 def _shows_writes(entry: ObjectEntry) -> bool:
-    if ":" in entry.workload or not entry.finals or workload_of(entry).covering_reads:
+    if not entry.finals or workload_of(entry).covering_reads:
         return False
     return shows_numbers(entry) or _is_counter(entry)
 
