@@ -57,9 +57,7 @@ COMPOSE_FILES = """\
 """
 PULL_PROJECT = """\
       # The harness pulls no image. For a private registry, add `docker login` before this step.
-      - run: |
-          docker compose pull --ignore-buildable --ignore-pull-failures
-          docker compose build
+      - run: docker compose pull --ignore-buildable --ignore-pull-failures
 """
 TEST = """\
       - run: pytest

@@ -40,9 +40,11 @@ def run_if_needed(options: argparse.Namespace, arguments: Sequence[str]) -> int 
 
 
 def _run_inside(options: argparse.Namespace, arguments: Sequence[str], where: Where) -> int:
+    from harness.backends.containers.compose.program import build_for
     from harness.backends.containers.runner.files import files_of
     from harness.backends.containers.runner.launch import run_in_runner
 
+    build_for(where.subject)  # the runner has neither a network nor the passwords of registries
     command = [sys.executable, "-P", str(HARNESS.resolve() / "__main__.py"), *arguments]
     readable = [*files_of(where.subject), *_named_paths(options)]
     environment = _commit_for_runner(options) if options.command == "nightly" else None

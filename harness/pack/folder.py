@@ -14,6 +14,7 @@ import msgspec
 from msgspec.structs import replace
 
 from checkers.history import Header, read_header
+from harness.backends.containers.compose.program import build_for
 from harness.backends.registry import has_virtual_time
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import targets
@@ -37,8 +38,10 @@ from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, read
 from harness.run.versions import versions
 from harness.run.where import read_replay
 from harness.shrink.smallest import SMALLEST, UNFINISHED, stored_smallest
+from harness.subjects.compose.builds import builders
 from harness.support.errors import BadInput, require
 from harness.support.output import say
+from harness.support.packed_files import digests_of
 
 TRIES_S = 60.0
 """For counting how many other seeds show the failure."""
@@ -86,10 +89,20 @@ class _Packer:
             self._anomalies = anomalies
             plan = replace(plan, expect=Expect())
         self._stored_programs = read_header(run / HISTORY).programs
+        self._build_problem = self._build()
         self._programs = programs_on(self._where.backend, plan, subject)
         self._secrets = secrets_in(subject, starts_of(subject, plan.cluster.nodes))
         self._secrets.find_in_table({"plan": msgspec.to_builtins([*plan.faults, *plan.checks])}, PLAN)
         self._plan = plan
+
+    def _build(self) -> str:
+        """Build the images for the trial from the sources that will be packed.  Return the error, or ""."""
+        if has_virtual_time(self._where.backend):
+            try:
+                build_for(self._where.subject, archives=True)
+            except BadInput as error:
+                return str(error)
+        return ""
 
     def write(self, folder: Path, scratch: Path, name: str) -> Contents:
         needs = Needs(self._plan, self._where.subject, self._programs, self._run, self._included)
@@ -102,8 +115,8 @@ class _Packer:
 
         variables = {name: self._secrets.hidden(value) for name, value in copies.variables.items()}
         project_name = self._name_of_project()
-        trial = Trial()
-        if has_virtual_time(self._where.backend):
+        trial = Trial(self._build_problem)
+        if has_virtual_time(self._where.backend) and not trial.problem:
             say("replaying the copy", file=sys.stderr)
             trial = try_folder(folder, self._anomalies, scratch, variables | project_name, TRIES_S)
         if trial.trace_hash is not None:
@@ -119,9 +132,12 @@ class _Packer:
             tries=trial.tries,
             failed_tries=trial.failed_tries,
         )
-        _write_json(folder / PACK, packed)
 
         removed = remove_secrets(folder, sorted(filter(Path.is_file, folder.rglob("*"))), self._secrets)
+        if (project := self._where.subject.compose_project) is not None and builders(project):
+            files = [file for file in copies.packed if file not in removed]
+            packed = replace(packed, files=digests_of(folder, files))
+        _write_json(folder / PACK, packed)
         withheld = {path: why for path, why in needs.privacy.withheld.items() if copies.is_missing(path)}
         named = {copies.shown_name_of(path): why.reason for path, why in withheld.items() if why.is_named}
         shown = {name: value if value != copies.variables[name] else None for name, value in variables.items()}

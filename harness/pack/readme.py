@@ -97,6 +97,8 @@ def _programs(header: Header, contents: Contents) -> Iterator[str]:
     table = [["program", "version", "where a replay looks for it", "sha256"], ["---"] * 4, *rows]
     yield "\n".join(f"| {' | '.join(map(_text, row))} |" for row in table)
     yield from _images(header)
+    if contents.packed.files:
+        yield f"A replay builds an image only if your engine lacks it, or if you have changed a file in {SUBJECT}/."
     if commands := [shlex.join(program.command) for program in header.programs if program.command]:
         note = f" {RUN} stands for the run's own directory." if any(f"{RUN}/" in line for line in commands) else ""
         yield f"The first node starts so.{note}"

@@ -23,6 +23,7 @@ from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
 from harness.run.store import RunDirectory
 from harness.run.where import read_replay
+from harness.subjects.compose.build_record import own_command
 from harness.subjects.images.archives import variable_for_child
 from harness.support.ending import end_as_interrupted
 from harness.support.errors import EXIT_INTERRUPTED, BadInput
@@ -106,7 +107,8 @@ def main(folder: str, scratch: str, tries_s: str, *anomalies: str) -> None:
     end_as_interrupted()
     os.chdir(scratch)
     try:
-        trial = _replay(Path(folder), anomalies, float(tries_s))
+        with own_command(renews=False):  # `pack` has built the images
+            trial = _replay(Path(folder), anomalies, float(tries_s))
     except BadInput as error:
         trial = Trial(str(error))
     except KeyboardInterrupt:

@@ -13,10 +13,11 @@ import msgspec
 
 from harness.plan.reading import decode, read_bytes
 from harness.support.errors import require
+from harness.support.packed_files import PACK as PACK
+from harness.support.packed_files import SUBJECT as SUBJECT
 
-PACK = "pack.json"
 PACK_FORMAT = 1
-SUBJECT, README, PAGE = "subject", "README.md", "page.html"
+README, PAGE = "README.md", "page.html"
 Count = Annotated[int, msgspec.Meta(ge=0, le=1000)]
 
 
@@ -24,7 +25,8 @@ class Packed(msgspec.Struct, frozen=True, kw_only=True):
     """pack.json.  `harness` is the version that has packed it.
 
     `trace_hash` is that of a replay from the folder; None if no such replay has shown the failure.  The packed build
-    has shown it in `failed_tries` of the first `tries` with which a replay checks another build.
+    has shown it in `failed_tries` of the first `tries` with which a replay checks another build.  `files` has
+    the SHA-256 of each file of a subject with images to build.  After a change to one of them, a replay builds anew.
     """
 
     format: int = PACK_FORMAT
@@ -33,6 +35,7 @@ class Packed(msgspec.Struct, frozen=True, kw_only=True):
     trace_hash: str | None = None
     tries: Count = 0
     failed_tries: Count = 0
+    files: dict[str, str] = {}
 
 
 def read_packed(run: Path) -> Packed | None:

@@ -34,6 +34,8 @@ from harness.plan.campaign import Campaign
 from harness.run.store import NODES
 from harness.search.machines import CampaignOn
 from harness.search.seed import SeedResult
+from harness.subjects.compose import build_record
+from harness.subjects.compose.config import forget_configs
 from harness.subjects.subject import read_subject
 from harness.support.ending import ENDING_S, LOOK_EVERY_S, end_as_interrupted, end_with_parent
 from harness.support.errors import BadInput
@@ -104,6 +106,8 @@ def examine(campaigns: Sequence[tuple[Campaign, Where]], expected: dict[str, str
     """Return what this machine can do.  Raises BadInput if its files are not the `expected` ones."""
     if difference := first_difference(expected):
         raise BadInput("", "", difference)
+    forget_configs()  # a worker outlives a command, and the files may have changed since the last one
+    build_record.adopt(build_record.Record())
     abilities = Abilities({}, {})
     setup_obstacles: dict[str, str | None] = {}
     for campaign, where in campaigns:

@@ -23,6 +23,7 @@ import msgspec
 from checkers.history import HistoryError, read_history
 from checkers.verdict import Anomaly, Verdict
 from checkers.words import clip, counted
+from harness.backends.containers.compose.program import build_for
 from harness.backends.registry import has_virtual_time, obstacle_unless_named
 from harness.backends.simulator.forked.proxy import processor_time
 from harness.backends.simulator.messages import Messages
@@ -132,6 +133,7 @@ def find_smallest(
         wanted = [name for name in wanted if name in shown]
         if not wanted:
             return None
+    build_for(where.subject, archives=has_virtual_time(where.backend))  # now, or each worker would build
     target = wanted[0]
     shrink = _shrink_in_simulator if has_virtual_time(where.backend) else _shrink_on_real_nodes
     if longest_s is None:

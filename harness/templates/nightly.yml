@@ -36,9 +36,7 @@ jobs:
       # Also install and build here what your system needs.
       - run: python -m pip install "${KNHK_SOURCE:?fill it in at the top of this workflow}"
       - if: env.COMPOSE_FILE != ''
-        run: |
-          docker compose pull --ignore-buildable --ignore-pull-failures
-          docker compose build
+        run: docker compose pull --ignore-buildable --ignore-pull-failures
       - if: env.KNHK_IMAGES != ''
         run: for image in $KNHK_IMAGES; do docker pull "$image"; done
       - uses: actions/cache/restore@v6

@@ -18,6 +18,7 @@ from multiprocessing.sharedctypes import RawValue
 from types import FrameType
 from typing import Any, TypeVar
 
+from harness.subjects.compose import build_record
 from harness.support.ending import ENDING_S, end_with_parent, ending_signals
 
 T = TypeVar("T")
@@ -37,7 +38,8 @@ class Pool(ProcessPoolExecutor):
 
     def __init__(self, jobs: int, *, gives_way: bool = False) -> None:
         self._past_heal = RawValue(c_bool)
-        super().__init__(max_workers=jobs, initializer=_begin, initargs=(gives_way, self._past_heal))
+        builds = build_record.so_far()
+        super().__init__(max_workers=jobs, initializer=_begin, initargs=(gives_way, self._past_heal, builds))
 
     @property
     def is_past_heal(self) -> bool:
@@ -93,9 +95,10 @@ def worker_pool(jobs: int, *, gives_way: bool = False) -> Iterator[ProcessPoolEx
     pool.shutdown()
 
 
-def _begin(gives_way: bool, past_heal: c_bool) -> None:
+def _begin(gives_way: bool, past_heal: c_bool, builds: build_record.Record) -> None:
     global _past_heal
     _past_heal = past_heal
+    build_record.adopt(builds)
     if _working.locked():  # this process was forked from a worker that works
         _working.release()
     _signals.clear()

@@ -36,9 +36,11 @@ def _images_of_project(subject: Subject) -> dict[str, Image]:
 
 
 def _make_project(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
+    from harness.backends.containers.compose.program import build_for
     from harness.backends.simulated_containers.project import ProjectMesh
     from harness.backends.simulated_containers.warm_start import WarmBackend, kept_start
 
+    build_for(subject, archives=True)
     images = _images_of_project(subject)
     if plan.scheduling and plan.scheduling.starts_warm and (file := kept_start(plan, subject, images)):
         return WarmBackend(plan, subject, images, file)
@@ -68,13 +70,13 @@ def _project_setup_obstacle(subject: Subject) -> str | None:
 
 
 def _project_obstacles(plan: Plan, subject: Subject) -> list[str]:
-    """Builds and unpacks missing images.  Raises BadInput and HostError."""
+    """Builds and unpacks the images.  Raises BadInput and HostError."""
     from harness.backends.containers.compose.binds import bind_refusals
-    from harness.backends.containers.compose.program import image_refusals, provide_images
+    from harness.backends.containers.compose.program import build_for, image_refusals
 
     project, source = project_of(subject), subject.compose_files[0].name
     refuse([*bind_refusals(project, source), *image_refusals(project, source, archives=True)])
-    provide_images(project, source, archives=True)
+    build_for(subject, archives=True)
     _warn_once(subject)
     _images_of_project(subject)
     return simulator_obstacles(plan, subject)

@@ -10,7 +10,6 @@ from __future__ import annotations
 import re
 import secrets
 import subprocess
-import sys
 import tarfile
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -26,7 +25,7 @@ from msgspec.structs import replace
 from checkers.words import clip
 from harness.plan.commands import DIRECTORY, DRIVERS, PREFIXES, Command
 from harness.subjects.compose import guesses
-from harness.subjects.compose.config import compose_program
+from harness.subjects.compose.builds import build_images, instructions_of
 from harness.subjects.compose.project import ComposeProject, Container
 from harness.subjects.compose.services import TAKES_THE_LOAD
 from harness.subjects.compose.unpacked_listing import Bind, entries_below
@@ -34,16 +33,14 @@ from harness.subjects.images.archives import VARIABLE as ARCHIVES
 from harness.subjects.images.archives import named_paths
 from harness.subjects.images.cache import is_in_archive, unpacked
 from harness.subjects.roles import RoleTable
-from harness.support.activity import doing
 from harness.support.errors import BadInput, HostError, require
-from harness.support.output import say
 
 NO_CLIENT = Path(__file__).with_name("no_client.py")
 NETWORK_FAULTS = ("partition", "link")
 COMMANDS_MAX = 1000
 LABEL = "knhk.listing"
 """Its value is the time at which the container was made."""
-TIMEOUT_S, BUILD_TIMEOUT_S = 120, 3600
+TIMEOUT_S = 120
 _UNREADABLE = (OSError, subprocess.SubprocessError, tarfile.TarError, ValueError, HostError)
 _NO_DIRECTORY = re.compile("No such container:path|Could not find the file")
 
@@ -76,25 +73,20 @@ def _build_has_commands(node: Container) -> bool:
     build = node.spec.get("build")
     if not build:
         return False
-    text = build.get("dockerfile_inline", "")
-    if not text:
-        with suppress(OSError):  # for example, the context is a URL
-            text = Path(build.get("context", ""), build.get("dockerfile", "Dockerfile")).read_text(errors="replace")
-    instructions = [line for line in text.splitlines() if not line.lstrip().startswith("#")]
-    return any(str(PurePosixPath(DIRECTORY).parent) in line for line in instructions)
+    return any(str(PurePosixPath(DIRECTORY).parent) in line for line in instructions_of(build))
 
 
 def _find_commands(project: ComposeProject, files: Sequence[Path], source: str) -> tuple[Command, ...]:
     """Return the commands of all nodes.  Raises BadInput if there is no template that can run."""
     listed: dict[str, list[tuple[str, str]]] = {}
-    for container in project.in_build_order():
+    build_images(project, files[0], archives=True)
+    _listed_by_engine.cache_clear()  # a name may now stand for another image
+    for container in project.nodes:
+        image = project.image_of(container)
         try:
-            image = _image(project, container, files)
-            if container.role:
-                listed[container.name] = _listed(image, _binds(container))
+            listed[container.name] = _listed(image, _binds(container))
         except _UNREADABLE as error:
             problem = clip(str(getattr(error, "stderr", None) or error), 300)
-            image = project.image_of(container)
             if named_paths() and not is_in_archive(image):
                 problem = f"no archive in {ARCHIVES} has the image {image}; {problem}"
             raise BadInput(source, "", f"the test commands of {container.service} cannot be read: {problem}") from None
@@ -138,23 +130,10 @@ def _only_tests(role: str, project: ComposeProject) -> bool:
 
 
 def _docker(*arguments: str) -> str:
-    return _run(["docker", *arguments], TIMEOUT_S)
-
-
-def _run(command: Sequence[str], timeout_s: float) -> str:
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout_s)
+    command = ["docker", *arguments]
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=TIMEOUT_S)
     done.check_returncode()
     return done.stdout
-
-
-def _image(project: ComposeProject, node: Container, files: Sequence[Path]) -> str:
-    """Return the node's image.  A missing one is built, as by `docker compose up`."""
-    image = project.image_of(node)
-    if "build" in node.spec and not is_in_archive(image) and not _docker("images", "--quiet", image):
-        say(f"building {image}", file=sys.stderr)
-        with doing(f"building {image}"):
-            _run([*compose_program(), *(f"--file={file}" for file in files), "build", node.service], BUILD_TIMEOUT_S)
-    return image
 
 
 def _binds(node: Container) -> tuple[Bind, ...]:

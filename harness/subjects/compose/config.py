@@ -46,6 +46,11 @@ def read_config(files: Sequence[Path]) -> Spec:
     return _configs[key]
 
 
+def forget_configs() -> None:
+    """Let Compose read each project again.  Its files may have changed since an earlier command of this process."""
+    _configs.clear()
+
+
 def hand_over(file: Path) -> dict[str, str]:
     """Write the projects that were read so far.  Return the environment with which another process finds them."""
     file.touch(mode=0o600)  # they may hold passwords

@@ -53,8 +53,8 @@ _PROJECT = (
 
 _PROGRAM = (
     Row("extends profiles env_file", HONOURED, HONOURED, "Compose resolves them when it reads the files"),
-    Row("image build", HONOURED, HONOURED, "only a missing image is built"),
-    Row("pull_policy", NAMED, NAMED, "no image is pulled or renewed", harmless=("never", "missing", "if_not_present")),
+    Row("image build", HONOURED, HONOURED, "each command builds once, with the engine's cache"),
+    Row("pull_policy", NAMED, NAMED, "no image is pulled", harmless=("never", "missing", "if_not_present", "build")),
     Row("platform", BY_COMPOSE, NO_EFFECT),
     Row("command entrypoint environment working_dir init stdin_open", BY_COMPOSE, HONOURED),
     Row("user group_add", BY_COMPOSE, HONOURED, "`sim` pretends the user, and checks no permission"),

@@ -56,6 +56,9 @@ class ComposeProject:
         """A service that only has `build` gets the name that Compose gives its image."""
         return str(container.spec.get("image") or f"{self.name}-{container.service}")
 
+    def image_of_service(self, service: str) -> str:
+        return str(self.config["services"][service].get("image") or f"{self.name}-{service}")
+
     def steps_of(self, container: Container) -> list[Step]:
         """The first copy of a service runs the steps for all copies.  A privileged step could change this machine."""
         return [
@@ -85,7 +88,7 @@ class ComposeProject:
         return images
 
     def in_build_order(self) -> list[Container]:
-        """Return all containers, each after those that it depends on.  Its image may be built from one of theirs."""
+        """Return all containers, each after those that it depends on."""
         containers = (*self.nodes, *self.jobs)
         needs = {container.service: container.spec.get("depends_on", {}) for container in containers}
         services = list(TopologicalSorter(needs).static_order())

@@ -29,7 +29,7 @@ from harness.support.errors import BadInput, HostError
 from harness.support.output import say
 from harness.support.progress import state_of
 
-__all__ = ["Image", "cache_directory", "configuration_id", "is_in_archive", "unpacked"]
+__all__ = ["Image", "cache_directory", "configuration_id", "forget_names", "is_in_archive", "unpacked"]
 
 IMAGES = Path("images", "v1")
 """Raise the version if an image would be unpacked differently, because the old tree would give other runs."""
@@ -57,9 +57,15 @@ def is_in_archive(name: str) -> bool:
 def unpacked(name: str) -> Image:
     """Return the image from the archives, or else from the engine.  Raises BadInput and HostError.
 
-    A process gets the same image for a name each time, even if the name moves to another image meanwhile.
+    A process gets the same image for a name each time, even if the name moves to another image meanwhile.  Only
+    `forget_names` ends that.
     """
     return _unpacked(name, named_paths(), cache_directory() / IMAGES)
+
+
+def forget_names() -> None:
+    """Let `unpacked` look up each name again.  A build moves a name to another image."""
+    _unpacked.cache_clear()
 
 
 def configuration_id(engine_id: str) -> str:

@@ -19,9 +19,11 @@ NEED_A_COMMAND = ("twins", "stranger", "upgrade", "join", "member")
 
 def _make(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
     from harness.backends.containers.compose.hosts import ComposeHosts
+    from harness.backends.containers.compose.program import build_for
     from harness.backends.namespaces.handlers import HANDLERS
     from harness.backends.real.backend import RealBackend
 
+    build_for(subject)
     return RealBackend(plan, ComposeHosts(plan, subject), subject, artifacts, handlers=HANDLERS)
 
 
@@ -42,15 +44,15 @@ def with_the_limits_of_compose(of_backend: Support, subject: Subject) -> Support
 
 
 def _obstacles(plan: Plan, subject: Subject) -> list[str]:
-    """Builds missing images.  Raises BadInput for an image that cannot be had, and for a bind that cannot be copied."""
+    """Builds the images.  Raises BadInput for an image that cannot be had, and for a bind that cannot be copied."""
     from harness.backends.containers.compose.binds import bind_refusals
-    from harness.backends.containers.compose.program import image_refusals, provide_images
+    from harness.backends.containers.compose.program import build_for, image_refusals
 
     if problem := IMAGES.setup_obstacle(subject):
         return [problem]
     project, source = project_of(subject), subject.compose_files[0].name
     refuse([*bind_refusals(project, source), *image_refusals(project, source)])
-    provide_images(project, source)
+    build_for(subject)
     return PROCESSES.obstacles(plan, subject)
 
 

@@ -25,6 +25,7 @@ from harness.backends.docker.engine import TIMEOUT_S, connect, engine_errors
 from harness.backends.docker.leftovers import RUNNER_VARIABLE
 from harness.backends.docker.workshop import last_words
 from harness.backends.local.processes import owner_mark
+from harness.subjects.compose.build_record import variable_for_runner
 from harness.subjects.compose.config import hand_over
 from harness.subjects.images.archives import VARIABLE as ARCHIVES
 from harness.support.ending import ending_signals
@@ -101,6 +102,7 @@ def _request(command: Sequence[str], record: Record, more: Mapping[str, str]) ->
     environment = {
         **os.environ,
         **more,
+        **variable_for_runner(),
         RUNNER_VARIABLE: record.name,
         "TMPDIR": record.temporary,
         "PATH": os.pathsep.join([*os.get_exec_path(), SYSTEM_PATH]),

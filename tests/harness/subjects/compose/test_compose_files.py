@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -181,7 +182,7 @@ def test_all_missing_images_come_at_once(subject_of, monkeypatch):
     monkeypatch.setattr(program, "_missing", lambda images: images)
     services = {"db": service("no-db"), "queue": service("no-queue"), "api": service("no-api", build={"context": "."})}
     with pytest.raises(BadInput) as raised:
-        program.provide_images(subject_of(services).compose_project, "compose.yaml")
+        program.provide_images(subject_of(services).compose_project, Path("compose.yaml"))
     lines = [str(raised.value), *raised.value.__notes__]
     assert sorted(line.split(": ")[1] for line in lines) == ["services.db.image", "services.queue.image"]
 

@@ -77,12 +77,12 @@ def test_no_engine_is_asked_if_archives_have_all_images(offer_images, tmp_path, 
     hand_in({"db": service("only-saved"), "api": {"build": {"context": str(tmp_path)}}}, tmp_path, monkeypatch)
     project = read_project(tmp_path).compose_project
     offer_images({"only-saved:latest": image(), "shop-api:latest": image()})
-    provide_images(project, "compose.yaml", archives=True)
+    provide_images(project, tmp_path / "compose.yaml", archives=True)
     with pytest.raises(BadInput, match="no Docker daemon answers"):
-        provide_images(project, "compose.yaml")
+        provide_images(project, tmp_path / "compose.yaml")
     offer_images({"only-saved:latest": image()})
     with pytest.raises(BadInput, match="KNHK_IMAGE_ARCHIVES has shop-api;"):
-        provide_images(project, "compose.yaml", archives=True)
+        provide_images(project, tmp_path / "compose.yaml", archives=True)
 
 
 @pytest.mark.parametrize("version", ["2.40.1", "1.29.2"])
