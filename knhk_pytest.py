@@ -24,6 +24,7 @@ from __future__ import annotations
 
 import os
 import re
+import tempfile
 from collections.abc import Callable, Generator, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
@@ -51,6 +52,8 @@ MARKERS = {
 }
 ONLY_TEST = "KNHK_PYTEST_ONLY"
 """In the runner container, this variable names the one test that pytest runs there."""
+BUILDS = "KNHK_PYTEST_BUILDS"
+"""This variable names a process, and the file in which its session notes the images that it has built."""
 _SETTINGS = re.compile(
     rb"(?m)^\W*(?:tool\W*\.\W*knhk\W*[\].=]|knhk\s*(?:=\s*\{|\.)\s*(?:subject|campaigns|corpus|store))"
 )
@@ -83,6 +86,7 @@ def pytest_configure(config: pytest.Config) -> None:
         raise pytest.UsageError("--knhk-seeds is at least 1 and --knhk-seed at least 0")
     if sum(str(word).partition("=")[0] == "--knhk-subject" for word in config.invocation_params.args) > 1:
         raise pytest.UsageError("--knhk-subject: is given twice; run pytest once for each subject")
+    _share_builds(config)
     config.stash[_has_settings] = {}
     if _has_project(config):
         with our_names():
@@ -102,6 +106,18 @@ def pytest_configure(config: pytest.Config) -> None:
             from harness.api.pytest_runner import OneTest
 
             config.pluginmanager.register(OneTest(config, os.environ.pop(ONLY_TEST)))
+
+
+def _share_builds(config: pytest.Config) -> None:
+    """Let the workers of pytest-xdist build each image once.  The file exists only after the first build."""
+    patch = pytest.MonkeyPatch()
+    config.add_cleanup(patch.undo)
+    if hasattr(config, "workerinput") and BUILDS in os.environ:
+        patch.setenv(BUILDS, f"{os.getpid()}:{os.environ[BUILDS].partition(':')[2]}")
+    elif ONLY_TEST not in os.environ:
+        file = Path(tempfile.gettempdir(), f"knhk-builds-{os.urandom(8).hex()}")
+        config.add_cleanup(lambda: file.unlink(missing_ok=True))
+        patch.setenv(BUILDS, f"{os.getpid()}:{file}")
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:

@@ -57,9 +57,11 @@ def run_if_needed(item: pytest.Item, next_item: pytest.Item | None, *, variable:
 
 def _run_inside(item: pytest.Item, where: Where, variable: str) -> list[pytest.TestReport]:
     """Raises HostError if the test has not come to its end."""
+    from harness.backends.containers.compose.program import build_for
     from harness.backends.containers.runner.files import files_of
     from harness.backends.containers.runner.launch import run_in_runner
 
+    build_for(where.subject)  # once for the session, and not in the runner of each test
     config = item.config
     readable = [
         config.rootpath,
