@@ -13,5 +13,6 @@ A replay with another build uses `other_builds` to say so, and `tries` to look f
 
 `privacy` asks ignored.py and build_context.py what may leave the project, and env_files.py says which variables keep
 their values.  `harness.support.secret_values` has the names of secrets and their placeholders.  `secret_search` adds
-the patterns of a scanner, and values that look random.  `harness.run.programs` has recorded the builds of the run.
+the patterns of a scanner, and values that look random.  `names` keeps the names in code that equal a secret.
+`harness.run.programs` has recorded the builds of the run.
 """

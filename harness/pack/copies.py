@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path, PurePosixPath
 from typing import Any
 
@@ -14,6 +14,7 @@ from harness.pack import secret_search as search
 from harness.pack.env_files import HEADING, Variable, tells_nothing_new, variables_in, words_in
 from harness.pack.files import Needs
 from harness.pack.last_search import PRIVATE_KEY, is_certain, why_not_packed
+from harness.pack.names import hidden_value, hits_to_replace, note_names
 from harness.pack.texts import Text, beginning_of, decoded
 from harness.project import PYPROJECT
 from harness.run.packed import SUBJECT
@@ -65,6 +66,7 @@ class Copies:
         """The texts that are written in place of a compose project's `env_file` and `secrets`."""
         self.masked: set[Path] = set()
         """The files of variables in which a value has a placeholder only because it may be private."""
+        self._plan = plan
         self._texts: dict[Path, Text] = {}
         self._binaries: list[Path] = []
         self._public_text = ""
@@ -106,6 +108,7 @@ class Copies:
         environment = {name: value for name, value in os.environ.items() if name in words}
         environment |= search.variables_shown_in(logs)
         search.find_in_variables(self._secrets, environment, search.ENVIRONMENT)
+        self._note_names()
         self._note_what_is_public(subject, plan)
         self.find_in_logs(logs)
         for file, own in variables.items():
@@ -114,7 +117,9 @@ class Copies:
             else:
                 self._leave_out(file, VARIABLES)
                 self.variables |= {name: value for name, value, _ in own if name in words}
-        self.variables |= {name: value for name, value in environment.items() if self._secrets.hidden(value) != value}
+        for name, value in environment.items():
+            if hidden_value(self._secrets, name, value) != value:
+                self.variables[name] = value
 
     def _note_secrets_of_compose(self, subject: Subject) -> None:
         if subject.compose_project is None:
@@ -165,19 +170,31 @@ class Copies:
         texts = [plan, _OUR_WORDS, *map(self.name_of, self._needs.files), *(t.text for t in self._texts.values())]
         if subject.compose_project is not None:  # the report names the images, whose names may come from variables
             texts += [service.get("image", "") for service in subject.compose_project.config["services"].values()]
-        self._public_text = self._secrets.hidden("\n".join(texts), counts=is_certain)
+        self._public_text = self._hidden("\n".join(texts), "", is_certain)
         self._public_words = set(words_in(self._public_text))
 
     def find_in_logs(self, logs: Sequence[Path]) -> None:
         search.find_in_logs(self._secrets, logs, self._public_words)
+        self._note_names()
+
+    def _note_names(self) -> None:
+        texts = {self.name_of(file): "" for file in self._binaries}
+        texts |= {self.name_of(file): text.text for file, text in self._texts.items()}
+        if self._secrets.found:
+            note_names(self._secrets, texts, self._plan)
+
+    def _hidden(self, text: str, source: str, counts: Callable[[str, Hit], bool]) -> str:
+        return self._secrets.hidden(text, counts=counts, hits=hits_to_replace(self._secrets, text, source))
 
     def _line_of(self, variable: Variable, file: Path, subject: Subject) -> str:
         """Return a line of a stand-in.  If the user has named the file, only its secrets are replaced."""
         name, value, written = variable
-        hidden = self._secrets.hidden(value)
+        hidden = hidden_value(self._secrets, name, value)
+        if value in self._secrets.also_names and hidden == value:  # this variable means the name
+            return f"{name}={written}\n"
         may_stay = file in self._needs.included or tells_nothing_new(hidden, self._public_words)
         if may_stay and value not in self._secrets.found:
-            return f"{name}={self._secrets.hidden(written)}\n"
+            return f"{name}={self._hidden(written, '', lambda text, hit: True)}\n"
         if value not in self._secrets.found:
             self.masked.add(file)
         services = subject.compose_project.config["services"].values() if subject.compose_project else ()
@@ -200,7 +217,7 @@ class Copies:
                 text = text.replace(f"{self._base}/", f"{os.path.relpath(self._base, file.parent)}/")
             if any(path.name and f"{path}/" in text for path in (self._base, Path.home())):
                 self.with_senders_paths.append(self.name_of(file))
-            self._write(folder, file, original.encoded(self._secrets.hidden(text, counts=is_certain)))
+            self._write(folder, file, original.encoded(self._hidden(text, self.name_of(file), is_certain)))
         for file, text in self.stand_ins.items():
             self._write(folder, file, text.encode(errors="surrogateescape"))
         for file in self._binaries:
@@ -230,7 +247,7 @@ class Copies:
         for path, shown in places.items():
             if path != "/":
                 text = re.sub(rf"(?<![\w./]){re.escape(path)}/", shown, text)
-        return self._secrets.hidden(text, counts=self._is_private)
+        return self._hidden(text, "", self._is_private)
 
     def _is_private(self, text: str, piece: Hit) -> bool:
         """A piece of a secret may be a name that the run needs, as "postgres16" is of "postgres16-admin"."""
@@ -249,6 +266,8 @@ class Copies:
         def clean_field(key: str, item: Any, *, is_ours: bool) -> tuple[str, Any]:
             if is_ours and key in _OUR_FIELDS and isinstance(item, str) and _OUR_WORD.fullmatch(item):
                 return key, item
+            if isinstance(item, str) and item in self._secrets.also_names:
+                item = hidden_value(self._secrets, key, item)
             if not _OUR_WORD.fullmatch(key):
                 key = self.cleaned(key, trial)
             return key, clean(item, is_ours=is_ours and key not in ("value", "data"))

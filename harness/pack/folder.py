@@ -23,6 +23,7 @@ from harness.pack.contents import Contents
 from harness.pack.copies import Copies
 from harness.pack.files import Needs
 from harness.pack.last_search import doubts_in, remove_secrets
+from harness.pack.names import hidden_value
 from harness.pack.other_builds import other_builds
 from harness.pack.readme import readme
 from harness.pack.trial import RUN, Trial, try_folder
@@ -113,7 +114,7 @@ class _Packer:
         self._copy_run(self._run, folder)
         _write_json(folder / PACK, Packed())
 
-        variables = {name: self._secrets.hidden(value) for name, value in copies.variables.items()}
+        variables = {name: hidden_value(self._secrets, name, value) for name, value in copies.variables.items()}
         project_name = self._name_of_project()
         trial = Trial(self._build_problem)
         if has_virtual_time(self._where.backend) and not trial.problem:

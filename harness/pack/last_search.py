@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from harness.pack import secret_search as search
 from harness.pack.archives import Member, members_of
+from harness.pack.names import hits_to_replace
 from harness.pack.texts import decoded
 from harness.run.packed import PAGE, README, SUBJECT
 from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN
@@ -68,7 +69,7 @@ def remove_secrets(folder: Path, files: list[Path], secrets: Secrets) -> dict[st
         content = file.read_bytes()
         text = decoded(content)
         if text.is_editable or not name.startswith(f"{SUBJECT}/"):
-            hits = [hit for hit in secrets.finder.hits(text.text) if is_certain(text.text, hit)]
+            hits = [hit for hit in hits_to_replace(secrets, text.text, _source(name)) if is_certain(text.text, hit)]
             words = [hit for hit in hits if not text.text[hit.start : hit.end].isdigit()]  # a number of JSON must stay
             if words:
                 file.write_bytes(text.encoded(secrets.with_placeholders(text.text, words)))
@@ -76,6 +77,11 @@ def remove_secrets(folder: Path, files: list[Path], secrets: Secrets) -> dict[st
             file.unlink()
             removed[name] = reason
     return removed
+
+
+def _source(name: str) -> str:
+    """Only the subject's files have a syntax of their own.  All others are read as logs."""
+    return name if name.startswith(f"{SUBJECT}/") else ""
 
 
 def doubts_in(folder: Path, secrets: Secrets) -> list[Doubt]:
@@ -112,8 +118,16 @@ def _in_member(secrets: Secrets, file: str, member: Member) -> Iterator[Doubt]:
 
 
 def _left_in(secrets: Secrets, name: str, text: str, *, only_certain: bool) -> Iterator[Doubt]:
+    """A secret that is also a name is listed once for each file of the subject, because it may stand in most lines."""
+    as_names: set[str] = set()
     for hit in secrets.finder.hits(text) if secrets.found else ():
         is_number = text[hit.start : hit.end].isdigit() and len(hit.secret) >= 8
         is_whole = hit.is_whole and (is_number or not only_certain)
+        reason = f"the value of {secrets.found[hit.secret].name}"
+        if hit.secret in secrets.also_names:
+            if only_certain or hit.secret in as_names or not hit.is_whole:
+                continue
+            as_names.add(hit.secret)
+            reason += ", which is also a name, and stays here and wherever else it may mean that name"
         if is_whole or is_certain(text, hit):
-            yield Doubt(name, text.count("\n", 0, hit.start) + 1, f"the value of {secrets.found[hit.secret].name}")
+            yield Doubt(name, text.count("\n", 0, hit.start) + 1, reason)

@@ -124,6 +124,8 @@ class Secrets:
         """By their values."""
         self.replaced: set[str] = set()
         """The values for which some text has got a placeholder."""
+        self.also_names: set[str] = set()
+        """The values that code or settings also have as names.  See `harness.pack.names`."""
         self._spellings: dict[str, str] = {}
         self._placeholders: set[str] = set()
         self._finder: Finder | None = None
@@ -182,19 +184,25 @@ class Secrets:
             self._finder = Finder(self._spellings)
         return self._finder
 
-    def hidden(self, text: str, *, counts: Callable[[str, Hit], bool] = lambda text, hit: True) -> str:
-        """Return the text with a placeholder for each secret, also where it is encoded or cut off.
+    def hits(self, text: str) -> list[Hit]:
+        """Return each place of a secret, also where it is encoded or cut off.  A short one must follow its name."""
+        hits = list(self.finder.hits(text))
+        for value, secret in self.found.items():
+            if len(value) < DISTINCT_FROM and value in text:
+                behind_name = re.finditer(rf"{re.escape(secret.name)}\W{{1,6}}({re.escape(value)})(?!\w)", text)
+                hits += [Hit(*match.span(1), value, is_whole=True) for match in behind_name]
+        return hits
+
+    def hidden(
+        self, text: str, *, counts: Callable[[str, Hit], bool] = lambda text, hit: True, hits: list[Hit] | None = None
+    ) -> str:
+        """Return the text with a placeholder for each of the `hits`, by default for all.
 
         A mere piece of a secret is replaced only if it `counts`.
         """
-        text = self.with_placeholders(text, [h for h in self.finder.hits(text) if h.is_whole or counts(text, h)])
-        for value, (placeholder, name, _) in self.found.items():
-            if len(value) < DISTINCT_FROM and value in text:
-                behind_name = rf"({re.escape(name)}\W{{1,6}}){re.escape(value)}(?!\w)"
-                text, count = re.subn(behind_name, rf"\g<1>{placeholder}", text)
-                if count:
-                    self.replaced.add(value)
-        return text
+        if hits is None:
+            hits = self.hits(text)
+        return self.with_placeholders(text, [hit for hit in hits if hit.is_whole or counts(text, hit)])
 
     def with_placeholders(self, text: str, hits: list[Hit]) -> str:
         """Of hits that overlap, the one that begins first gives its placeholder to all."""
