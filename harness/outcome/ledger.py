@@ -138,6 +138,9 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
     how_to_give_up: str = ""
     """The advice for a failure that needs the claim."""
     given_up: bool = False
+    needs_resets: bool = False
+    no_resets: str = ""
+    """Why the subject can get neither a reset nor a lost reply here."""
 
     def merged(self, other: ExpectedClaim) -> ExpectedClaim:
         """One backend that can test the claim is enough."""
@@ -147,6 +150,7 @@ class ExpectedClaim(msgspec.Struct, kw_only=True):
             runs=list(dict.fromkeys([*self.runs, *other.runs])),
             needed_runs=list(dict.fromkeys([*self.needed_runs, *other.needed_runs])),
             obstacle=obstacle,
+            no_resets=self.no_resets if other.no_resets else "",
             blocked_by_file=bool(obstacle) and (self.blocked_by_file or other.blocked_by_file),
         )
 
@@ -216,6 +220,8 @@ class Ledger(msgspec.Struct, kw_only=True):
     claims: dict[str, ExpectedClaim] = {}
     """The claims that the summary lists.  It has none if the user has named the campaigns."""
     evidence: dict[str, ClaimEvidence] = {}
+    under_resets: dict[str, int] = {}
+    """For each claim that needs them: the valid runs in which a reset or a lost reply took effect."""
     actions: ActionCounts = {}
     """The requests of the load in all valid runs."""
     must_test_claims: bool = False
@@ -266,6 +272,7 @@ class Ledger(msgspec.Struct, kw_only=True):
     def _add_evidence(self, run: SeedResult) -> None:
         if run.validity == "valid":
             add_actions(self.actions, run.actions)
+        self.under_resets = _added(self.under_resets, dict.fromkeys(run.claims_under_resets, 1))
         for name in run.claims_tested:
             evidence = self.evidence_for(name)
             evidence.held += 1
@@ -309,6 +316,7 @@ class Ledger(msgspec.Struct, kw_only=True):
         self.expect_claims(other.claims)
         for name, evidence in other.evidence.items():
             self.evidence_for(name).merge(evidence)
+        self.under_resets = _added(self.under_resets, other.under_resets)
         add_actions(self.actions, other.actions)
         self.must_test_claims |= other.must_test_claims
         self.more_time = self.more_time or other.more_time

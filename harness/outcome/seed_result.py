@@ -118,6 +118,8 @@ class SeedResult(msgspec.Struct, frozen=True):
     """Whether a second run has had the same trace."""
     attacks: list[str] = []
     """What its Byzantine nodes have done with effect, in the words of `harness.outcome.attacks`."""
+    claims_under_resets: list[str] = []
+    """The claims that need a reset or a lost reply, and have held under one."""
 
 
 def left_out(seed: int, rule: RuleName, reasons: list[str]) -> SeedResult:
