@@ -100,6 +100,8 @@ def _claim_row(when: str, claim: Claim) -> tuple[str, ...]:
         evidence.append(f"a successful `{needs.action}`")
     if needs.seeds:
         evidence.append("nodes that know only their seeds")
+    if claim.needs_resets:
+        evidence.append("and a run with [a reset or a lost reply](#resets)")
     return claim.name, when, claim.says, _names(claim.runs) or "none", "; ".join(evidence)
 
 

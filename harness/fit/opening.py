@@ -17,6 +17,7 @@ from faults.kinds import FaultSpec
 from harness.fit.types import as_type
 from harness.plan.campaign import Campaign, WorkloadSpec
 from harness.plan.plan import Plan, PlannedOperation
+from harness.subjects.claims import RESETS_RUN, shows_a_second_effect
 from harness.subjects.subject import Subject
 
 SIMULATED_SHARE = 0.125
@@ -31,9 +32,11 @@ FEW_TYPES = 3
 def for_each_type(campaign: Campaign, subject: Subject, *, simulated: bool) -> Campaign:
     """Return the campaign with each workload once for each type of the subject.  The types share the rate.
 
-    Only a closed load is changed so.  A campaign with another load was written for its types and rates.
+    Only a closed load is changed so, and that of RESETS_RUN.  Any other was written for its types and rates.
     """
     types = subject.workloads
+    if campaign.is_bundled and campaign.name == RESETS_RUN:
+        return _for_types_with_one_effect(campaign, subject)
     if not types or not is_dense(campaign):
         return campaign
     share = 1 / len(types)
@@ -49,6 +52,20 @@ def for_each_type(campaign: Campaign, subject: Subject, *, simulated: bool) -> C
     )
     faults = tuple(_after_writes_of_each(spec, len(types)) for spec in campaign.faults)
     return replace(campaign, workloads=workloads, faults=faults, fit=replace(campaign.fit, keep_types=tuple(types)))
+
+
+def _for_types_with_one_effect(campaign: Campaign, subject: Subject) -> Campaign:
+    """Each type gets the whole rate if there are few, because a reset shows a wrong retry only if it hits a write."""
+    types = {name: workload for name, workload in subject.workloads.items() if shows_a_second_effect(name, subject)}
+    if not types:
+        return campaign
+    share = min(1.0, FEW_TYPES / len(types))
+    workloads = tuple(
+        as_type(_slower(spec, share), name, workload, load_s=campaign.load_s)
+        for spec in campaign.workloads
+        for name, workload in types.items()
+    )
+    return replace(campaign, workloads=workloads, fit=replace(campaign.fit, keep_types=tuple(types)))
 
 
 def _after_writes_of_each(spec: FaultSpec, types: int) -> FaultSpec:

@@ -17,6 +17,8 @@ Otherwise it is **unknown** if
 Otherwise it has **passed**.  A claim is tested if some valid run has its evidence, which `harness.subjects.claims`
 names.  The guarantee of a type also needs a success of each action that the valid runs have sent.  A failover needs a
 run without the leader, or else one without each node.  A claim's `needed_runs` must each have passed, if they can run.
+A claim that a retry could break also needs a valid run in which a reset or a lost reply took effect.  If the subject
+can get neither, the claim holds without them, and its row says so.
 
 A run that shows only accepted bugs fails nothing, and is evidence for no claim.  A claim that such a run breaks is
 shown as broken, and does not count.
@@ -36,6 +38,7 @@ from harness.outcome.actions import why_untested
 from harness.outcome.attacks import attack_words
 from harness.outcome.ledger import CampaignTally, ClaimEvidence, ExpectedClaim, Ledger, Result
 from harness.outcome.rules import rule_named
+from harness.subjects.claims import RESETS_RUN
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 
 SEEDS_TO_REACH = 100
@@ -188,12 +191,11 @@ def _claim_row(name: str, claim: ExpectedClaim, ledger: Ledger) -> ClaimRow:
         return ClaimRow(name, "broken", sum(evidence.accepted.values()), detail, claim.says, counts=False)
     if evidence.held:
         lacking = why_untested(ledger.actions, claim.types) or _why_more_nodes(evidence, ledger) or evidence.in_doubt
-        lacking = lacking or _why_needed_runs_lack(claim, ledger)
+        lacking = lacking or _why_needed_runs_lack(claim, ledger) or _why_resets_lack(name, claim, ledger)
         if lacking:
             return ClaimRow(name, "not tested", 0, lacking, claim.says, counts)
-        return ClaimRow(
-            name, "held", evidence.held, evidence.caveat or attack_words(evidence.attacks), claim.says, counts
-        )
+        caveat = evidence.caveat or attack_words(evidence.attacks) or _caveat_on_resets(name, claim, ledger)
+        return ClaimRow(name, "held", evidence.held, caveat, claim.says, counts)
     if claim.later_runs:
         return ClaimRow(name, "not tested", 0, _why_default_is_untested(claim, ledger), claim.says, counts=False)
     own_runs = {run: ledger.campaigns.get(run, CampaignTally()) for run in claim.runs}
@@ -220,6 +222,29 @@ def _why_needed_runs_lack(claim: ExpectedClaim, ledger: Ledger) -> str:
     if waiting := [run for run, campaign in lacking.items() if not campaign.has_had_its_turn]:
         return "the search ended at a failure" if ledger.ended_by_failure else _why_waiting(waiting, ledger)
     return _why_no_evidence(claim, lacking)
+
+
+def _why_resets_lack(name: str, claim: ExpectedClaim, ledger: Ledger) -> str:
+    """Return "" unless the claim needs a reset or a lost reply, and has had none although the subject can get one."""
+    if not claim.needs_resets or name in ledger.under_resets or _why_no_resets(claim, ledger):
+        return ""
+    return f"no valid run with its load had a reset or a lost reply that took effect; {RESETS_RUN} is for that"
+
+
+def _caveat_on_resets(name: str, claim: ExpectedClaim, ledger: Ledger) -> str:
+    if not claim.needs_resets or name in ledger.under_resets:
+        return ""
+    return f"without a reset or a lost reply: {_why_no_resets(claim, ledger)}"
+
+
+def _why_no_resets(claim: ExpectedClaim, ledger: Ledger) -> str:
+    """Return why the subject can get neither fault.  Only a run shows that it has no TCP connection."""
+    campaign = ledger.campaigns.get(RESETS_RUN, CampaignTally())
+    if obstacle := claim.no_resets or campaign.obstacle:
+        return obstacle
+    if campaign.passed and not campaign.with_effect:
+        return f"{RESETS_RUN} found no TCP connection that it may break"
+    return ""
 
 
 def _why_more_nodes(evidence: ClaimEvidence, ledger: Ledger) -> str:

@@ -30,6 +30,7 @@ from harness.subjects.claims import (
     NOT_THE_SPECIFICATIONS,
     ONLY_THE_FILES,
     RECOVERY,
+    RESETS,
     TICK_BUDGETS,
     Claim,
     Needs,
@@ -132,6 +133,17 @@ def tested_claims(claims: Sequence[Claim], result: Result, facts: Facts) -> list
     if _has_failed_over(result) is not True:
         return [name for name in tested if name != FAILOVER]
     return tested
+
+
+def claims_under_resets(claims: Sequence[Claim], result: Result, facts: Facts) -> list[str]:
+    """Return the claims that need a reset or a lost reply, if one took effect in this run and they held."""
+    with_resets = [claim._replace(needs=_under_resets(claim.needs)) for claim in claims if claim.needs_resets]
+    return tested_claims(with_resets, result, facts)
+
+
+def _under_resets(needs: Needs) -> Needs:
+    """The action may have succeeded in another run: a client resends a job only if it has missed the answer."""
+    return needs._replace(faults=RESETS, action="")
 
 
 def node_away(plan: Plan) -> tuple[int, int] | None:

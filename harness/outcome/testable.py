@@ -14,7 +14,7 @@ from harness.fit.obstacles import fault_support
 from harness.outcome.evidence import facts_of_plan
 from harness.outcome.ledger import ExpectedClaim
 from harness.plan.campaign import Campaign
-from harness.subjects.claims import MEMORY, Claim, Needs, claims_of, given_up_claims, how_to_give_up
+from harness.subjects.claims import MEMORY, RESETS_RUN, Claim, Needs, claims_of, given_up_claims, how_to_give_up
 from harness.subjects.subject import Subject
 
 
@@ -30,6 +30,9 @@ def claims_to_test(
         entry.needed_runs = [name for name in claim.needed_runs if name in runnable]
         entry.later_runs = claim.later_runs
         entry.how_to_give_up = how_to_give_up(claim, where.subject)
+        if claim.needs_resets:
+            entry.needs_resets = True
+            entry.no_resets = _why_no_resets(where, obstacles)
         takes_any_run = claim.needs._replace(types=()) == Needs()
         if claim.later_runs:  # the ledger has the obstacles of these campaigns
             if claim.name == MEMORY and not has_virtual_time(where.backend):
@@ -44,6 +47,13 @@ def claims_to_test(
     for claim in given_up_claims(where.subject):
         expected[claim.name] = ExpectedClaim(says=claim.says, given_up=True)
     return expected
+
+
+def _why_no_resets(where: Where, obstacles: Mapping[str, str]) -> str:
+    """Return "" if the subject can get a reset or a lost reply here."""
+    if not where.subject.kind.has_adapter:
+        return "only a subject with an adapter can get them"
+    return obstacles.get(RESETS_RUN, "")
 
 
 def _may_test(campaign: Campaign, claim: Claim, where: Where) -> bool:

@@ -26,7 +26,7 @@ from msgspec.structs import replace
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.fit import Where
 from harness.fit.obstacles import campaign_obstacles, runnable_campaigns
-from harness.outcome.ledger import ClaimEvidence, Ledger
+from harness.outcome.ledger import CampaignTally, ClaimEvidence, Ledger
 from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import large
 from harness.plan.campaign import Campaign, read_campaign
@@ -43,7 +43,7 @@ from harness.search.stored_failures import stores_of_nights
 from harness.search.triage import Triage, store_and_shrink
 from harness.search.turns import in_opening, next_campaign, opening_has_ended, takes_single_seeds, unfinished_opening
 from harness.search.work import CampaignProgress, Until, Work
-from harness.subjects.claims import FAILOVER, claims_of
+from harness.subjects.claims import FAILOVER, RESETS_RUN, claims_of
 from harness.support.output import say
 from harness.workers.room import processors
 
@@ -305,6 +305,9 @@ class _NewSeeds(Work):
             if not claim.optional and may_still_show.isdisjoint(claim.runs)
             for run in claim.runs
         }
+        owing.discard(RESETS_RUN)  # its faults give no other evidence
+        if RESETS_RUN not in may_still_show and not ledger.campaigns.get(RESETS_RUN, CampaignTally()).judged:
+            owing.add(RESETS_RUN)  # its seeds were left out
         for progress in filter(in_opening, self.campaigns):
             has_not_passed = progress.last_run is not None and not progress.last_run.as_expected
             has_faults = bool(progress.campaign.faults)

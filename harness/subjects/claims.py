@@ -24,6 +24,8 @@ from faults.kinds.disk import Disk
 from faults.kinds.failover import NODES_MIN
 from faults.kinds.kill import FILE_DAMAGES, KILL, POWER_LOSS, TORN_WRITE, WIPE
 from faults.kinds.leave import LEAVE
+from faults.kinds.lost_reply import LOST_REPLY
+from faults.kinds.reset import RESET
 from faults.kinds.restore import RESTORE
 from faults.kinds.skew import Skew
 from faults.kinds.upgrade import UPGRADE
@@ -82,6 +84,8 @@ class Claim(NamedTuple):
     """Those of `runs` that alone test a part of it.  Where they can run, it does not hold without them."""
     needs_rivals: bool = False
     """Whether its short run needs clients on several nodes, because a fault stops those of one node together."""
+    needs_resets: bool = False
+    """Whether a retry could break it.  It then also needs a run with one of RESETS, if the subject can get these."""
 
     def is_tested_by(self, campaign: str) -> bool:
         return campaign in self.runs or campaign in self.later_runs
@@ -104,6 +108,9 @@ GUARANTEE = Claim(
 CAS = Claim("cas", "a register has compare-and-set", ())
 """It is a part of the register's guarantee, and has a row only if the file gives it up."""
 START_RUN = "opening-start"
+RESETS_RUN = "opening-resets"
+RESETS = (RESET.shown, LOST_REPLY.shown)
+"""The faults after which a caller cannot know whether its request was carried out, although nothing has stopped."""
 COMMON_RUNS = (*GUARANTEE.runs, "opening-power-loss", "opening-single-node", "opening-leader")
 FAILOVER = "failover"
 RECOVERY = "recovery"
@@ -161,6 +168,11 @@ def _row_of_word(tolerance: Tolerance) -> Row:
     if any(row.in_swarms for row in rows):
         claim = claim._replace(in_swarms=())
     return Row(f"tolerates `{tolerance.word}`", _tolerates(tolerance.word), claim)
+
+
+def _also_under_resets(claim: Claim) -> Claim:
+    """A swarm's reset may hit any one link.  Only RESETS_RUN aims at the replies of all calls, so it must run."""
+    return claim._replace(runs=(*claim.runs, RESETS_RUN), needed_runs=(RESETS_RUN,), needs_resets=True)
 
 
 def _judged_only_in(name: str, says: str, *campaigns: str, checkers: tuple[str, ...] = ()) -> Claim:
@@ -225,12 +237,14 @@ TABLE = (
     Row(
         "tolerates `resends`",
         _tolerates("resends"),
-        Claim(
-            "resends",
-            "a job's id can be submitted again, and has one effect",
-            ("opening-power-loss", "opening-partition"),
-            Needs(checker="job-queue", action="resend"),
-            checkers=("job-queue/blocked-id",),
+        _also_under_resets(
+            Claim(
+                "resends",
+                "a job's id can be submitted again, and has one effect",
+                ("opening-power-loss", "opening-partition"),
+                Needs(checker="job-queue", action="resend"),
+                checkers=("job-queue/blocked-id",),
+            )
         ),
     ),
     Row(
@@ -531,14 +545,28 @@ def _guarantees(subject: Subject) -> Iterator[Claim]:
     for type in subject.types:
         by_guarantee.setdefault(_guarantee_of(type, subject), []).append(type)
     needs = Needs(faults=("partition",) if _must_meet_partitions(subject) else ())
+
+    def claim_for(types: list[str], name: str, says: str) -> Claim:
+        claim = GUARANTEE._replace(name=name, says=says, needs=needs._replace(types=tuple(types)))
+        if not any(shows_a_second_effect(type, subject) for type in types):
+            return claim
+        return _also_under_resets(claim) if subject.kind.has_adapter else claim._replace(needs_resets=True)
+
     for guarantee, types in by_guarantee.items():
         if len(types) > FEW_TYPES:
-            says = f"clients see what each type promises: {', '.join(types)}"
-            yield GUARANTEE._replace(name=guarantee, says=says, needs=needs._replace(types=tuple(types)))
+            yield claim_for(types, guarantee, f"clients see what each type promises: {', '.join(types)}")
             continue
         for type in types:
-            name = f"{guarantee} of {type}"
-            yield GUARANTEE._replace(name=name, says=demand_on(type, subject), needs=needs._replace(types=(type,)))
+            yield claim_for([type], f"{guarantee} of {type}", demand_on(type, subject))
+
+
+def shows_a_second_effect(type: str, subject: Subject) -> bool:
+    """Whether a client could see that a write of this type was carried out twice.
+
+    An adapter may read a set from a table or a list, in which a second add is a duplicate.
+    """
+    workload = subject.workloads[type]
+    return not workload.idempotent or (subject.kind.has_adapter and workload.read.as_changes)
 
 
 def _must_meet_partitions(subject: Subject) -> bool:

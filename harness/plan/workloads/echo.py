@@ -24,4 +24,5 @@ WORKLOAD = Workload(
     example=([(ECHO, "seven")], None),
     durable=False,
     nameless=True,
+    idempotent=True,
 )

@@ -14,4 +14,5 @@ WORKLOAD = Workload(
     empty=False,
     example=([("enable", None), ("disable", None), ("enable", None)], True),
     removes=True,
+    idempotent=True,
 )

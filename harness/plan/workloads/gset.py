@@ -12,4 +12,5 @@ WORKLOAD = Workload(
     empty=[],
     grows=True,
     example=([("add", 7), ("add", "seven"), ("add", 7)], [7, "seven"]),
+    idempotent=True,
 )

@@ -11,4 +11,5 @@ WORKLOAD = Workload(
     read=Read(Integer | str | None, "a register is an integer of 64 bits or a string, and null before the first write"),
     empty=None,
     example=([("write", 7), ("write", "seven")], "seven"),
+    idempotent=True,
 )

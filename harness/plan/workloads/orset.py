@@ -50,4 +50,5 @@ WORKLOAD = Workload(
     grows=True,
     knows=lambda known, action, _value, result: result if action == "read" else known,
     chooses=lambda known, action, _value, seen: (action, known[int(seen * len(known))]) if known else None,
+    idempotent=True,
 )

@@ -48,4 +48,5 @@ WORKLOAD = Workload(
     grows=True,
     durable=False,
     void=("set", "delete"),
+    idempotent=True,
 )

@@ -16,4 +16,5 @@ WORKLOAD = Workload(
     example=([(GENERATE, None)], None),
     numbered_write=lambda _: (GENERATE, None),
     nameless=True,
+    idempotent=True,
 )

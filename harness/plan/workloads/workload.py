@@ -133,6 +133,8 @@ class Workload(msgspec.Struct, frozen=True, kw_only=True):
     """Whether an adapter's methods get no object's name."""
     claim: str = ""
     """What the checker demands, as a clause."""
+    idempotent: bool = False
+    """Whether a request that is carried out twice has the effect of one.  If not, its guarantee needs a reset."""
 
     def __post_init__(self) -> None:
         for name in ("reads", "final_reads", "refusable", "void", "spread"):

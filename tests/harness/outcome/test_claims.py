@@ -194,8 +194,8 @@ def test_a_subject_that_claims_no_durability_need_not_use_its_disk(name, tmp_pat
 
 def test_the_simulator_cannot_test_the_durability_of_files_that_native_code_writes(tmp_path):
     where = Where("sim", read_subject(a_program(tmp_path, IN_SQLITE, toml="nodes = 1")))
-    result = run_seed(campaign("opening-power-loss"), 0, where, None)
-    ledger = ledger_with(Judged("opening-power-loss", result), claims=to_test(where), must_test_claims=True)
+    runs = [Judged(name, run_seed(campaign(name), 0, where, None)) for name in ("opening-power-loss", "opening-resets")]
+    ledger = ledger_with(*runs, claims=to_test(where), must_test_claims=True)
     conclusion = conclude(ledger)
     [durability] = [row for row in conclusion.claims if row.name == "durability"]
     assert (conclusion.result, durability.state) == ("passed", "not tested") and "local" in durability.detail

@@ -17,7 +17,7 @@ from tests.harness.outcome.outcomes import run
 from tests.harness.search.test_timed_sweep import TINY
 
 SEEDS = {
-    "valid": (0, lambda seed, claims: run("valid", seed, claims_tested=claims)),
+    "valid": (0, lambda seed, claims: run("valid", seed, claims_tested=claims, claims_under_resets=claims)),
     "invalid": (1, lambda seed, claims: run("invalid", seed)),
     "unknown": (2, lambda seed, claims: run("unknown", seed)),
     "without an effect": (2, lambda seed, claims: run("valid", seed, faults=(0, 1), claims_tested=claims)),
