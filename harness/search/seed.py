@@ -43,6 +43,7 @@ from harness.outcome.evidence import (
     anomalies_by_claim,
     broken_claims,
     claim_caveats,
+    claims_under_resets,
     facts_of_run,
     impossible_claims,
     node_away,
@@ -214,6 +215,7 @@ def _with_claims(result: SeedResult, outcome: Result, where: Where) -> SeedResul
     return replace(
         result,
         claims_tested=tested_claims(claims, outcome, facts),
+        claims_under_resets=claims_under_resets(claims, outcome, facts),
         claims_broken=broken_claims(claims, outcome, facts),
         claim_anomalies=anomalies_by_claim(claims, outcome),
         claims_impossible=impossible_claims(claims, outcome),
