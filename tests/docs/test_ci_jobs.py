@@ -23,6 +23,21 @@ from tests.harness.namespaces.servers_here import needs_namespaces
 SHOP = ROOT / "docs/examples/compose-orders"
 LINE = "maelstrom test -w broadcast --bin ./node --node-count 3 --time-limit 6 --nemesis partition --nemesis-interval 1"
 on_github_and_at_night_on_gitlab = pytest.mark.parametrize("service", [GitHub, *nightly(GitLab)])
+RESETS = """
+[[faults]]
+fault = "reset"
+required = false
+start_s = 2.2
+duration_s = 0.5
+
+[[faults]]
+fault = "lost-reply"
+pick = 1
+required = false
+start_s = 2.8
+duration_s = 0.5
+"""
+"""A short night lacks `opening-resets`, so the project's campaign must bring the reset that a guarantee needs."""
 
 
 @pytest.fixture(scope="session")
@@ -45,6 +60,8 @@ def push(service, project, installed):
         if not WHOLE_JOBS:  # a short night has no bundled campaigns, and only these can test the words
             for file in project.rglob("subject.toml"):
                 file.write_text(file.read_text().replace('tolerates = ["http-errors", "dns"]', ""))
+            for file in project.glob("campaigns/*.toml"):
+                file.write_text(file.read_text() + RESETS)
         commit(project)
         return service(project, installed, guide, variables)
 
