@@ -26,6 +26,7 @@ from msgspec.structs import replace
 
 from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.forked.proxy import processor_time
+from harness.backends.support import kind_named
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.campaign import read_campaign
@@ -47,6 +48,8 @@ from harness.support.progress import state_of
 NEARBY_TRIES = Tries(short=8, long=1)
 SEEDS = 3
 CAMPAIGN_RUNS = 40
+ONLY_TIMING = {kind_named("latency"), kind_named("slow-disk")}
+"""These faults only widen the races that any run has."""
 STEP_S = 60.0
 """The CPU time after which a step ends early, for a slow server.  The cover is then narrower."""
 PROGRESS_EVERY_S = 10.0
@@ -118,8 +121,8 @@ class _Experiments:
         covered_kinds = {kind for kinds in cover.faults for kind in kinds}
         if covered_kinds:
             telling = [plan for plan in plans if cover.is_possible_in(plan) or is_reactive(plan)]
-        else:  # only a run without any fault shows that an anomaly needs none
-            telling = [without_kinds(plan, kinds_in(plan)) for plan in plans if not is_reactive(plan)]
+        else:  # only a run without faults shows that an anomaly needs none
+            telling = [without_kinds(plan, kinds_in(plan) - ONLY_TIMING) for plan in plans if not is_reactive(plan)]
         known = set(cover.symptoms)
         checkers = {checker_of(symptom.anomaly) for symptom in self._own_symptoms}
         for run in filter(None, map(self._run, islice(_most_varied_first(telling), CAMPAIGN_RUNS))):
