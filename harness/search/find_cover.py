@@ -19,7 +19,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from itertools import islice
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -46,8 +45,9 @@ from harness.support.errors import BadInput
 from harness.support.progress import state_of
 
 NEARBY_TRIES = Tries(short=8, long=1)
-SEEDS = 3
-CAMPAIGN_RUNS = 40
+SEEDS = 8
+RUNS_WITHOUT_NEWS = 40
+"""The search for further symptoms ends after so many runs without a new one."""
 ONLY_TIMING = {kind_named("latency"), kind_named("slow-disk")}
 """These faults only widen the races that any run has."""
 STEP_S = 60.0
@@ -125,15 +125,19 @@ class _Experiments:
             telling = [without_kinds(plan, kinds_in(plan) - ONLY_TIMING) for plan in plans if not is_reactive(plan)]
         known = set(cover.symptoms)
         checkers = {checker_of(symptom.anomaly) for symptom in self._own_symptoms}
-        for run in filter(None, map(self._run, islice(_most_varied_first(telling), CAMPAIGN_RUNS))):
+        runs_left = RUNS_WITHOUT_NEWS
+        for run in filter(None, map(self._run, _most_varied_first(telling))):
             symptoms = symptoms_of(run.plan, run.verdict)
             new = [symptom for symptom in symptoms if symptom not in known and not _is_crash(symptom)]
-            if not self._shows_bug(run):
+            if known.isdisjoint(symptoms):
                 new = [symptom for symptom in new if checker_of(symptom.anomaly) in checkers]
             if new and covered_kinds:
                 new = self._needing(cover, run, new)
             known.update(new)
             yield from new
+            runs_left = RUNS_WITHOUT_NEWS if new else runs_left - 1
+            if not runs_left:
+                return
 
     def _needing(self, cover: Cover, run: Result, symptoms: list[Symptom]) -> list[Symptom]:
         """Return those `symptoms` of the run that go with each of the bug's faults, and need no other fault."""
@@ -194,7 +198,7 @@ def _plans_of(campaigns: Iterable[Path], where: Where) -> Iterator[Plan]:
 
 
 def _most_varied_first(plans: list[Plan]) -> Iterator[Plan]:
-    """Yield the first plan, and then each time the one whose features have had the fewest runs, or else the shortest."""
+    """Yield the first plan, then each time the one whose features have had the fewest runs, or else the shortest."""
     runs_with = Counter[str]()
     left = [(plan, _features_of(plan)) for plan in plans]
     while left:
