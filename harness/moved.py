@@ -380,6 +380,7 @@ NAMES = {
     "harness.search.work": {"Course": "harness.search.work:CampaignProgress"},
     "harness.subjects.adapter.adapter": {"cluster_of": "harness.subjects.adapter.cluster"},
     "harness.subjects.adapter.results": {"Flags": "harness.subjects.adapter.flags"},
+    "harness.subjects.sans_io.node_class": {"NOT_THEIRS": "harness.subjects.sans_io.watchdog.detect"},
     "harness.subjects.subject": {"lacks": "harness.subjects.subject:subject_obstacles"},
 }
 CONSTANTS: dict[str, dict[str, object]] = {

@@ -31,10 +31,11 @@ def use_project(config: pytest.Config) -> None:
     """Read the session's `[tool.knhk]`.  If `testpaths` leaves out the project's campaigns or its corpus, add them."""
     try:
         project = find_project(config.rootpath)
-        project = config.stash[_SESSION] = (project if project.root else find_project()).absolute()
+        project = project if project.root else find_project()
         own = _own_files(project, config)
     except BadInput as error:
         raise pytest.UsageError(plain(str(error))) from None
+    config.stash[_SESSION] = project.absolute()  # a test may change the current directory
     if config.args_source is not config.ArgsSource.ARGS and config.invocation_params.dir.resolve() == project.root:
         searched = [Path(path).resolve() for path in config.args]
         config.args += [str(path) for path in sorted(own) if not any(map(path.is_relative_to, searched))]
