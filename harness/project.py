@@ -154,7 +154,9 @@ def project_below(start: Path) -> Project | None:
 def subjects_in_sight(start: Path) -> list[Path]:
     """Return the subject files at `start` and below it, as far as their names or their projects tell."""
     by_name = [folder / SUBJECT_FILE for folder in _folders_in_sight(start) if os.path.lexists(folder / SUBJECT_FILE)]
-    return [*by_name, *(project.subject for project in _projects_below(start) if project.subject is not None)]
+    with suppress(BadInput):  # a mistake in another project must not stop this command
+        return [*by_name, *(project.subject for project in _projects_below(start) if project.subject is not None)]
+    return by_name
 
 
 def _projects_below(start: Path) -> Iterator[Project]:

@@ -42,6 +42,7 @@ from harness.plan.bundled import LARGE, RENAMED
 from harness.plan.campaign import Campaign, read_campaign
 from harness.run.execution import execute
 from harness.run.where import read_replay, where_to
+from harness.search.accepted import NO_COVER
 from harness.search.corpus import (
     CORPUS,
     Entry,
@@ -452,7 +453,8 @@ class CorpusItem(_Item):
     def _report_accepted(self, entry: Entry, result: Retest) -> None:
         """An accepted bug is an expected failure, unless it is gone."""
         is_gone = result.state == "gone"
-        runs, covers = int(result.state == "shows"), entry.cover.in_words()
+        runs = int(result.state == "shows")
+        covers = entry.cover.in_words() if runs else NO_COVER
         accepted = AcceptedBug(bug=entry.bug, reason=entry.accepted, covers=covers, runs=runs, is_gone=is_gone)
         self.knhk_ledger = msgspec.json.encode(Ledger(accepted={name_of(self.path): accepted})).decode()
         self.knhk_coverage = "{}"

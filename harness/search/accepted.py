@@ -37,6 +37,8 @@ from harness.shrink.frozen import frozen, is_reactive
 from harness.shrink.target import traits_for
 from harness.support.errors import BadInput
 
+NO_COVER = "nothing, because its own schedule came to no verdict"
+
 
 class Judgement(NamedTuple):
     """`file` is that of the accepted bug, or "" if the run is not accepted.

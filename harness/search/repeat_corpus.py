@@ -8,6 +8,7 @@ from pathlib import Path
 from harness.explain.schedule import EVENTS_SHOWN, size
 from harness.fit.fit import Where
 from harness.run.where import predates_corrections
+from harness.search.accepted import NO_COVER
 from harness.search.corpus import (
     CORPUS,
     HEADLINES,
@@ -113,6 +114,8 @@ def _take_accepted(known: KnownFailures, file: str, result: Retest, where: Where
     elif result.state == "shows" and result.run is not None:
         run = with_broken_claims(result.run, where, None, is_smallest=True)
         known.ledger.add_accepted(file, run.claims_broken)
+    else:
+        known.ledger.accepted[file].covers = NO_COVER
 
 
 def _take_problem(known: KnownFailures, bug: Entry, result: Retest, where: Where, findings: Findings) -> None:
