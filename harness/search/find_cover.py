@@ -193,8 +193,9 @@ def _plans_of(campaigns: Iterable[Path], where: Where) -> Iterator[Plan]:
             campaign = read_campaign(path)
             for seed in range(SEEDS if campaign.is_swarm or campaign.fit.opening else 1):
                 plan = plan_for(campaign, seed, where, source=path.name)
-                if not plan_obstacles(plan, where.backend, where.subject):
-                    yield plan
+                if plan_obstacles(plan, where.backend, where.subject):
+                    break
+                yield plan
 
 
 def _most_varied_first(plans: list[Plan]) -> Iterator[Plan]:
