@@ -75,7 +75,7 @@ def test_a_command_at_the_root_tests_the_only_project(command, capsys):
     assert main(["keep"]) == EXIT_VALID
     (kept,) = Path("services/shop/corpus").iterdir()
     assert main(["replay", str(kept)]) == EXIT_INVALID
-    assert os.listdir() == ["services"]
+    assert list(Path().iterdir()) == [Path("services")]
 
 
 def test_a_command_names_several_projects_and_chooses_none(capsys):
