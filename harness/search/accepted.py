@@ -31,8 +31,8 @@ from harness.plan.plan import Plan
 from harness.run.execution import Result
 from harness.search.cover import kinds_in, without_kinds
 from harness.search.known_bug import Entry
-from harness.search.retest import Retest, retest, run_if_possible
-from harness.search.signature import Symptom, symptoms_of
+from harness.search.retest import Retest, came_to_its_end, retest, run_if_possible
+from harness.search.signature import ON_SOME_NODES, Symptom, symptoms_of
 from harness.shrink.frozen import frozen, is_reactive
 from harness.shrink.target import traits_for
 from harness.support.errors import BadInput
@@ -150,6 +150,8 @@ def with_ordinary_faults(run: Result) -> Plan:
 
 def has_refuted(passed: Result, failed: Result) -> bool:
     """Whether each checker that has found an anomaly in the `failed` run has judged the `passed` run."""
+    if not any(op.writes for op in passed.evidence.operations) and came_to_its_end(passed):
+        return True  # its checkers are unknown because they have nothing to judge
     judges = {result.checker for result in passed.verdict.results if result.validity != "unknown"}
     return judges.issuperset(result.checker for result in failed.verdict.results if result.anomalies)
 
@@ -172,8 +174,9 @@ def _symptoms_today(bug: Entry, run: Result) -> frozenset[Symptom]:
     shown = symptoms_of(run.plan, run.verdict)
     today: set[Symptom] = set()
     for symptom in bug.cover.symptoms:
-        if not symptom.cause:  # a file from before 0.8.0 has not all causes
+        if bug.covers is None and not symptom.cause:  # such a file has only the causes of crashes
             today.update(found for found in shown if found.anomaly == symptom.anomaly)
+            today.add(Symptom(symptom.anomaly, ON_SOME_NODES))
         if symptom in shown or not symptom.has_line:
             today.add(symptom)
         elif moved := next(filter(symptom.may_have_moved_to, shown), None):

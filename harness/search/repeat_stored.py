@@ -34,7 +34,7 @@ from harness.search.known_failures import (
     note_as_smallest,
     with_broken_claims,
 )
-from harness.search.retest import Retest, retest, run_if_possible
+from harness.search.retest import Retest, retest, run_if_possible, stored_plan_obstacles
 from harness.search.stored_failures import StoredFailure, open_failures, read_failure, settle
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
@@ -156,7 +156,9 @@ def _repeat_whole_run(known: KnownFailures, failure: StoredFailure, findings: Fi
     if failure.evidence == failure.run:
         return
     plan, where, _ = read_replay(failure.run, backend=None, subject=known.subject)
-    outcome = run_if_possible(plan, where) if has_virtual_time(where.backend) else None
+    if not has_virtual_time(where.backend) or stored_plan_obstacles(plan, where):
+        return
+    outcome = run_if_possible(plan, where)
     if outcome is None or not unexpected_anomalies(plan, outcome.verdict):
         return
     file, outcome, _ = known.accepted.judge(outcome, where)

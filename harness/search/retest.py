@@ -33,6 +33,7 @@ from harness.run.execution import Result, execute, meets
 from harness.run.where import with_changed_subject
 from harness.search.known_bug import Entry, unexpected_anomalies
 from harness.search.nearby import Nearby, Tries, nearby_schedules
+from harness.shrink.target import checker_of
 from harness.support.errors import BadInput
 from harness.support.named import is_reference
 from harness.support.progress import progress
@@ -80,9 +81,7 @@ def retest(bug: Entry, where: Where, is_accepted: IsAccepted = nothing_is_accept
     It is one `among` so many failures that the command tests, which share a limit of nearby schedules.
     """
     plan, _ = with_changed_subject(bug.plan, where)
-    obstacles = plan_obstacles(plan, where.backend, where.subject)
-    if plan.campaign in bundled() | large():
-        obstacles += unclaimed_obstacles(plan, where.subject)
+    obstacles = stored_plan_obstacles(plan, where)
     if not obstacles and len(plan.checks) == 1:  # a shrunk plan has one checker, and needs each of its faults
         obstacles = [reason for _, reason in skipped_faults(plan, where.backend, where.subject)]
     if obstacles:
@@ -101,12 +100,20 @@ def retest(bug: Entry, where: Where, is_accepted: IsAccepted = nothing_is_accept
     return result
 
 
+def stored_plan_obstacles(plan: Plan, where: Where) -> list[str]:
+    """Return why a stored plan cannot run.  A bundled campaign may need a claim that the subject has given up."""
+    obstacles = plan_obstacles(plan, where.backend, where.subject)
+    if plan.campaign in bundled() | large():
+        obstacles += unclaimed_obstacles(plan, where.subject)
+    return obstacles
+
+
 def _in_simulator(bug: Entry, plan: Plan, where: Where, is_accepted: IsAccepted, among: int) -> Retest:
     own = execute(plan, backend=where.backend, subject=where.subject)
     if bug.is_shown(own.verdict):
         return Retest("shows", own)
     must_pass = own
-    if not unexpected_anomalies(plan, own.verdict) and _came_to_its_end(own):
+    if not unexpected_anomalies(plan, own.verdict) and came_to_its_end(own):
         must_pass = execute(_control(plan), backend=where.backend, subject=where.subject)
     problem = _other_problem(must_pass, is_accepted)
     if problem is not None and problem.state == "fails otherwise":
@@ -147,7 +154,15 @@ def try_nearby(
         elif not is_accepted(run):
             state: State = "shows" if bug.is_shown(run.verdict) else "fails otherwise"
             return Retest(state, run, nearby, tried, judged + 1)
+        else:  # an accepted bug has struck, which the checker of this bug may not mind
+            judged += _has_passed_its_checkers(bug, run)
     return Retest("gone" if judged else "unknown", tried=tried, judged=judged)
+
+
+def _has_passed_its_checkers(bug: Entry, run: Result) -> bool:
+    """Whether the checkers that once found the bug have judged this run, and have not found the bug."""
+    decided = {result.checker for result in run.verdict.results if result.validity != "unknown"}
+    return not bug.is_shown(run.verdict) and decided.issuperset(map(checker_of, bug.anomalies))
 
 
 def run_if_possible(plan: Plan, where: Where, *, repeat: bool = True) -> Result | None:
@@ -161,7 +176,7 @@ def run_if_possible(plan: Plan, where: Where, *, repeat: bool = True) -> Result 
         return None
 
 
-def _came_to_its_end(outcome: Result) -> bool:
+def came_to_its_end(outcome: Result) -> bool:
     """Whether the nodes answered all final reads, and each checker of a user has decided."""
     if any(is_reference(found.checker) and found.validity == "unknown" for found in outcome.verdict.results):
         return False

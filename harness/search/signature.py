@@ -18,13 +18,14 @@ from checkers.evidence.operations import QUESTIONS
 from checkers.service import commands, crashes
 from checkers.verdict import Anomaly, Verdict
 from harness.explain.leaders import without_questions
-from harness.explain.render import causes, failing_anomalies
+from harness.explain.render import LOST_WRITE, causes, failing_anomalies
 from harness.explain.schedule import size, targets
 from harness.fit.fit import fault_kinds
 from harness.plan.plan import Plan
 
 SIZE_FACTOR = 3
 """A bug that needs 65 writes is not the one that needs a single write.  But a few steps often stay by chance."""
+ON_SOME_NODES = "on some nodes"
 _LINE = re.compile(r"\S+:\d+")
 
 
@@ -32,7 +33,8 @@ class Symptom(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fi
     """An anomaly such as "crashes/node-crashed", and what tells it from other anomalies of that name.
 
     The `cause` of a crash has the deepest frame of the user's code, if the crash names one.  That of a missed budget
-    is the budget's name.  Most anomalies have no cause.
+    is the budget's name.  A lost write that another node still has is ON_SOME_NODES: it was not replicated, which is
+    another bug than a loss of all copies.  Most anomalies have no cause.
     """
 
     anomaly: str
@@ -62,7 +64,7 @@ def _without_place(cause: str) -> str:
 def symptoms_of(plan: Plan, verdict: Verdict) -> list[Symptom]:
     """Return the symptoms of a run that its campaign does not expect, each once, and the leading one first."""
     found = [
-        Symptom(f"{result.checker}/{anomaly.name}", _cause_of(anomaly))
+        Symptom(f"{result.checker}/{anomaly.name}", _cause_of(anomaly, plan))
         for result in verdict.results
         for anomaly in result.anomalies
         if anomaly.name not in plan.expect.allowed
@@ -71,7 +73,9 @@ def symptoms_of(plan: Plan, verdict: Verdict) -> list[Symptom]:
     return sorted(dict.fromkeys(found), key=lambda symptom: order.index(symptom.anomaly))
 
 
-def _cause_of(anomaly: Anomaly) -> str:
+def _cause_of(anomaly: Anomaly, plan: Plan) -> str:
+    if anomaly.name == LOST_WRITE and 0 < len(anomaly.data.get("nodes", ())) < len(plan.core):
+        return ON_SOME_NODES
     budget = anomaly.data.get("budget")
     return str(anomaly.data.get("cause") or (budget if isinstance(budget, str) else ""))
 

@@ -10,7 +10,6 @@ import knhk
 from faults.kinds import KINDS
 from harness.backends.simulator.disk import SYNC_NS_MAX, Delay, Disk
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
-from tests.further_cases import nightly
 from tests.harness.aio.programs_here import ACTIONS, a_program, run_alone
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 
@@ -90,14 +89,20 @@ def times_of_success(folder, way, probe, fault):
     return sorted(line.t / 1e9 for line in run.evidence.told("log") if line.data["text"] == "ok")
 
 
+WAYS = {"callback": [], "thread": [pytest.mark.nightly], "process": [pytest.mark.nightly, *IN_LOCKSTEP]}
+
+
 @pytest.mark.parametrize(
-    "way", ["callback", *nightly("thread"), pytest.param("process", marks=[pytest.mark.nightly, *IN_LOCKSTEP])]
+    ("name", "way"),
+    [
+        pytest.param(name, way, marks=marks)
+        for name in SEEN
+        for way, marks in WAYS.items()
+        if name.partition("/")[0] != "restart" or way == "process"  # an asyncio program gets no SIGTERM
+    ],
 )
-@pytest.mark.parametrize("name", SEEN)
 def test_a_blocked_program_sees_the_fault_begin_and_end_on_time(tmp_path, name, way):
     kind = name.partition("/")[0]
-    if (kind, way) in (("restart", "callback"), ("restart", "thread")):
-        pytest.skip("an asyncio program gets no SIGTERM")
     probe, fields = SEEN[name]
     times = times_of_success(tmp_path, way, probe, {"fault": kind, **fields})
     last_before, first_after = max(pairwise(times), key=lambda pair: pair[1] - pair[0])

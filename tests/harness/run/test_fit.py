@@ -124,6 +124,7 @@ def test_budgets_of_the_reference_mesh_judge_only_it_and_its_planted_bugs(tmp_pa
         "absent_actions",
         "start_date",
         "waits",
+        "warm_up_ns",
         "awaits_backlog",
         "fault_writes",
         "settings",

@@ -51,13 +51,23 @@ class Sets:
 
     def read(self, key):
         values = sorted({{value for name, value in self.pairs if name == key}})
+        values += [-1] if "always invents" in BUGS and self.is_restart else []
         return values + values[:1] if "twice" in BUGS else values
 
 
 async def start(node):
+    is_restart = (node.data / "journal").exists()
+    if "task fails" in BUGS and is_restart:
+        asyncio.ensure_future(fail())
     (node.data / "journal").touch()
     os.fsync(os.open(node.data, os.O_RDONLY))
-    return Sets(node)
+    sets = Sets(node)
+    sets.is_restart = is_restart
+    return sets
+
+
+async def fail():
+    raise KeyError("a task")
 """
 CAMPAIGN = """
 name = "{name}"
@@ -372,3 +382,15 @@ def test_many_fixed_bugs_share_their_nearby_schedules(project, monkeypatch):
     assert project.output.count("3 nearby schedules were tried") == 2
     project.build("forgets", delay_s=0.2)
     assert project.pytest("corpus") == pytest.ExitCode.TESTS_FAILED and "2 failed" in project.output
+
+
+def test_a_bug_that_needs_no_write_can_be_accepted(project):
+    file = project.keep("kill", "always invents", options=["--accept", "Later."])
+    assert not read_entry(file).plan.operations
+    assert project.pytest(file) == pytest.ExitCode.OK
+
+
+def test_an_accepted_crash_does_not_keep_a_fixed_bug_from_passing(project):
+    fixed = project.keep("power", "no sync")
+    project.keep("kill", "task fails", options=["--accept", "Later."])
+    assert project.pytest(fixed) == pytest.ExitCode.OK
