@@ -52,7 +52,7 @@ def repeat_stored(known: KnownFailures, stores: Iterable[Path]) -> Findings:
     late = []
     for newest in progress(failures, total=len(failures), what=EARLIER_FAILURES, every_s=PROGRESS_EVERY_S):
         for failure in (newest, *newest.duplicates):
-            if not known.has_time(findings):
+            if not known.has_time(findings) and _result_in_corpus(known, failure) is None:
                 known.without_turn.append(failure)
                 late.append(failure.plan.campaign)
                 break
