@@ -6,7 +6,8 @@ This checker is never invalid.  It is unknown if one of these is true:
     - A required fault had no effect on one of its nodes or links, such as a partition that dropped no message.  Between
       servers, a fault whose links were all idle still counts, unless each link has a node that sent no packet in the
       whole run.  Toxiproxy counts no effects.  Unless the nodes report their peers, a fault on a TCP link counts if
-      both its nodes have sent bytes through Toxiproxy.
+      both its nodes have sent bytes through Toxiproxy.  It is only a note if the fault found its nodes down after a
+      triggered kill, because no campaign can choose the time of that kill.
     - A required power loss hit only disks to which the subject never wrote after its set-up.  If another node has
       written to its disk, a fault that hits an idle disk is only a note.
     - A node ran without a fault that should have been in force.
@@ -202,6 +203,8 @@ def _judge_faults(
             notes.append(f"{name}: {_nodes(fault.idle_disks)} never wrote to the disk, but other nodes did")
         elif not entry.required:
             notes.append(f"opportunistic {name}: {problem}")
+        elif earlier := _triggered_kills_in_the_way(fault, faults, evidence):
+            notes.append(f"{name}: came while its nodes were down after {', '.join(earlier)}")
         elif entry.id in options.drawn and fault.hit_nothing:
             notes.append(f"required {name}: {problem}")
         elif fault.load:
@@ -209,6 +212,27 @@ def _judge_faults(
         else:
             unknown.append(f"required {name}: {problem}")
     return unknown, notes
+
+
+def _triggered_kills_in_the_way(fault: _Fault, faults: list[_Fault], evidence: Evidence) -> list[str]:
+    """Return the ids of the triggered kills that explain why `fault` hit too few of its nodes, or none."""
+    if not fault.hit_nothing or not fault.windows():
+        return []
+    begin = fault.windows()[0].begin
+    triggered = {planned["id"] for planned in evidence.header.plan.get("faults", ()) if "after" in planned["start"]}
+    kills = [
+        other.entry
+        for other in faults
+        if other.entry.id in triggered
+        and other.entry.effects.process == "dead"
+        and other.problem() is None
+        and any(window.begin <= begin <= window.end for window in other.windows())
+        and not set(other.entry.nodes).isdisjoint(fault.entry.nodes)
+    ]
+    down = {node for kill in kills for node in kill.nodes}.intersection(fault.entry.nodes)
+    if fault.nodes_hit + len(down) < len(fault.entry.nodes):
+        return []
+    return [kill.id for kill in kills]
 
 
 def _too_few_answers(answered: Mapping[str, int], evidence: Evidence, options: ExposureOptions) -> Iterator[str]:
@@ -353,8 +377,11 @@ class _Fault:
         in_use = len(self.entry.nodes) - len(self.idle_disks)
         if self._lost_power:  # it must still have ended each of its nodes
             return not in_use and not self.short and self.problem() == self.missed
-        bit = max(int(event.evidence.get("bit", 0)) for event in self._events)
-        return bit >= in_use and self.problem() in (self.short or NO_EFFECT, NO_EFFECT)
+        return self.nodes_hit >= in_use and self.problem() in (self.short or NO_EFFECT, NO_EFFECT)
+
+    @property
+    def nodes_hit(self) -> int:
+        return max((int(event.evidence.get("bit", 0)) for event in self._events), default=0)
 
     @property
     def met_no_message(self) -> bool:
@@ -379,7 +406,7 @@ class _Fault:
     def _unheard(self, evidence: Evidence) -> str | None:
         """A message if one of the fault's Byzantine nodes could reach no correct node while the fault lasted."""
         kind = self.entry.fault
-        windows = self._windows() if kind in ("byzantine", "signer", "wrong-key") else []
+        windows = self.windows() if kind in ("byzantine", "signer", "wrong-key") else []
         if not windows:
             return None
         unheard = evidence.reach.unheard(impostors=kind == "wrong-key")
@@ -392,7 +419,7 @@ class _Fault:
             return f"the node sent no lie: {errors[-1]}"
         return None
 
-    def _windows(self) -> list[Span]:
+    def windows(self) -> list[Span]:
         """The times when the fault was in force."""
         windows: list[Span] = []
         since: int | None = None

@@ -214,3 +214,35 @@ def test_too_little_load_is_unknown_and_what_comes_after_the_load_does_not_count
 
 def test_a_run_without_load_can_be_asked_for():
     assert run("injected", "lifted", reads=0).judge("exposure", reads_min=0).validity == "valid"
+
+
+TRIGGERED = {"start": "trigger", "after": "persist", "node": 0, "count": 40}
+TIMED = {"start": "at", "at_ns": SECOND}
+
+
+@pytest.mark.parametrize(
+    ("first_start", "second_at_s", "second_nodes", "validity"),
+    [
+        (TRIGGERED, 2, (0,), "valid"),
+        (TIMED, 2, (0,), "unknown"),
+        (TRIGGERED, 4, (0,), "unknown"),
+        (TRIGGERED, 2, (1,), "unknown"),
+        (TRIGGERED, 2, (0, 1), "unknown"),
+    ],
+    ids=["in the way", "the campaign chose both times", "already over", "another node", "only one of two nodes"],
+)
+def test_a_kill_may_find_its_node_down_after_a_triggered_kill(first_start, second_at_s, second_nodes, validity):
+    faults = [FaultEntry("first", "kill", True, nodes=(0,)), FaultEntry("second", "kill", True, nodes=second_nodes)]
+    plan = {"faults": [{"id": "first", "start": first_start}, {"id": "second", "start": TIMED}]}
+    book = Book(msgspec.structs.replace(header(s="gset", faults=faults), plan=plan))
+    book.phase("load")
+    events = [
+        (1, "first", "injected", {}),
+        (3, "first", "lifted", {"bites": 1, "bit": 1, "of": 1}),
+        (second_at_s, "second", "injected", {}),
+        (5, "second", "lifted", {"bites": 0, "bit": 0, "of": len(second_nodes)}),
+    ]
+    for at_s, fault, stage, proof in sorted(events, key=lambda event: event[0]):
+        book.at = at_s * SECOND
+        book.fault(fault, stage, **proof)
+    assert book.judge("exposure", writes_min=0, reads_min=0).validity == validity
