@@ -6,6 +6,7 @@ The checker that has found the loss then judges the history again, with the last
     `late`    the checker no longer finds a loss.  The anomaly names the `deadline_s` that would allow the delay
     `stuck`   the loss stays, and no node shows any of the new writes of `recovery`.  This needs no long wait
 
+An element of a set is not `stuck` if the final reads show one that was added after it: the system still worked then.
 A system can also stop after its last job, and so lose nothing.  Then only `recovery` has an anomaly to call `stuck`.
 Any other loss keeps the name that its checker has given it.  An invalid result never becomes valid here.
 
@@ -145,7 +146,7 @@ def _after_the_wait(found: CheckResult, later: CheckResult, evidence: Evidence, 
 
 
 def _with_stuck(found: CheckResult, evidence: Evidence) -> CheckResult:
-    missed = losses(found, evidence)
+    missed = [anomaly for anomaly in losses(found, evidence) if not _is_overtaken(anomaly, evidence)]
     if not missed:
         return found
     types = {entry.name: entry.type for entry in evidence.header.objects}
@@ -155,6 +156,19 @@ def _with_stuck(found: CheckResult, evidence: Evidence) -> CheckResult:
             words = f"no new {lag.write.action} took effect within {lag.waited_ns / 1e9:.0f} s either"
             found = _renamed(found, of_its_type, Anomaly(STUCK, words, [lag.write.number, lag.reads[0].number]))
     return found
+
+
+def _is_overtaken(loss: Anomaly, evidence: Evidence) -> bool:
+    """Whether the final reads of a set show an element whose add began after the lost write was acknowledged."""
+    name = loss.data.get("object")
+    if name not in evidence.objects("elements"):
+        return False
+    finals = (op for op in evidence.ending if op.final and op.ok and op.object == name and op.action == "read")
+    shown = {element for read in finals for element in read.result}
+    adds = list(evidence.ops("add", outcome="ok", object=name))
+    acknowledged_at = [add.completed_at for add in adds if add.number in loss.events]
+    begun_at = [add.invoked_at for add in adds if add.value in shown]
+    return bool(acknowledged_at and begun_at) and max(acknowledged_at) < max(begun_at)
 
 
 def _with_stuck_recovery(found: CheckResult, evidence: Evidence) -> CheckResult:

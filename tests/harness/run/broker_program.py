@@ -2,6 +2,7 @@
 
 redeliver_s   a job that is not done goes out again after this time; by default never
 drops         the first job never goes out for the first time
+drops_even    a job with an even value never goes out
 halts         after a broken connection, the broker hands out nothing
 deaf          a worker never connects again
 lock          only the oldest connection gets jobs
@@ -53,6 +54,8 @@ class Broker:
     async def add(self, name, value):
         job = len(self.jobs)
         self.jobs.append((name, value))
+        if self.options.get("drops_even") and value % 2 == 0:
+            return
         if "job_s" in self.options:
             self.free_at = max(self.free_at, time.monotonic()) + self.options["job_s"]
             self.later(self.free_at - time.monotonic(), self.send, job)

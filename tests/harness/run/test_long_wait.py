@@ -73,6 +73,11 @@ def test_a_system_that_does_no_new_work_either_is_stuck(tmp_path, type) -> None:
     assert names_of(case(tmp_path, type=type, fault=RESET, halts=True).run(), LOSSES[type][0]) == {"stuck"}
 
 
+def test_a_set_that_drops_each_other_element_has_lost_writes_although_it_also_drops_the_new_one(tmp_path) -> None:
+    found = anomalies(case(tmp_path, drops_even=True).run())
+    assert {"durability/lost-write", "recovery/stuck"} <= set(found)
+
+
 def test_a_system_that_stops_after_its_last_job_is_stuck_too(tmp_path) -> None:
     kill = '{ fault = "kill", role = "worker", start_s = 0.7, duration_s = 0.1 }'
     halting = case(tmp_path, type="job-queue", fault=kill, halts=True)
