@@ -29,7 +29,7 @@ from harness.fit.fit import Where
 from harness.outcome.ledger import Ledger
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.search.cover import kinds_in, without_kinds
+from harness.search.cover import kinds_in, with_only_kinds, without_kinds
 from harness.search.known_bug import Entry
 from harness.search.retest import Retest, came_to_its_end, retest, run_if_possible
 from harness.search.signature import ON_SOME_NODES, Symptom, symptoms_of
@@ -162,7 +162,7 @@ def _alone(bug: Entry) -> Entry:
     if whole is None:
         return bug
     if not is_reactive(whole):
-        whole = without_kinds(whole, kinds_in(whole) - kinds_in(bug.plan))
+        whole = with_only_kinds(whole, kinds_in(bug.plan))
     checkers = {symptom.anomaly.partition("/")[0] for symptom in bug.cover.symptoms if symptom.has_line}
     checkers -= {check.name for check in bug.plan.checks}
     checks = (*bug.plan.checks, *(check for check in whole.checks if check.name in checkers))

@@ -42,6 +42,10 @@ class Cover(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     symptoms: list[Symptom]
     faults: list[list[str]]
 
+    @property
+    def kinds(self) -> set[str]:
+        return {kind for alternatives in self.faults for kind in alternatives}
+
     def is_possible_in(self, plan: Plan) -> bool:
         """Whether the plan has the faults that the bug needs."""
         kinds = kinds_in(plan)
@@ -102,6 +106,11 @@ def without_kinds(plan: Plan, kinds: Collection[str]) -> Plan:
     # The other faults may now hit nothing, and the run may miss a situation.  That must not make it unknown.
     optional = tuple(replace(planned, required=False) for planned in faults)
     return replace(plan, faults=optional, requires=())
+
+
+def with_only_kinds(plan: Plan, kinds: Collection[str]) -> Plan:
+    """Return the plan with no other faults than those of these kinds, not even as the milder form of another."""
+    return without_kinds(plan, {*kinds_in(plan), KILL.shown, POWER_LOSS.shown}.difference(kinds))
 
 
 def _milder(planned: PlannedFault, kinds: Collection[str]) -> PlannedFault | None:

@@ -3,13 +3,15 @@
 1. *Needed faults.*  Each kind of fault is taken out of the smallest schedule.  It is needed if the bug then no longer
    shows, not even in nearby schedules.
 2. *Alternatives.*  Each other kind that the subject gets takes the place of a needed one, in the same schedule.  So a
-   bug that was found under a partition may also be covered under a pause.
+   bug that was found under a partition may also be covered under a pause.  Another fault may need a few more steps, so
+   the plan before shrinking is tried, too.
 3. *Symptoms.*  One bug makes several checkers fail, and a long run has more anomalies than a schedule of three steps.
    So the subject's campaigns run.  An anomaly is covered if it needs just the bug's faults, and either comes together
-   with the bug's own anomaly or from the same checker.  A crash is covered only if the smallest schedule has it.
+   with the bug's own anomaly, or from the same checker, or is a lost write of another type, if the bug loses writes.
+   A crash is covered only if the smallest schedule has it.
 
 A sweep that learned from any failure would accept each other bug with the same anomaly.  That is why the alternatives
-must show the bug in its own schedule.
+must show the bug in its own schedules.
 
 Runs on real nodes are slow, and a pass proves little.  So they get only the first step.
 """
@@ -19,10 +21,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import product
 from pathlib import Path
 
 from msgspec.structs import replace
 
+from checkers.long_wait import LOSSES, UNCITED_LOSSES
 from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.forked.proxy import processor_time
 from harness.backends.support import kind_named
@@ -33,7 +37,7 @@ from harness.plan.plan import Plan
 from harness.run.execution import Result
 from harness.run.where import with_changed_subject
 from harness.search.accepted import with_ordinary_faults
-from harness.search.cover import Cover, kinds_in, kinds_of_faults, with_implied, without_kinds
+from harness.search.cover import Cover, kinds_in, kinds_of_faults, with_implied, with_only_kinds, without_kinds
 from harness.search.known_bug import Entry
 from harness.search.nearby import Tries, nearby_schedules
 from harness.search.retest import run_if_possible
@@ -50,6 +54,7 @@ RUNS_WITHOUT_NEWS = 40
 """The search for further symptoms ends after so many runs without a new one."""
 ONLY_TIMING = {kind_named("latency"), kind_named("slow-disk")}
 """These faults only widen the races that any run has."""
+LOST_WRITES = {f"{checker}/{name}" for checker, names in (LOSSES | UNCITED_LOSSES).items() for name in names}
 STEP_S = 60.0
 """The CPU time after which a step ends early, for a slow server.  The cover is then narrower."""
 PROGRESS_EVERY_S = 10.0
@@ -82,10 +87,12 @@ class _Experiments:
             return Cover(symptoms, [with_implied(sorted(kinds_in(plan)))] if needs else [])
         plans = list(_plans_of(campaigns, self._where))
         self._begin_step()
-        cover = Cover(symptoms, [self._with_alternatives(kinds, plan, plans) for kinds in needs])
-        self._begin_step()
+        schedules = [plan]
         if self._bug.before_shrinking is not None:
             plans.insert(0, with_changed_subject(self._bug.before_shrinking, self._where)[0])
+            schedules += self._whole_schedule(plans[0], kinds_in(plan))
+        cover = Cover(symptoms, [self._with_alternatives(kinds, schedules, plans) for kinds in needs])
+        self._begin_step()
         return replace(cover, symptoms=list(dict.fromkeys([*symptoms, *self._further_symptoms(cover, plans)])))
 
     def _reproduce(self) -> Result | None:
@@ -109,29 +116,36 @@ class _Experiments:
             plan = self._first_with_bug(nearby) or plan
         return plan
 
-    def _with_alternatives(self, needed: Sequence[str], plan: Plan, plans: list[Plan]) -> list[str]:
-        """Return the `needed` kinds, and those that show the bug in their place."""
+    def _whole_schedule(self, before_shrinking: Plan, needed: set[str]) -> Iterator[Plan]:
+        """Yield the plan before shrinking with only the `needed` faults, unless it shows the anomaly without them."""
+        if not needed or (run := self._run(before_shrinking)) is None:
+            return
+        whole = with_only_kinds(with_ordinary_faults(run), needed | ONLY_TIMING)
+        controls = (without_kinds(whole, kinds) for kinds in _needs_of(with_only_kinds(whole, needed)))
+        if not self._first_with_bug(controls):
+            yield whole
+
+    def _with_alternatives(self, needed: Sequence[str], schedules: list[Plan], plans: list[Plan]) -> list[str]:
+        """Return the `needed` kinds, and those of the `plans` that show the bug in their place in its `schedules`."""
         kinds = with_implied(needed)
-        for kind, samples in samples_by_kind(plans).items():
-            if kind not in kinds and self._first_with_bug(with_substitute(plan, needed, samples)):
+        for schedule, (kind, samples) in product(schedules, samples_by_kind(plans).items()):
+            if kind not in kinds and self._first_with_bug(with_substitute(schedule, needed, samples)):
                 kinds = with_implied([*kinds, kind])
         return kinds
 
     def _further_symptoms(self, cover: Cover, plans: list[Plan]) -> Iterator[Symptom]:
-        covered_kinds = {kind for kinds in cover.faults for kind in kinds}
-        if covered_kinds:
+        if cover.faults:
             telling = [plan for plan in plans if cover.is_possible_in(plan) or is_reactive(plan)]
         else:  # only a run without faults shows that an anomaly needs none
-            telling = [without_kinds(plan, kinds_in(plan) - ONLY_TIMING) for plan in plans if not is_reactive(plan)]
+            telling = [with_only_kinds(plan, ONLY_TIMING) for plan in plans if not is_reactive(plan)]
         known = set(cover.symptoms)
-        checkers = {checker_of(symptom.anomaly) for symptom in self._own_symptoms}
         runs_left = RUNS_WITHOUT_NEWS
         for run in filter(None, map(self._run, _most_varied_first(telling))):
             symptoms = symptoms_of(run.plan, run.verdict)
             new = [symptom for symptom in symptoms if symptom not in known and not _is_crash(symptom)]
             if known.isdisjoint(symptoms):
-                new = [symptom for symptom in new if checker_of(symptom.anomaly) in checkers]
-            if new and covered_kinds:
+                new = [symptom for symptom in new if any(_is_akin(symptom, own) for own in self._own_symptoms)]
+            if new and cover.faults:
                 new = self._needing(cover, run, new)
             known.update(new)
             yield from new
@@ -143,7 +157,7 @@ class _Experiments:
         """Return those `symptoms` of the run that go with each of the bug's faults, and need no other fault."""
         plan = with_ordinary_faults(run)
         other_kinds = kinds_in(plan).difference(*cover.faults)
-        alone = self._run(without_kinds(plan, other_kinds)) if other_kinds else run
+        alone = self._run(with_only_kinds(plan, cover.kinds)) if other_kinds else run
         if alone is None or not cover.is_possible_in(alone.plan if other_kinds else plan):
             return []
         symptoms = [symptom for symptom in symptoms if symptom in symptoms_of(alone.plan, alone.verdict)]
@@ -180,6 +194,11 @@ def _needs_of(plan: Plan) -> list[list[str]]:
         if not any(set(narrower).issubset(kinds) for narrower in needs):
             needs.append(kinds)
     return needs
+
+
+def _is_akin(symptom: Symptom, other: Symptom) -> bool:
+    """Whether one checker reports both, or both are a lost write, for which each type has its own name."""
+    return checker_of(symptom.anomaly) == checker_of(other.anomaly) or {symptom.anomaly, other.anomaly} <= LOST_WRITES
 
 
 def _is_crash(symptom: Symptom) -> bool:

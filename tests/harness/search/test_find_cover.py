@@ -1,0 +1,50 @@
+"""`keep --accept` covers the other ways in which the same bug shows, and no second bug."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from harness.cli.parser import main
+from harness.search.cover import Cover
+from harness.search.known_bug import read_entry
+from harness.support.errors import EXIT_INVALID, EXIT_VALID
+from tests.harness.search.test_known_failures import project as project
+
+EXAMPLES = Path(__file__).parents[3] / "docs/examples"
+
+
+def accept_last_failure() -> Cover:
+    assert main(["keep", "--accept", "Later."]) == EXIT_VALID
+    (file,) = Path("corpus").iterdir()
+    return read_entry(file).covers
+
+
+def test_a_bug_without_faults_does_not_cover_one_that_needs_a_restart(project):
+    Path("power.toml").rename("campaigns/power.toml")
+    project.build("twice", "forgets")
+    assert project.knhk("run", "pause") == EXIT_INVALID
+    assert [symptom.anomaly for symptom in accept_last_failure().symptoms] == ["set_full/duplicate"]
+    assert project.knhk("sweep", "power", "--seeds", "1") == EXIT_INVALID
+
+
+@pytest.fixture
+def cover_of(tmp_path, monkeypatch):
+    def accept(example: str, subject: str) -> Cover:
+        monkeypatch.chdir(shutil.copytree(EXAMPLES / example, tmp_path / example))
+        Path("pyproject.toml").write_text(f'[tool.knhk]\nsubject = "{subject}"\n')
+        assert main(["run", "opening-single-node", "--seed", "0"]) == EXIT_INVALID
+        return accept_last_failure()
+
+    monkeypatch.setattr("harness.search.find_cover.STEP_S", 600.0)
+    return accept
+
+
+def test_a_lost_write_of_a_set_covers_that_of_a_counter(cover_of):
+    symptoms = cover_of("gossip-log", "hasty.toml").symptoms
+    assert {"durability/lost-write", "counter/out-of-bounds"} <= {symptom.anomaly for symptom in symptoms}
+
+
+def test_a_fault_that_needs_more_steps_than_the_smallest_schedule_has_is_covered(cover_of):
+    kinds = cover_of("queue", "no-sync.toml").kinds
+    assert "failed sync" in kinds and "kill" not in kinds
