@@ -12,8 +12,9 @@ from faults.kinds.kill import KILL, POWER_LOSS, TORN_WRITE, Kill
 from faults.planned import PlannedFault
 from harness.backends.support import kind_named
 from harness.fit.fit import fault_kinds
+from harness.plan.limits import FRAME_BYTES
 from harness.plan.network import poor_links
-from harness.plan.plan import Plan
+from harness.plan.plan import Plan, link_limit
 from harness.search.signature import Symptom
 from harness.shrink.simpler import MILDER, with_ordinary_network
 
@@ -105,6 +106,8 @@ def without_kinds(plan: Plan, kinds: Collection[str]) -> Plan:
             faults.append(redescribed(milder, plan.roles))
     # The other faults may now hit nothing, and the run may miss a situation.  That must not make it unknown.
     optional = tuple(replace(planned, required=False) for planned in faults)
+    if not link_limit(optional) and plan.cluster.frame_bytes_max < (FRAME_BYTES.ge or 0):  # only such links allow it
+        plan = replace(plan, cluster=replace(plan.cluster, frame_bytes_max=FRAME_BYTES.ge))
     return replace(plan, faults=optional, requires=())
 
 

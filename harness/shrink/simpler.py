@@ -258,7 +258,11 @@ def without_clock_stalls(plan: Plan) -> Plan:
 def with_ordinary_network(plan: Plan) -> Plan:
     if not poor_links(plan.cluster):
         return plan
-    return replace(plan, cluster=replace(plan.cluster, network=Network()))
+    cluster = replace(plan.cluster, network=Network())
+    if not plan.deadline.rounds:  # only a deadline in rounds of gossip depends on the network
+        return replace(plan, cluster=cluster)
+    deadline = observation_named(plan.adapter).deadline(cluster, plan.core, plan.operations)
+    return replace(plan, cluster=cluster, deadline=deadline)
 
 
 def on_first_date(plan: Plan) -> Plan:

@@ -6,7 +6,12 @@ from pathlib import Path
 import pytest
 
 from harness.cli.parser import main
-from harness.search.cover import Cover
+from harness.fit.fit import plan_for
+from harness.plan.campaign import read_campaign
+from harness.plan.check import check_plan
+from harness.project import bundled
+from harness.run.where import where_to
+from harness.search.cover import Cover, kinds_in, with_only_kinds
 from harness.search.known_bug import read_entry
 from harness.support.errors import EXIT_INVALID, EXIT_VALID
 from tests.harness.search.test_known_failures import project as project
@@ -26,6 +31,15 @@ def test_a_bug_without_faults_does_not_cover_one_that_needs_a_restart(project):
     assert project.knhk("run", "pause") == EXIT_INVALID
     assert [symptom.anomaly for symptom in accept_last_failure().symptoms] == ["set_full/duplicate"]
     assert project.knhk("sweep", "power", "--seeds", "1") == EXIT_INVALID
+
+
+@pytest.mark.parametrize(("example", "campaign"), [("naive-gset", "anything"), ("async-set", "small-frames")])
+def test_a_plan_can_still_run_without_the_faults_that_its_cluster_was_set_up_for(example, campaign):
+    where = where_to("sim", EXAMPLES / example / "subject.toml")
+    plan = plan_for(read_campaign(bundled()[campaign]), 1000, where, source=campaign)
+    calm = with_only_kinds(plan, ())
+    check_plan(calm, campaign)
+    assert calm.cluster != plan.cluster and not kinds_in(calm)
 
 
 @pytest.fixture
