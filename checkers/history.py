@@ -133,6 +133,7 @@ accepted.
                     path, source, replaced}]. files is [{path, size_before, size_after, writes, written_bytes, offset,
                     is_torn, failed_pages}]. A key is missing if its value is empty, 0 or false
         disk-idle   {}: the node never wrote to its disk after the set-up, but another node did
+        disk-unseen {why}: a fault waited for a write of this node, and the backend cannot see all of its writes
         exited      {error, starting}: a service has ended, and its restart policy starts it again. starting: the
                     service had not been ready yet
         stays-down  {error}: after the run, such a service still ended each time that it was started

@@ -319,11 +319,19 @@ class _Fault:
         """The nodes whose disks it aims at or waits for, and that leave them unused while other nodes write."""
         self._lost_power = lost_power
         self._waited_in_vain = not self._events and _other_awaited_write_came(entry, evidence)
-        self.impossible = self._stages["lifted"].evidence.get("skipped") if "lifted" in self._stages else None
+        self.impossible = self._why_impossible(evidence)
         """Why the backend could not carry out the fault, as it found only during the run."""
         self.missed = self._missed(silent, len(evidence.header.nodes)) or self._unheard(evidence)
         self.load = self._load(evidence)
         """The load that may be why the fault has no proof."""
+
+    def _why_impossible(self, evidence: Evidence) -> str | None:
+        if "lifted" in self._stages:
+            return str(self._stages["lifted"].evidence.get("skipped") or "") or None
+        if self._events:
+            return None
+        writers = _awaited_writers(self.entry, evidence)
+        return next((event.data["why"] for event in evidence.told("disk-unseen") if event.node in writers), None)
 
     def _load(self, evidence: Evidence) -> Doubt | None:
         is_refuted = any(event.evidence.get("unaffected") for event in self._events)
@@ -394,7 +402,7 @@ class _Fault:
         if "skipped" in self._stages:
             return f"skipped: {self._stages['skipped'].note}"
         if "injected" not in self._stages:
-            return "never put in force"
+            return f"never put in force: {self.impossible}" if self.impossible else "never put in force"
         if "lifted" not in self._stages:
             return "never confirmed lifted"
         if self.impossible:

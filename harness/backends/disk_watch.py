@@ -17,6 +17,8 @@ UNUSED = "disk-unused"
 """The event, at the end of a run, of a node that has lost power and has never written to its disk."""
 IDLE = "disk-idle"
 """The event, at the end of a run with faults of disks, of a node that has never written although another node has."""
+UNSEEN = "disk-unseen"
+"""The event, at the end of a run in which a fault waits for a node's write, if the backend cannot see its writes."""
 
 
 def idle_disks(written: Mapping[int, bool]) -> list[int]:

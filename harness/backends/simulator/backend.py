@@ -20,7 +20,7 @@ from faults.middlebox.tcp import Segment
 from faults.planned import Action, PlannedFault, Trigger
 from faults.streams import stream
 from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
-from harness.backends.disk_watch import IDLE, UNUSED, idle_disks
+from harness.backends.disk_watch import IDLE, UNSEEN, UNUSED, idle_disks
 from harness.backends.middlebox import early_kinds
 from harness.backends.simulator.byzantine_storms import end_byzantine_causes
 from harness.backends.simulator.disk import sync_ns_max_of
@@ -48,6 +48,7 @@ from harness.plan.plan import Plan, byzantine_seats, link_limit, nodes_under
 from harness.plan.start_date import midnight_ns
 from harness.subjects.sans_io.watchdog.interrupt import Hung, guarded
 from harness.support.errors import BadInput
+from harness.support.system import local_backend
 
 CLIENT_LATENCY_NS = 200_000
 """The latency in one direction between a client and its node.  No fault affects this path."""
@@ -441,7 +442,12 @@ class SimulatorBackend:
         for node, data in self._middlebox.protocols.listed():
             self._tell(node, USES, data)
         triggers = [fault.start for fault in self._plan.faults if isinstance(fault.start, Trigger)]
-        if self.faults.has_hit_disks or any(trigger.after == "persist" for trigger in triggers):
+        awaited_writers = sorted({trigger.node for trigger in triggers if trigger.after == "persist"})
+        for node in awaited_writers:
+            if why := self.hosts[node].disk.uncontrolled():
+                why = f"the simulator does not see each write to the disk: {why}; this needs {local_backend()}"
+                self.hosts[node].tell(UNSEEN, {"why": why})
+        if self.faults.has_hit_disks or awaited_writers:
             for node in idle_disks({host.number: host.disk.written() for host in self.hosts}):
                 self.hosts[node].tell(IDLE, {})
         if self.invariants is not None and not self.ended:
