@@ -168,10 +168,14 @@ class Fitting:
         return sorted(types)
 
     def _can_stand_in(self, type: str, spec: WorkloadSpec) -> bool:
-        if spec.value_bytes and not self._subject.workloads[type].grows:
+        workload = self._subject.workloads[type]
+        if spec.value_bytes and not workload.grows:
             return False
-        only_reads = spec.reads == 1
-        return not (only_reads and is_reference(type))  # a user's workload need not heed the share of reads
+        if spec.reads < 1:
+            return True
+        # A user's workload need not heed the share of reads.  Without writes, the checkers of queues, logs and sessions
+        # have nothing to judge, and would be unknown.
+        return not is_reference(type) and tuple(workload.reads) == ("read",) and not workload.sessions
 
     def _fit_keys(self) -> None:
         name, keys = self._subject.name, self._subject.owned_keys

@@ -201,6 +201,19 @@ def test_the_simulator_cannot_test_the_durability_of_files_that_native_code_writ
     assert (conclusion.result, durability.state) == ("passed", "not tested") and "local" in durability.detail
 
 
+def test_a_kill_that_waits_for_a_write_of_native_code_is_impossible_and_fails_no_sweep(tmp_path):
+    where = Where("sim", read_subject(a_program(tmp_path, IN_SQLITE, toml="nodes = 1")))
+    [reason] = run_seed(campaign("crash"), 0, where, None).lacking
+    assert "does not see each write" in reason
+
+
+@pytest.mark.parametrize("name", ["queue", "causal-store", "job-queue"])
+def test_a_load_of_only_reads_is_left_out_for_a_type_whose_checker_needs_writes(name):
+    long_calm = read_campaign(Path(__file__).parents[3] / "harness/campaigns/large/long-calm.toml")
+    [reason] = run_seed(long_calm, 2, example(name), None).lacking
+    assert "has no gset" in reason
+
+
 def test_a_node_that_has_lost_its_disk_takes_writes_before_it_hears_of_its_peers(store):
     plan = plan_for(campaign("opening-lost-disk"), 0, store('tolerates = ["lost-disks"]'), source="-")
     wipe, _, partition, _ = plan.faults
