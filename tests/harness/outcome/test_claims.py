@@ -207,10 +207,10 @@ def test_a_kill_that_waits_for_a_write_of_native_code_is_impossible_and_fails_no
     assert "does not see each write" in reason
 
 
-@pytest.mark.parametrize("name", ["queue", "causal-store", "job-queue"])
-def test_a_load_of_only_reads_is_left_out_for_a_type_whose_checker_needs_writes(name):
+@pytest.mark.parametrize(("type", "keys"), [("queue", ""), ("job-queue", ""), ("register", 'consistency = "causal"')])
+def test_a_load_of_only_reads_is_left_out_for_a_type_whose_checker_needs_writes(store, type, keys):
     long_calm = read_campaign(Path(__file__).parents[3] / "harness/campaigns/large/long-calm.toml")
-    [reason] = run_seed(long_calm, 2, example(name), None).lacking
+    [reason] = run_seed(long_calm, 2, store(keys, type=type), None).lacking
     assert "has no gset" in reason
 
 

@@ -1,11 +1,12 @@
 """`keep --accept` covers the other ways in which the same bug shows, and no second bug."""
 
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
-from harness.cli.parser import main
 from harness.fit.fit import plan_for
 from harness.plan.campaign import read_campaign
 from harness.plan.check import check_plan
@@ -19,8 +20,7 @@ from tests.harness.search.test_known_failures import project as project
 EXAMPLES = Path(__file__).parents[3] / "docs/examples"
 
 
-def accept_last_failure() -> Cover:
-    assert main(["keep", "--accept", "Later."]) == EXIT_VALID
+def the_cover() -> Cover:
     (file,) = Path("corpus").iterdir()
     return read_entry(file).covers
 
@@ -29,7 +29,8 @@ def test_a_bug_without_faults_does_not_cover_one_that_needs_a_restart(project):
     Path("power.toml").rename("campaigns/power.toml")
     project.build("twice", "forgets")
     assert project.knhk("run", "pause") == EXIT_INVALID
-    assert [symptom.anomaly for symptom in accept_last_failure().symptoms] == ["set_full/duplicate"]
+    assert project.knhk("keep", "--accept", "Later.") == EXIT_VALID
+    assert [symptom.anomaly for symptom in the_cover().symptoms] == ["set_full/duplicate"]
     assert project.knhk("sweep", "power", "--seeds", "1") == EXIT_INVALID
 
 
@@ -42,15 +43,20 @@ def test_a_plan_can_still_run_without_the_faults_that_its_cluster_was_set_up_for
     assert calm.cluster != plan.cluster and not kinds_in(calm)
 
 
+def knhk(*arguments: str) -> int:
+    """Run in a new process, because other tests import the example's modules from another folder."""
+    return subprocess.run([sys.executable, "-m", "harness", *arguments], check=False).returncode
+
+
 @pytest.fixture
 def cover_of(tmp_path, monkeypatch):
     def accept(example: str, subject: str) -> Cover:
         monkeypatch.chdir(shutil.copytree(EXAMPLES / example, tmp_path / example))
         Path("pyproject.toml").write_text(f'[tool.knhk]\nsubject = "{subject}"\n')
-        assert main(["run", "opening-single-node", "--seed", "0"]) == EXIT_INVALID
-        return accept_last_failure()
+        assert knhk("run", "opening-single-node", "--seed", "0") == EXIT_INVALID
+        assert knhk("keep", "--accept", "Later.") == EXIT_VALID
+        return the_cover()
 
-    monkeypatch.setattr("harness.search.find_cover.STEP_S", 600.0)
     return accept
 
 
