@@ -25,7 +25,8 @@ from checkers.laws.search import Search
 __tracebackhide__ = True  # pytest shows the script of a run, and not this module
 STEPS_MAX = 150_000
 """The most steps in all scripts that are played."""
-SECONDS_MAX = 20.0
+SECONDS_MAX = 300.0
+"""Only for a type that nearly hangs.  The steps end the search of any other type, at the same place on each machine."""
 PAIRS_UP_TO = 30
 """In a script of so many steps, each pair of steps is deleted."""
 _BY_PLACE = object()

@@ -20,11 +20,12 @@ from harness.support.output import say
 from harness.support.progress import state_of
 
 __tracebackhide__ = True  # pytest shows the script of a run, and not this module
-LIMIT_S = 30.0
-LIMIT_S_PER_EXAMPLE = 0.3
-"""Without `seconds`, the search of a slow type ends after the greater of these two limits."""
+LIMIT_S = 600.0
+LIMIT_S_PER_EXAMPLE = 6.0
+"""Without `seconds`, a search makes a fixed number of runs.  The greater of these two limits only ends the search of a
+type that nearly hangs, and with a warning."""
 ENOUGH_RUNS = 0.25
-"""A search that had time for a smaller share of its long runs ends with a warning."""
+"""A search whose `seconds` allow a smaller share of its long runs ends with a warning."""
 PROGRESS_EVERY_S = 10.0
 
 
@@ -79,11 +80,8 @@ def _test(kind: type[Replica], options: Options, seconds: float | None) -> None:
     took_s = clock.elapsed()
     line = f"{kind.__name__} kept the laws for {took_s:.1f} s, at {search.tally.runs / took_s:,.0f} runs per second: "
     line += str(search.tally)
-    if search.was_cut_short and seconds is None:
-        line += "; fewer runs were made than usual, because the type is slow or the machine was busy"
-        line += ", and `seconds=` gives it more time"
     say(line, *(f"  {steps}" for steps in coverage(search)))
     share = search.batches / options.hypothesis.max_examples
-    if search.was_cut_short and share < ENOUGH_RUNS:
+    if search.was_cut_short and (seconds is None or share < ENOUGH_RUNS):
         too_few_runs = f"{kind.__name__} had time for only {share:.0%} of the usual long runs, in {limit_s:g} s"
         warnings.warn(f"{too_few_runs}; `seconds=` gives it more time", stacklevel=1)
