@@ -97,6 +97,7 @@ nav:
           - reference/api.md
           - reference/claims.md
           - reference/sweeps.md
+          - reference/dask.md
           - reference/failures.md
           - reference/unknown.md
           - reference/limits.md

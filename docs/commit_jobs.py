@@ -62,6 +62,10 @@ PULL_PROJECT = """\
 TEST = """\
       - run: pytest
 """
+SWEEP = """\
+      # In the simulator, each machine makes the same runs.
+      - run: knhk sweep --runs 300 --until-caught
+"""
 KEEP_STORE = """\
       - if: failure()
         uses: actions/upload-artifact@v7
@@ -81,9 +85,9 @@ class Job(NamedTuple):
 
 
 JOBS = {
-    "Python": Job((INSTALL, TEST, KEEP_STORE)),
+    "Python": Job((INSTALL, TEST, SWEEP, KEEP_STORE)),
     "laws": Job((INSTALL, TEST)),
-    "Maelstrom": Job((NAMESPACES, INSTALL, TEST, KEEP_STORE)),
+    "Maelstrom": Job((NAMESPACES, INSTALL, TEST, SWEEP, KEEP_STORE)),
     "a server": Job((REAL_NODES, INSTALL, PULL_IMAGES, TEST, KEEP_STORE), IMAGES),
     "compose": Job((REAL_NODES, INSTALL, PULL_PROJECT, TEST, KEEP_STORE), COMPOSE_FILES),
 }

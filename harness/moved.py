@@ -109,6 +109,7 @@ MODULES = {
     "harness.search.parts": "harness.shrink.parts",
     "harness.search.pool": "harness.workers.pool",
     "harness.search.real_shrink": "harness.shrink.real_shrink",
+    "harness.search.remote_simulator": "harness.search.remote",
     "harness.search.room": "harness.workers.room",
     "harness.search.shrink": "harness.shrink.shrink",
     "harness.search.simpler": "harness.shrink.simpler",

@@ -79,12 +79,25 @@ def replay(
 
 
 def shrink(run: Result | PathLike, *, seconds: float = BUDGET_S) -> Result | None:
-    """Return a run of the smallest schedule that shows an anomaly of `run`; None if no new run shows one."""
+    """Return a run of the smallest schedule that shows an anomaly of `run`; None if no new run shows one.
+
+    In the simulator, the default limit counts work, so each machine finds the same schedule.  Other `seconds` are CPU
+    time.
+    """
     keep_real_time()
     path = _path(run)
     plan, where, _ = read_replay(path, backend=None, subject=None)
     anomalies = failing_anomalies(read_verdict(path))
-    found = find_smallest(plan, anomalies, where=where, beside=path, budget_s=seconds, longest_s=0, on_servers=True)
+    found = find_smallest(
+        plan,
+        anomalies,
+        where=where,
+        beside=path,
+        budget_s=seconds,
+        longest_s=0,
+        on_servers=True,
+        counts_work=seconds == BUDGET_S,
+    )
     return None if found is None else found.outcome
 
 

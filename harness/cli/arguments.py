@@ -13,11 +13,12 @@ from harness.support.output import say
 from harness.support.places import in_checkout
 
 SEED_MAX = 1 << 62
+SHARDS_MAX = 10_000
 SHELLS = ("bash", "zsh")
 FOR_DEVELOPERS = ("mutants", "bench")
 GROUPS = {
     "begin here": ("init", "check-subject", "sweep", "show", "keep"),
-    "other ways to find failures": ("nightly", "run", "campaigns", "list"),
+    "other ways to find failures": ("nightly", "run", "campaigns", "list", "join"),
     "more about a failure": ("replay", "shrink", "pack", "report", "serve", "check", "export"),
     "this machine": ("doctor", "clean", "completion"),
     "develop the harness": FOR_DEVELOPERS,
@@ -98,6 +99,13 @@ def positive(text: str) -> int:
     if number < 1:
         raise argparse.ArgumentTypeError(f'"{text}" is not a positive whole number')
     return number
+
+
+def shard(text: str) -> tuple[int, int]:
+    number, _, of = text.partition("/")
+    if not (number.isdecimal() and of.isdecimal() and len(text) < 20 and 1 <= int(number) <= int(of) <= SHARDS_MAX):
+        raise argparse.ArgumentTypeError(f'"{text}" is not a shard such as 2/8; they count from 1, up to {SHARDS_MAX}')
+    return int(number), int(of)
 
 
 def count(text: str) -> int:
@@ -185,6 +193,11 @@ def add_campaign(parser: argparse.ArgumentParser, name: str, **more: Any) -> Non
     """
     action = parser.add_argument(name, type=Path, **more)
     action.complete = dict.fromkeys(SHELLS, "_knhk_campaigns")  # type: ignore[attr-defined]
+
+
+def add_shard(parser: argparse.ArgumentParser) -> None:
+    help = "do only this part of the work, as in 2/8; `join` gives the result of all parts"
+    parser.add_argument("--shard", type=shard, default=(1, 1), metavar="N/ALL", help=help)
 
 
 def add_junit(parser: argparse.ArgumentParser) -> None:

@@ -42,6 +42,7 @@ from harness.run.store import (
     PLAN,
     VERDICT,
     find,
+    is_store,
     passed_since,
     presented_failure,
     read_messages,
@@ -100,9 +101,10 @@ def _explain_failure(outcome: Result, where: Where) -> Smallest | None:
 def shrink(path: Path, *, budget_s: float, longest_s: float | None = 0.0, as_json: bool = False) -> int:
     """Search for the smallest schedule that shows what a stored run has found, and print it.
 
-    `find_smallest` explains the times.  Return 2 if there is no such schedule.  With `as_json`, print the schedule's
-    size instead, and always return 0.
+    `find_smallest` explains the limits.  They count work, unless `longest_s` is given.  Return 2 if there is no such
+    schedule.  With `as_json`, print the schedule's size instead, and always return 0.
     """
+    counts_work = longest_s is None
     plan, where, _ = read_replay(path, backend=None, subject=None)
     stored = find(path, VERDICT)
     if stored.parent.is_symlink():  # the next run moves `latest`, and the printed commands must outlast that
@@ -112,7 +114,13 @@ def shrink(path: Path, *, budget_s: float, longest_s: float | None = 0.0, as_jso
         raise BadInput(str(stored), "", "this run has found no anomaly")
     if as_json:
         found = search_and_measure(
-            plan, anomalies, where=where, beside=stored.parent, budget_s=budget_s, longest_s=longest_s
+            plan,
+            anomalies,
+            where=where,
+            beside=stored.parent,
+            budget_s=budget_s,
+            longest_s=longest_s,
+            counts_work=counts_work,
         )
         with json_output():
             record(found)
@@ -123,7 +131,14 @@ def shrink(path: Path, *, budget_s: float, longest_s: float | None = 0.0, as_jso
     if _passes_now(earlier.outcome.plan if earlier else plan, anomalies, where):
         say("the run does not fail any more. The search for a similar one that fails goes on; Ctrl-C ends it")
     small = find_smallest(
-        plan, anomalies, where=where, beside=stored.parent, budget_s=budget_s, longest_s=longest_s, on_servers=True
+        plan,
+        anomalies,
+        where=where,
+        beside=stored.parent,
+        budget_s=budget_s,
+        longest_s=longest_s,
+        on_servers=True,
+        counts_work=counts_work,
     )
     if small:
         say(*found_lines(small))
@@ -322,8 +337,18 @@ def _cover_lines(file: Path) -> list[str]:
 
 def report(store: Path) -> int:
     """Write the report of a store, and print the path of its first page."""
+    from harness.report.join import find_stores
     from harness.report.write import write_report
 
+    if store.is_dir() and not is_store(store):
+        below = [folder for folder in find_stores([store]).folders if not folder.is_relative_to(store / "nights")]
+        only_joined = below == [store / "joined"]
+        advice = (
+            f"`{knhk('report', below[0])}` shows it" if only_joined else f"`{knhk('join', store)}` gives their report"
+        )
+        require(
+            not below, str(store), "", f"has no runs of its own, but {counted(len(below), 'store')} below it; {advice}"
+        )
     say(f"report: {write_report(store)}")
     return EXIT_VALID
 

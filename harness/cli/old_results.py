@@ -16,7 +16,7 @@ from harness.project import likely_store
 
 def remove_old_results(arguments: Sequence[str]) -> None:
     command = next(iter(arguments), "")
-    if command not in ("sweep", "nightly"):
+    if command not in ("sweep", "nightly", "join"):
         return
     parser = argparse.ArgumentParser(add_help=False)
     parser.add_argument("-h", "--help", nargs="?", const=True)

@@ -31,9 +31,11 @@ from harness.project import find_project
 from harness.run.store import note_presented, read_verdict
 from harness.search.coverage import fold_by_reason
 from harness.search.covered import without_covered
-from harness.search.ending import advice_lines, ending_lines, omissions
+from harness.search.ending import advice_lines, ending_lines, omissions, shard_lines
 from harness.search.results import SweepResult, SweepTotals, distinct
 from harness.search.search import search
+from harness.search.search_record import Recording
+from harness.search.shard import WHOLE, Shard
 from harness.search.sweep import explain
 from harness.search.timed_sweep import KnownOf, SweepOptions, campaigns_to_sweep, real_time_runs, sweep_for
 from harness.search.work import CampaignProgress, Until, Work
@@ -56,6 +58,7 @@ def sweep(
     with_large: bool = False,
     verbose: bool = False,
     junit: Path | None = None,
+    shard: Shard = WHOLE,
 ) -> int:
     """Run campaigns with many seeds and print the results.  `with_large` adds the large ones, with every tenth seed."""
     is_named = not with_large
@@ -67,10 +70,15 @@ def sweep(
     unreadable = None
     try:
         for path, its_seeds in chosen:
-            campaigns.append(CampaignProgress.of(path, where, its_seeds, named=is_named))
+            campaigns.append(CampaignProgress.of(path, where, its_seeds, named=is_named, shard=shard))
     except BadInput as error:  # the campaigns before it still get their results
         unreadable = error
     work = Work(campaigns, jobs, store, inline=jobs == 1)
+    work.totals.ledger.shard = shard.label
+    recording = None
+    if store is not None:
+        asked = {"--seeds": f"{seeds[0]}-{seeds[-1]}", "the campaigns": _names(paths, is_named=is_named)}
+        recording = Recording(store, where.subject, shard, backend=where.backend, options=asked)
     if not is_named:
         work.totals.ledger.claims = _claims_of(campaigns, where)
     ended: set[CampaignProgress] = set()
@@ -98,10 +106,16 @@ def sweep(
         raise unreadable
     if as_json:  # its lines are those of the campaigns, which do not show why a sweep without a failure is unknown
         say(*reason_lines(conclude(work.totals.ledger)), file=sys.stderr)
-    if junit is not None:
+    if junit is not None or recording is not None:
         _note_schedules(campaigns, work.totals.ledger)
+    if recording is not None:
+        recording.end(work.totals.ledger, work.totals.coverage, [(progress.campaign, where) for progress in campaigns])
     _write_junit(junit, work.totals, where)
     return work.totals.exit_code
+
+
+def _names(paths: Sequence[Path], *, is_named: bool) -> str:
+    return ", ".join(path.stem for path in paths) if is_named else "all"
 
 
 def _claims_of(campaigns: Sequence[CampaignProgress], where: Where) -> dict[str, ExpectedClaim]:
@@ -170,15 +184,19 @@ def timed_sweep(
     verbose: bool = False,
     junit: Path | None = None,
     only_this_backend: bool = True,
+    runs: int | None = None,
+    shard: Shard = WHOLE,
 ) -> int:
-    """Run new seeds of the campaigns until the time is over, and print the distinct failures.
+    """Run new seeds of the campaigns until the time is over, or for `runs` seeds, and print the distinct failures.
 
     Without `only_this_backend`, a claim that the simulator cannot measure gets a run on real nodes.
     """
-    if dask is not None and keep_all and has_virtual_time(where.backend):
-        raise BadInput("--dask", "", "does not go with --keep-all in the simulator: the store stays here")
     begun = time.monotonic()
     is_plain = with_large  # no campaign was named
+    asked = {"the campaigns": _names(paths, is_named=not is_plain), "--runs": runs or "none"}
+    if runs is not None:
+        asked["--seed"] = first_seed
+    recording = Recording(store, where.subject, shard, backend=where.backend, options=asked)
     if is_plain:
         paths = without_covered(paths, where.backend)
     chosen, others = campaigns_to_sweep(paths, where, dask)
@@ -196,6 +214,8 @@ def timed_sweep(
             obstacles=obstacles,
             named=not is_plain,
             in_real_time=real_time_runs(chosen) if is_plain and not only_this_backend else (),
+            runs=runs,
+            shard=shard,
         ),
         store=store,
         first_seed=first_seed,
@@ -207,6 +227,7 @@ def timed_sweep(
         totals.coverage.skip(name, where, reason)
     totals.coverage.named = not is_plain
     totals.coverage.store(store, omissions(totals))
+    recording.end(totals.ledger, totals.coverage, chosen)
     better = _improvements(paths, where, totals) if is_plain else []
     say(*ending_lines(totals, better, store=store, verbose=verbose))
     if not is_plain and all(campaign.is_bundled for campaign, _ in chosen):
@@ -233,7 +254,7 @@ def timed_sweep(
     if totals.unstored is not None:
         say(f"not stored: {totals.unstored}", file=sys.stderr)
     _write_junit(junit, totals, where)
-    if totals.interrupted:
+    if totals.interrupted and runs is None:
         say("interrupted; the same command goes on with the next seeds")
     return totals.exit_code
 
@@ -303,6 +324,7 @@ def nightly(
     verbose: bool = False,
     junit: Path | None = None,
     first_seed: int = 0,
+    shard: Shard = WHOLE,
 ) -> int:
     """Search for failures for a time, and write a report that compares the night with earlier ones.
 
@@ -323,8 +345,9 @@ def nightly(
         backend=backend,
         ledger=ledger,
         first_seed=first_seed,
+        shard=shard,
     )
-    say(*night_lines(night, store, verbose=verbose))
+    say(*night_lines(night, store, verbose=verbose), *shard_lines(ledger))
     say(f"the nightly run is {NIGHT_WORDS[night.result]}")
     record({**msgspec.structs.asdict(night), "red": night.red, "result": night.result, "store": store})
     try:

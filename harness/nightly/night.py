@@ -24,6 +24,8 @@ from pathlib import Path
 from subprocess import SubprocessError
 from typing import NamedTuple
 
+import msgspec
+
 from harness.backends.registry import BACKENDS, has_virtual_time, obstacle_unless_named
 from harness.dev.bench.ticks import CommitCost, commit_cost
 from harness.dev.launcher import LAUNCHER
@@ -61,6 +63,8 @@ from harness.search.known_failures import KnownFailures
 from harness.search.repeat_corpus import repeat_corpus
 from harness.search.repeat_stored import repeat_stored
 from harness.search.results import SweepTotals
+from harness.search.search_record import Recording
+from harness.search.shard import WHOLE, Shard
 from harness.search.stored_failures import read_failure, stores_of_nights
 from harness.search.timed_sweep import (
     SweepOptions,
@@ -106,29 +110,33 @@ def run_night(
     backend: str | None = None,
     ledger: Ledger | None = None,
     first_seed: int = 0,
+    shard: Shard = WHOLE,
 ) -> tuple[Path, Night]:
     """Search for failures for `seconds`, and add the result to nights.jsonl.  Return the night's store and the result.
 
     `subject` is the file of the mesh, or None for the reference mesh.  With `backend`, campaigns run only there.  Old
     stores are removed.  `ledger` gets all outcomes.  The seeds begin at `first_seed`, or after those of the last night
-    if that is later.  Raises BadInput.
+    if that is later.  A `shard` has its own seeds.  Only the first does what has no new seeds: the acceptance test, the
+    known bugs and the laws.  Raises BadInput.
     """
     until = time.monotonic() + seconds
     unlink_latest(nights)
     project, coverage = find_project(), Coverage()
     ledger = Ledger() if ledger is None else ledger
-    ledger.must_test_claims = True
+    ledger.must_test_claims, ledger.shard = True, shard.label
     tested = read_subject(subject)
     mesh, file = subject_entry(tested).identity
     earlier = [night for night in read_nights(nights) if night.is_about(mesh, file)]
     real, simulated, left_out = _choose_campaigns(project, subject, coverage, jobs=jobs, dask=dask, only=backend)
     commit = commit_under_test(project, subject, nights)
     store = new_store(nights)
+    recording = Recording(store, tested, shard, backend=backend or "", options={})
+    real.shard = simulated.shard = shard
     if earlier:
         first_seed = max(first_seed, earlier[-1].next_seed)
 
     acceptance = AcceptanceResult()
-    if claims_more_than_convergence(tested):
+    if claims_more_than_convergence(tested) and shard.is_first:
         acceptance_s = seconds * ACCEPTANCE_SHARE_MAX if simulated.campaigns else seconds
         acceptance = run_acceptance(
             store, backends=_backends(backend), seed=first_seed, seconds=acceptance_s, until=until, subject=tested
@@ -136,7 +144,9 @@ def run_night(
     coverage.merge(acceptance.totals.coverage)
     canary_part = _canary(bugs)
     known = KnownFailures(project, subject, store, ledger, coverage, until - seconds * SHARE_MIN, takes_over=True)
-    checks = [canary_part, part_of(repeat_corpus(known))]
+    checks = [canary_part]
+    if shard.is_first:
+        checks.append(part_of(repeat_corpus(known)))
     earlier_stores = [other for other in stores_of_nights(nights) if other != store]
     of_earlier_nights = repeat_stored(known, earlier_stores)
     if of_earlier_nights.lines:
@@ -150,15 +160,18 @@ def run_night(
     sweeps = NightSweeps(store, first_seed, acceptance, coverage, until, seconds * SHARE_MIN, on_dask=bool(dask))
     sweeps.on_real_nodes(real, share=REAL_SHARE if simulated.campaigns else 1.0)
     if subject is None:
-        sweeps.of_public_mesh(plan_public_sweep(seconds, _backends(backend), jobs))
+        public = plan_public_sweep(seconds, _backends(backend), jobs)
+        public.options.shard = shard
+        sweeps.of_public_mesh(public)
+    with_laws = subject is None and shard.is_first
     if any(map(has_virtual_time, _backends(backend))):
-        sweeps.in_simulator(simulated, with_laws=subject is None, earlier_examples=examples_in(earlier))
-    elif subject is None:
+        sweeps.in_simulator(simulated, with_laws=with_laws, earlier_examples=examples_in(earlier))
+    elif with_laws:
         sweeps.leave_out_laws("they run beside the simulator, which this run did not use")
     parts = [*acceptance.parts, *checks, *sweeps.parts]
     add_checks(ledger, [canary_part, *(part for part in sweeps.parts if part.name == LAWS)])
     sweeps.add_to(ledger, seconds)
-    if subject is None:
+    if with_laws:
         add_laws(ledger, sweeps.properties)
 
     searches = sweeps.searches()
@@ -179,7 +192,7 @@ def run_night(
             failure: place for failure, place in untested.items() if failure not in {*seen_in, *known.now_accepted}
         },
         not_fixed=unproven,
-        parts=[*_coverage_parts(coverage, ledger), *parts, *left_out],
+        parts=[*coverage_parts(coverage, ledger), *parts, *left_out],
         figures=figures.values,
         disturbed=figures.disturbed,
         load=load,
@@ -191,7 +204,9 @@ def run_night(
         accepted=accepted_lines(ledger),
         now_accepted=sorted(known.now_accepted - set(seen_in)),
     )
-    return store, add_night(night, ledger, nights, earlier)
+    night = add_night(night, ledger, nights, earlier)
+    recording.end(ledger, coverage, [*real.campaigns, *simulated.campaigns], night=msgspec.to_builtins(night))
+    return store, night
 
 
 def _seen_in(known: KnownFailures, searches: list[SweepTotals]) -> dict[str, tuple[str, str]]:
@@ -207,7 +222,7 @@ def _seen_in(known: KnownFailures, searches: list[SweepTotals]) -> dict[str, tup
     return seen_in
 
 
-def _coverage_parts(coverage: Coverage, ledger: Ledger) -> list[Part]:
+def coverage_parts(coverage: Coverage, ledger: Ledger) -> list[Part]:
     """Return what the night has tested, and what it has left out."""
     tested, *others = coverage.findings()
     if left_out := coverage.left_out(omissions_of(ledger), hint=False):

@@ -7,6 +7,7 @@ A search has **failed** if
 Otherwise it is **unknown** if
     - a run or a check is unknown, or a seed was lost;
     - the search was interrupted or stopped, a campaign could not run, or a run could not be stored;
+    - joined stores do not belong together: a shard is missing, did not end, or has tested other code;
     - no run counts, or the runs had faults and none took effect;
     - a rule has left out more seeds of a campaign than its limit allows;
     - a campaign that the user has named has no run that counts, or none in which a fault took effect;
@@ -22,6 +23,9 @@ can get neither, the claim holds without them, and its row says so.
 
 A run that shows only accepted bugs fails nothing, and is evidence for no claim.  A claim that such a run breaks is
 shown as broken, and does not count.
+
+A shard has only a part of the runs.  So it is judged by what has gone wrong in it, and `knhk join` judges whether all
+shards together have tested enough.
 
 A seed that is left out or lost is evidence for nothing.  So it can add a reason, and never takes one away.
 """
@@ -43,6 +47,7 @@ from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALI
 
 SEEDS_TO_REACH = 100
 """A campaign with fewer runs need not reach the situations that it requires."""
+NO_RUN = "no run has a verdict"
 NO_EFFECT = "no fault took effect in any run"
 
 State = Literal["held", "broken", "not tested", "not claimed"]
@@ -85,10 +90,17 @@ def conclude(ledger: Ledger) -> Conclusion:
         reasons += [
             Reason("unknown", "claim", f"{row.name} was not tested: {row.detail}", row.name) for row in untested
         ]
+    if ledger.shard:
+        reasons = [reason for reason in reasons if not _is_about_all_shards(reason)]
+        claims = [row for row in claims if row.state != "not tested"]
     result: Result = "passed"
     if reasons:
         result = "failed" if any(reason.result == "failed" for reason in reasons) else "unknown"
     return Conclusion(result, reasons, claims, _exit_code(result, reasons, ledger))
+
+
+def _is_about_all_shards(reason: Reason) -> bool:
+    return reason.topic in ("claim", "situation", "limit", "campaign") or reason.words in (NO_RUN, NO_EFFECT)
 
 
 def _exit_code(result: Result, reasons: list[Reason], ledger: Ledger) -> int:
@@ -97,7 +109,7 @@ def _exit_code(result: Result, reasons: list[Reason], ledger: Ledger) -> int:
         return EXIT_INTERRUPTED
     if result != "unknown":
         return EXIT_VALID if result == "passed" else EXIT_INVALID
-    could_not_run = bool(ledger.errors) and not ledger.lost
+    could_not_run = bool(ledger.errors) and not ledger.lost and not ledger.mismatches
     only_unstored = ledger.unstored is not None and len(reasons) == 1
     return EXIT_BAD_INPUT if could_not_run or only_unstored else EXIT_UNKNOWN
 
@@ -111,11 +123,19 @@ def _of_search(ledger: Ledger) -> Iterator[Reason]:
         yield Reason("unknown", "store", f"not stored: {ledger.unstored}")
     for line in ledger.lost:
         yield Reason("unknown", "lost", f"lost: {line}")
+    for line in ledger.mismatches:
+        yield Reason("unknown", "search", line)
+    if ledger.failed_samples and not ledger.shard and not ledger.failed_runs:
+        yield Reason(
+            "unknown",
+            "search",
+            f"{ledger.failed_samples[0]} has failed in one shard, but not in the one that counts it",
+        )
     for campaign in ledger.errors:
         yield Reason("unknown", "runs", f"{campaign} could not run", campaign)
     if not ledger.runs:
         if not ledger.ended_by_failure:  # a known bug has ended it before its first seed
-            yield Reason("unknown", "search", "no run has a verdict")
+            yield Reason("unknown", "search", NO_RUN)
         return
     campaigns = ledger.campaigns.values()
     expects_fault = ledger.must_test_claims or any(campaign.with_faults for campaign in campaigns)
@@ -251,7 +271,7 @@ def _why_more_nodes(evidence: ClaimEvidence, ledger: Ledger) -> str:
     if not evidence.nodes_left:
         return ""
     words = f"no leader is known, and no valid run was without {nodes(evidence.nodes_left)}"
-    return f"{words}; that needs {ledger.more_time or 'a longer --for'}"
+    return f"{words}; that needs {ledger.more_time or 'a longer sweep'}"
 
 
 def _why_default_is_untested(claim: ExpectedClaim, ledger: Ledger) -> str:

@@ -234,7 +234,7 @@ class Ledger(msgspec.Struct, kw_only=True):
     explanations: dict[str, list[str]] = {}
     """The schedule of a failure, for each campaign or check that has failed.  It changes no result."""
     lost: list[str] = []
-    """A line for each seed that was lost, and for each dask worker that could not be used."""
+    """A line for each seed that was lost, and for a Dask cluster that could not be used."""
     errors: dict[str, list[str]] = {}
     """Why campaigns could not run: for example, their nodes did not start."""
     stopped: str | None = None
@@ -243,6 +243,14 @@ class Ledger(msgspec.Struct, kw_only=True):
     interrupted: bool = False
     ended_by_failure: bool = False
     """Whether the search was to end at its first failure, and has."""
+    counts_runs: bool = False
+    """Whether the search ends after a number of runs, and not after a time."""
+    mismatches: list[str] = []
+    """Why joined stores cannot pass as one search: for example, a shard is missing."""
+    shard: str = ""
+    """Such as "2/8", if the search is only a part of one.  A merged ledger does not take it over."""
+    failed_samples: list[str] = []
+    """The runs that have failed in this shard, and that another shard counts (`harness.search.run_list`)."""
 
     def expect(self, campaign: str, *, named: bool = False, obstacle: str = "", situations: Iterable[str] = ()) -> None:
         """Note a campaign of the search, before its first seed."""
@@ -326,6 +334,9 @@ class Ledger(msgspec.Struct, kw_only=True):
             self.accepted[file].runs += accepted.runs
             self.accepted[file].is_gone |= accepted.is_gone
         self.explanations = other.explanations | self.explanations
+        self.counts_runs |= other.counts_runs
+        self.mismatches += other.mismatches
+        self.failed_samples += other.failed_samples
         self.lost += other.lost
         self.errors = other.errors | self.errors
         self.stopped = self.stopped or other.stopped

@@ -120,6 +120,11 @@ class SeedResult(msgspec.Struct, frozen=True):
     """What its Byzantine nodes have done with effect, in the words of `harness.outcome.attacks`."""
     claims_under_resets: list[str] = []
     """The claims that need a reset or a lost reply, and have held under one."""
+    work_s: float = 0.0
+    """The work seconds (`harness.run.counted_work`) of the run, and of its comparison with the accepted bugs."""
+    operation_work_s: float | None = None
+    """`operation_s` in work seconds."""
+    trace_hash: str | None = None
 
 
 def left_out(seed: int, rule: RuleName, reasons: list[str]) -> SeedResult:

@@ -7,7 +7,7 @@ import pickle
 import re
 import sys
 from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any, TypeVar
@@ -86,15 +86,26 @@ def _pickled_tables(toml: bytes) -> bytes:
 
 
 def read_lines(path: Path, shape: type[T]) -> list[T]:
-    """Read a file with one JSON object a line.  Return [] if there is no such file.  Raises BadInput.
+    """Return all records of `each_line`.  Raises BadInput."""
+    try:
+        if path.is_file():
+            require_memory_for(path)
+        return list(each_line(path, shape))
+    except OSError as error:
+        raise BadInput(str(path), "", f"cannot be read: {error.strerror}") from None
+    except MemoryError:
+        raise BadInput(str(path), "", NO_MEMORY) from None
+
+
+def each_line(path: Path, shape: type[T]) -> Iterator[T]:
+    """Read a file with one JSON object a line.  Yield nothing if there is no such file.  Raises BadInput.
 
     A line that is not JSON was torn by a crash or a full disk.  It is skipped, with a note on standard error.
     """
     if not path.is_file():
-        return []
-    records, torn = [], []
+        return
+    torn = []
     try:
-        require_memory_for(path)
         with path.open("rb") as stream:
             for number, line in numbered_lines(stream, str(path)):
                 if line.isspace():
@@ -102,19 +113,14 @@ def read_lines(path: Path, shape: type[T]) -> list[T]:
                 if _is_torn(line):
                     torn.append(number)
                 else:
-                    source = f"{path}: line {number}"
-                    records.append(decode(line, shape, msgspec.json.decode, source=source, kind="JSON"))
+                    yield decode(line, shape, msgspec.json.decode, source=f"{path}: line {number}", kind="JSON")
     except OSError as error:
         raise BadInput(str(path), "", f"cannot be read: {error.strerror}") from None
     except HistoryError as error:
         raise BadInput("", "", str(error)) from None
-    except MemoryError:
-        records.clear()
-        raise BadInput(str(path), "", NO_MEMORY) from None
     if torn:
         others = f", like {len(torn) - 1} more" if len(torn) > 1 else ""
         _note_once(f"{path}: line {torn[0]} is torn and was skipped{others}")
-    return records
 
 
 def require_memory_for(path: Path) -> None:

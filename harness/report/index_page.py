@@ -33,7 +33,7 @@ from harness.report.stored import STOPPED_EARLY
 
 
 def index_page(overview: Overview) -> str:
-    night = overview.night
+    night, joined = overview.night, overview.joined
     charts = night is not None and len(night.times) > 1
     subjects = overview.subjects
     warning = full_machine(night.load) if night is not None else ""
@@ -44,6 +44,7 @@ def index_page(overview: Overview) -> str:
         tag("p", warning, class_="caution") if warning else None,
         *(_returned(bug, overview) for bug in (night.returned if night is not None else ())),
         *(tag("p", reason, class_="finding") for reason in (night.reasons if night is not None else ())),
+        *(tag("p", reason, class_="finding") for reason in (joined.reasons if joined is not None else ())),
         *(_failure(one, subjects[one.subject.identity], night) for one in overview.failures),
         *(tag("p", line, class_="caution") for line in overview.accepted),
         *(tag("p", validity("unknown"), f": {one}", class_="finding") for one in overview.unreadable),
@@ -52,6 +53,7 @@ def index_page(overview: Overview) -> str:
             if night is not None
             else ()
         ),
+        *(promises_section([], {}, claims=joined.claims) if joined is not None and joined.claims else ()),
         *(_parts(night) if night is not None else ()),
         *_untested(overview),
         *_repeated_tries(overview),

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from checkers.words import clip
 from harness.explain.schedule import folded
 from harness.nightly.night_facts import full_machine
+from harness.outcome.conclusion import ClaimRow
 from harness.report.claims import shown_claim
 from harness.report.markdown import LINE_MAX, fenced, literal
 from harness.report.nights import Compared, by_urgency, part_line, sign
@@ -31,12 +32,16 @@ def markdown(overview: Overview) -> str:
     night = overview.night
     if night is not None:
         lines += [*_returned_bugs(night), *_warnings(night)]
+    if overview.joined is not None and overview.joined.reasons:
+        lines += [*_some(overview.joined.reasons), ""]
     lines += _failures(overview)
     if overview.accepted:
         lines += [*(f"- {literal(line, width=ANSWER_MAX)}" for line in overview.accepted), ""]
     if night is not None:
         lines += [*_claims(overview, night), "", *_what_ran(night)]
     else:
+        if overview.joined is not None and overview.joined.claims:
+            lines += [*_claims_table(overview.joined.claims, overview), ""]
         lines += _campaigns(overview)
     lines += _some([f"unreadable: {line}" for line in overview.unreadable])
     ending = f"\n\n{MORE}\n"
@@ -89,8 +94,12 @@ def _claims(overview: Overview, night: Compared) -> Iterator[str]:
             answer = literal(promise.answer, width=ANSWER_MAX)
             yield f"- {STATUS_SIGNS[promise.status]} {promise.name}: {answer}"
         return
+    yield from _claims_table(night.claims, overview)
+
+
+def _claims_table(claims: Sequence[ClaimRow], overview: Overview) -> Iterator[str]:
     yield from ("| claim | result | evidence |", "|---|---|---|")
-    for row in night.claims:
+    for row in claims:
         shown = shown_claim(row, overview.promises)
         yield f"| {literal(row.name)} | {STATUS_SIGNS[shown.status]} {shown.state} | {literal(shown.evidence)} |"
 

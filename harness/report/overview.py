@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -12,6 +13,9 @@ from checkers.history import SubjectEntry
 from checkers.service.assertions import add_sometimes, never_satisfied, sometimes_of
 from harness.explain.untested import untested
 from harness.nightly.record import ReturnedBug
+from harness.outcome.conclusion import ClaimRow, conclude
+from harness.outcome.ledger import Result
+from harness.outcome.words import reason_lines
 from harness.plan.reading import read_lines
 from harness.report.crdt_promise import crdt_promise
 from harness.report.failures import Failure as Failure
@@ -25,8 +29,10 @@ from harness.report.ticks import Ticks, ticks_of
 from harness.run.latencies import encoded_latencies
 from harness.run.store import COUNTED, RETRY_WORDS, Counted, Retried
 from harness.search.coverage import LEFT_OUT, LeftOut, some_of
+from harness.search.search_record import read_record, record_files
 from harness.search.skipped_runs import why_skipped
 from harness.search.stored_failures import read_settled
+from harness.support.errors import BadInput
 
 CAMPAIGNS_NAMED = 6
 UNTESTED_NOT_RECORDED = "not recorded: an earlier version counted these runs"
@@ -59,6 +65,31 @@ class Tally(msgspec.Struct, kw_only=True):
         return self.runs - self.retried
 
 
+class Joined(msgspec.Struct):
+    """The conclusion of the sweeps that `join` has put into one store.  The runs do not show a missing shard."""
+
+    result: Result
+    runs: int
+    reasons: list[str]
+    claims: list[ClaimRow]
+
+
+def _joined_in(store: Path) -> Joined | None:
+    for file in record_files(store):
+        with suppress(BadInput):  # `join` names a damaged record, and the runs are of use without it
+            record = read_record(file)
+            if not record.is_joined:
+                continue
+            conclusion = conclude(record.ledger)
+            of_checks = [
+                reason.words for reason in conclusion.reasons if reason.topic in ("check", "interrupt", "store")
+            ]
+            return Joined(
+                conclusion.result, record.ledger.runs, [*reason_lines(conclusion), *of_checks], conclusion.claims
+            )
+    return None
+
+
 class Overview(msgspec.Struct):
     """The content of the report's first page and of report.json.  `unreadable` has one line for each damaged run.
 
@@ -79,6 +110,7 @@ class Overview(msgspec.Struct):
     latencies: list[CampaignLatency] = []
     accepted: list[str] = []
     """A line for each accepted bug that a run has shown.  A nightly run has one for each accepted bug."""
+    joined: Joined | None = None
 
     @property
     def subjects(self) -> dict[tuple[str, str], str]:
@@ -104,6 +136,7 @@ class Collector:
         self._latencies = MergedLatencies()
         self._nights = nights_until(store)
         self._night = compare_last(self._nights)
+        self._joined = _joined_in(store) if self._night is None else None
         self._counted = read_lines(store / COUNTED, Counted)
         self._left_out = {record.subject: record.lines for record in read_lines(store / LEFT_OUT, LeftOut)}
         for run in self._counted:
@@ -172,6 +205,7 @@ class Collector:
             self._ticks,
             self._latencies.rows(),
             self._night.accepted if self._night is not None else self._accepted_lines(),
+            self._joined,
         )
 
     def _accepted_lines(self) -> list[str]:
@@ -261,6 +295,8 @@ def headline(overview: Overview) -> str:
         unjudged.append(count(len(overview.unreadable), "unreadable run"))
     if unjudged:
         said += f", {'and' if failures else 'but'} {' and '.join(unjudged)}"
+    if overview.joined is not None and overview.joined.result != "passed" and not overview.failures:
+        return f"{said}, but the result is {overview.joined.result}"
     if overview.night is None:
         return said
     night = overview.night
@@ -285,6 +321,8 @@ def _all_runs(overview: Overview) -> int:
     """A nightly run has counted its runs for the terminal, and the report repeats that number."""
     if overview.night is not None and overview.night.runs is not None:
         return overview.night.runs
+    if overview.joined is not None:
+        return overview.joined.runs
     return sum(tally.judged for tally in overview.campaigns)
 
 

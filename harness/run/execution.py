@@ -34,6 +34,7 @@ from harness.plan.custom import checkers_named, fault_of, workload_of
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, liar_seats
 from harness.run.control_run import needs_control_run, record_control_run
+from harness.run.counted_work import charged_run, work_of
 from harness.run.failed_start import record_failed_start, seed_that_starts
 from harness.run.forked import run_plan
 from harness.run.header import header_for
@@ -69,6 +70,8 @@ class Result:
     unstored: str | None = None
     path: Path | None = None
     """The directory of the run, if it is stored."""
+    work_s: float = 0.0
+    """Its work seconds (`counted_work`).  On real nodes, that is its real time."""
 
     def __repr__(self) -> str:
         return f"<{self.plan.campaign} seed {self.plan.seed}: {self.verdict.validity}, stored in {self.path}>"
@@ -177,11 +180,13 @@ def execute(
     once = partial(
         _execute, plan, backend, subject, directory, progress, record_messages, repeat, sampled, spin_s, begun, healed
     )
-    with working_on(f"{plan.campaign} on {backend}"):
+    with working_on(f"{plan.campaign} on {backend}"), charged_run() as charge:
         try:
-            return once()
+            result = once()
         except SparesDiffer:
-            return once()
+            result = once()
+        charge.work_s = result.work_s
+    return result
 
 
 def _execute(
@@ -275,16 +280,20 @@ def _execute(
         directory.write_trace_hash(verdict, cluster.trace_hash())
         directory.finish(verdict, cluster.drift(), recorder.unwritten)
         unstored, path = directory.unstored, directory.path
+    work_s = wall_s = time.perf_counter() - started
+    if isinstance(cluster, SimulatorBackend | ForkedBackend):
+        work_s = work_of(cluster.work_done(), recorder.history, verdict, spin_s=spin_s)
     return Result(
         plan=plan,
         history=recorder.history,
         verdict=verdict,
         trace_hash=cluster.trace_hash() or None,  # a forked run that broke has none
-        wall_s=time.perf_counter() - started,
+        wall_s=wall_s,
         virtual_s=cluster.now() / 1e9,
         drift=cluster.drift(),
         unstored=unstored,
         path=path,
+        work_s=work_s,
     )
 
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 import os
 import re
 import time
+from collections import defaultdict
 from collections.abc import Collection
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -25,7 +26,7 @@ from checkers.verdict import Verdict
 from harness.backends.backend import Drift
 from harness.backends.simulator.messages import Messages
 from harness.plan.plan import Plan, encode_plan
-from harness.plan.reading import append_line, decode, read_bytes, read_lines
+from harness.plan.reading import append_line, decode, each_line, read_bytes
 from harness.run import old_verdicts
 from harness.support.errors import BadInput
 
@@ -43,6 +44,8 @@ LATEST = "latest"
 COUNTED = "counted.jsonl"
 TRACE_HASH = "trace-hash.txt"
 PRESENTED = "presented.json"
+SEARCHES = "searches"
+"""The folder with the record of the last search: see `harness.search.search_record`."""
 _RUN = re.compile(r"\d{8}T\d{6}\.\d{6}Z-(\d+)")
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
 
@@ -175,6 +178,12 @@ def mark_retried(run: Path, retried: Retried) -> None:
         (run / RETRIED).write_bytes(msgspec.json.encode(retried) + b"\n")
 
 
+def is_store(folder: Path) -> bool:
+    """Whether a search or a run has written into `folder`."""
+    has_record = any(folder.glob(f"{SEARCHES}/[0-9]*-of-[0-9]*.json"))
+    return has_record or os.access(folder / COUNTED, os.F_OK) or any(folder.glob(f"*/[0-9]*T*Z-*/{PLAN}"))
+
+
 def safe_name(campaign: str) -> str:
     """Return a name that a file can have."""
     return _UNSAFE.sub("_", campaign).strip(".") or "campaign"
@@ -218,6 +227,7 @@ class Counted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     latencies: dict[str, str] = {}
     accepted: str = ""
     """The file of the accepted bug that the run has shown."""
+    trace_hash: str | None = None
 
 
 def count_run(store: Path, run: Counted) -> str | None:
@@ -268,19 +278,37 @@ def presented_failure(store: Path, *, newest: Path) -> Path | None:
     return None
 
 
-def seeds_run(store: Path, campaign: str, open_failures: Collection[str] | None = None) -> set[int]:
-    """Return the seeds of a campaign that have a verdict in `store`.  The next sweep leaves them out.
+class _CountedSeed(msgspec.Struct, gc=False):
+    """The fields of `Counted` that a sweep needs at its start.  The others would take most of the time."""
+
+    campaign: str
+    seed: int
+    fingerprint: str = ""
+
+
+class SeedsRun:
+    """The seeds that have a verdict in `store`.  The next sweep leaves them out.  Raises BadInput.
 
     With `open_failures`, a seed that was counted as a duplicate is among them only if its fingerprint is one of these.
     """
-    counted = [run for run in read_lines(store / COUNTED, Counted) if run.campaign == campaign]
-    if open_failures is not None:
-        counted = [run for run in counted if not run.fingerprint or run.fingerprint in open_failures]
-    stored = (store / safe_name(campaign)).glob(f"*-*/{VERDICT}")
-    return {
-        *(run.seed for run in counted),
-        *(int(found[1]) for path in stored if (found := _RUN.fullmatch(path.parent.name))),
-    }
+
+    def __init__(self, store: Path, open_failures: Collection[str] | None = None) -> None:
+        self._store = store
+        self._counted: dict[str, set[int]] = defaultdict(set)
+        for run in each_line(store / COUNTED, _CountedSeed):
+            if not run.fingerprint or open_failures is None or run.fingerprint in open_failures:
+                self._counted[run.campaign].add(run.seed)
+
+    def of(self, campaign: str) -> set[int]:
+        stored = (self._store / safe_name(campaign)).glob(f"*-*/{VERDICT}")
+        return self._counted[campaign] | {
+            int(found[1]) for path in stored if (found := _RUN.fullmatch(path.parent.name))
+        }
+
+
+def seeds_run(store: Path, campaign: str, open_failures: Collection[str] | None = None) -> set[int]:
+    """Return the `SeedsRun` of one campaign."""
+    return SeedsRun(store, open_failures).of(campaign)
 
 
 def find(path: Path, name: str) -> Path:

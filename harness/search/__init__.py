@@ -5,8 +5,9 @@ To follow a sweep, read these modules in this order:
     work         what a search is asked to do, and what it knows about each campaign
     search       the entry, which chooses a loop
     loop         gives batches of seeds to idle workers; `clusters` does so for real nodes that share a machine
-    turns        which campaign is next in a timed sweep
+    turns        which campaign is next; `scheduler` tells it what the runs have shown
     timed_sweep  which seeds are next
+    run_list     the same for `--runs`, on any machine and in any `shard`; `listed_loop` runs that list
     triage       what becomes of a failure; `signature` says when two are one, and `shrink_time` when one is shrunk
     seed         one run, in a worker
     results      the totals, with the ledger from which `harness.outcome` concludes
@@ -23,6 +24,14 @@ failure red until it is repaired:
 
 A failed run is compared with the accepted bugs in its worker, before any loop sees it.  So each command that searches
 gets the same answer, and no comparison is left over when the time ends.
+
+These modules let several machines share a search:
+
+    remote           the workers of a Dask cluster, as the client sees them
+    remote_task      what runs in a worker; it keeps the processes of `remote_worker` warm
+    remote_project   the files (`project_files`) and variables that a worker gets; `remote_parcel` carries the runs
+    tested_code      what must be equal on all machines
+    search_record    what a store keeps of a search, for `knhk join`
 
 Large clusters, long runs and runs under pressure each have their own campaign, and `costly_turns` gives it a share of
 the time.  They cannot be a share of another campaign's seeds: a sweep divides its time among campaigns, and it knows

@@ -20,11 +20,11 @@ from harness.plan.limits import SECOND
 from harness.run.store import Retried, RetryReason, mark_retried
 from harness.search.loop import Loop
 from harness.search.machines import Machine, Machines, ThisMachine
-from harness.search.remote import RemoteMachines
+from harness.search.remote import DaskWorkers
 from harness.search.seed import SeedResult, Try
 from harness.search.turns import START_AND_STOP_S
 from harness.search.work import CampaignProgress, Job, Until, Work
-from harness.search.workers import Cluster, Workers, has_result
+from harness.search.workers import Workers, has_result
 from harness.support.errors import BadInput
 from harness.support.output import say
 from harness.workers.room import ClusterSlot, Room
@@ -55,38 +55,28 @@ class ClusterLoop(Loop):
         self._undecided: dict[str, SeedResult] = {}
         """The earlier try of each job that follows one, by the job's name."""
 
-    def _begin_jobs(self, shrink_workers: Workers, batch_workers: Workers, left_s: float) -> bool:
+    def _begin_jobs(self, workers: Workers, left_s: float) -> bool:
         if self._machines is None:
-            self._machines = self._connect(batch_workers)
+            self._machines = workers if isinstance(workers, DaskWorkers) else ThisMachine(workers, self._work.jobs)
         # The emptiest machine comes first, so it is the one that drains for a run that must be alone.
         emptiest_first = sorted(self._machines.look(), key=lambda machine: len(machine.room.slots))
-        if isinstance(self._machines, ThisMachine):
-            self._begin_shrinks(shrink_workers, self._machines.room)
-        elif isinstance(self._machines, RemoteMachines):
-            self._fill(shrink_workers, self._work.shrinks, left_s=0)  # they take no time from the workers
+        if isinstance(self._machines, DaskWorkers):
             self._skip_impossible(self._machines)
         unassigned = list(self._batches)
         for machine in emptiest_first:
+            self._begin_shrinks(machine)
             is_draining = self._begin_waiting_batches(machine, unassigned)
             self._begin_new_batches(machine, left_s, is_draining=is_draining)
-        return not self._batches and not self._may_begin_batch(left_s)
+        return not self._batches and not self._work.shrinks and not self._may_begin_batch(left_s)
 
-    def _connect(self, workers: Workers) -> Machines:
-        work = self._work
-        if not isinstance(workers, Cluster):
-            return ThisMachine(workers, work.jobs)
-        assert work.store is not None
-        campaigns = [(progress.campaign, progress.where) for progress in work.campaigns]
-        return RemoteMachines(workers.client, campaigns, work.store, work.totals, work.jobs)
-
-    def _begin_shrinks(self, workers: Workers, room: Room) -> None:
+    def _begin_shrinks(self, machine: Machine) -> None:
         """A shrink has no nodes.  It takes a slot all the same, because it is a neighbour of the runs."""
         shrinks = self._work.shrinks
-        while shrinks and room.admits(slot := ClusterSlot()):
+        while shrinks and machine.can(shrinks[0].progress.key) and machine.room.admits(slot := ClusterSlot()):
             job = shrinks.popleft()
-            self._enter(workers.submit(job.call), shrinks, job, room, slot)
+            self._enter(machine.submit(job.progress.key, job.call), shrinks, job, machine.room, slot)
 
-    def _skip_impossible(self, machines: RemoteMachines) -> None:
+    def _skip_impossible(self, machines: DaskWorkers) -> None:
         """End each campaign that no worker can run.  One that has begun waits, because its workers may come back."""
         campaigns = self._work.campaigns
         skipped = self._totals.coverage.skipped
@@ -151,13 +141,10 @@ class ClusterLoop(Loop):
         self._track(future, queue, job)
 
     def _returned(self, future: Future[Any], queue: deque[Job], job: Job) -> None:
-        had_neighbours = False
-        if future in self._places:  # a shrink beside a dask cluster has no place
-            room, slot = self._places.pop(future)
-            room.leave(future)
-            had_neighbours = slot.had_neighbours
+        room, slot = self._places.pop(future)
+        room.leave(future)
         is_ended_batch = queue is self._batches and not future.cancelled()
-        if is_ended_batch and (again := self._another_try(future, job, had_neighbours=had_neighbours)):
+        if is_ended_batch and (again := self._another_try(future, job, had_neighbours=slot.had_neighbours)):
             job.progress.batches_running -= 1
             self._batches.append(again)
         else:
@@ -171,7 +158,7 @@ class ClusterLoop(Loop):
             reason: RetryReason | None = "neighbours" if run.in_doubt and had_neighbours else run.retry
             if reason is None:
                 return None
-            job.progress.spent_s += run.wall_s
+            job.progress.spent_s += run.work_s
             self._undecided[job.name] = run
             return _alone(job, reason, run.kept)
         if not isinstance(error, BadInput):
@@ -180,7 +167,7 @@ class ClusterLoop(Loop):
             say(f"{job.name}: beside other runs: {error}", *getattr(error, "__notes__", ()))
             return _alone(job, "neighbours", None)
         # A worker that lacks the subject's program must not end the campaign for all, but the search is not green.
-        if isinstance(self._machines, RemoteMachines) and self._machines.avoid(error, job.progress.key):
+        if isinstance(self._machines, DaskWorkers) and self._machines.avoid(error, job.progress.key):
             worker = error.__notes__[-1].strip()
             self._lose(job, "worker-failed", f"{error}; {worker}, which gets no more such runs")
             return job

@@ -12,7 +12,7 @@ from harness.outcome.ledger import Ledger
 from harness.outcome.words import accepted_lines, claim_lines, reason_lines, result_line
 from harness.search.coverage import Omission, some_of
 from harness.search.results import NO_RUN_ENDED, SEEDS_SHOWN, SweepTotals, reached_line
-from harness.search.timed_sweep import for_option
+from harness.search.timed_sweep import for_option, runs_option
 from harness.shrink.smallest import knhk, knhk_program
 
 ADVICE_SHOWN = 2
@@ -40,6 +40,7 @@ def ending_lines(
     if conclusion.result == "passed" and totals.needs_fault:
         lines.append(f"the most in one run: {totals.extent.words}")
     lines += problem_lines(totals)
+    lines += shard_lines(totals.ledger)
     lines += _not_compared_lines(totals, verbose=verbose)
     lines += advice_lines(improvements, _more_time(totals))
     if verbose:
@@ -49,6 +50,14 @@ def ending_lines(
     if report:
         lines.append(f"report: {report}")
     return lines
+
+
+def shard_lines(ledger: Ledger) -> list[str]:
+    if not ledger.shard:
+        return []
+    return [
+        f"this is only shard {ledger.shard}: `{knhk_program()} join` on all stores says whether each claim was tested"
+    ]
 
 
 def advice_lines(improvements: Sequence[Improvement], more_time: str = "") -> list[str]:
@@ -81,7 +90,9 @@ def omissions_of(ledger: Ledger) -> list[Omission]:
     """Return the campaigns that had no turn, and the seeds that rules have left out."""
     found = []
     if late := _without_time(ledger):
-        why = "that had no turn before the failure" if ledger.ended_by_failure else "that did not fit into the time"
+        why = "that did not fit into the runs" if ledger.counts_runs else "that did not fit into the time"
+        if ledger.ended_by_failure:
+            why = "that had no turn before the failure"
         found.append(Omission(f"{counted(len(late), 'campaign')} {why}", [f"campaigns {why}: {', '.join(late)}"]))
     lines, all_seeds = [], 0
     for name, campaign in ledger.campaigns.items():
@@ -95,6 +106,9 @@ def omissions_of(ledger: Ledger) -> list[Omission]:
 
 
 def problem_lines(totals: SweepTotals) -> Iterator[str]:
+    if len(refused := totals.refused_workers) > SEEDS_SHOWN:
+        refused = [*refused[:SEEDS_SHOWN], f"and {len(refused) - SEEDS_SHOWN} more workers were not used"]
+    yield from refused
     for run in totals.unshrunk:
         yield f"failed, but not shrunk to the end: {run}"
         if anomaly := totals.unshrunk_anomalies.get(run):
@@ -132,7 +146,7 @@ def _shows_unfinished(totals: SweepTotals) -> bool:
 
 
 def _unfinished(totals: SweepTotals) -> list[str]:
-    return [*(f"abandoned, because the time was over: {job}" for job in totals.abandoned), *totals.unfinished]
+    return [*(f"abandoned, because {totals.why_abandoned}: {job}" for job in totals.abandoned), *totals.unfinished]
 
 
 def _figures(totals: SweepTotals) -> Iterator[str]:
@@ -146,17 +160,18 @@ def _figures(totals: SweepTotals) -> Iterator[str]:
 
 
 def _without_time(ledger: Ledger) -> list[str]:
-    return [] if ledger.stopped else ledger.without_turn
+    return [] if ledger.stopped or ledger.shard else ledger.without_turn
 
 
 def _more_time(totals: SweepTotals) -> str:
     """Return the advice to sweep for longer, or "".  Without a run, nothing shows the pace."""
     if totals.stopped or totals.interrupted or totals.has_failure or totals.returned or not totals.seeds:
         return ""
+    more = "time" if totals.runs_asked is None else "runs"
     if totals.opening_left:
         missing = some_of(list(totals.opening_left))
         return (
-            f"give it more time, at least {totals.ledger.more_time}: the opening did not end, so {missing} had no run"
+            f"give it more {more}, at least {totals.ledger.more_time}: the opening did not end, so {missing} had no run"
         )
     late = _without_time(totals.ledger)
     if not late:
@@ -164,4 +179,6 @@ def _more_time(totals: SweepTotals) -> str:
     campaigns_run = max(1, totals.campaigns - len(late))
     factor = min(max(2.0, totals.campaigns / campaigns_run), TIME_FACTOR_MAX)
     longer = for_option(totals.spent_before_s + factor * (totals.ended - totals.begun))
-    return f"give it more time, such as {longer}: {len(late)} of {totals.campaigns} campaigns had no run"
+    if totals.runs_asked is not None:
+        longer = runs_option(factor * totals.runs_asked)
+    return f"give it more {more}, such as {longer}: {len(late)} of {totals.campaigns} campaigns had no run"

@@ -28,12 +28,12 @@ from msgspec.structs import replace
 
 from checkers.long_wait import LOSSES, UNCITED_LOSSES
 from harness.backends.registry import has_virtual_time
-from harness.backends.simulator.forked.proxy import processor_time
 from harness.backends.support import kind_named
 from harness.fit.fit import Where, plan_for
 from harness.fit.obstacles import plan_obstacles
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan
+from harness.run.counted_work import WorkMeter
 from harness.run.execution import Result
 from harness.run.where import with_changed_subject
 from harness.search.accepted import with_ordinary_faults
@@ -56,7 +56,7 @@ ONLY_TIMING = {kind_named("latency"), kind_named("slow-disk")}
 """These faults only widen the races that any run has."""
 LOST_WRITES = {f"{checker}/{name}" for checker, names in (LOSSES | UNCITED_LOSSES).items() for name in names}
 STEP_S = 60.0
-"""The CPU time after which a step ends early, for a slow server.  The cover is then narrower."""
+"""The work seconds after which a step ends early, for a slow server.  The cover is then narrower."""
 PROGRESS_EVERY_S = 10.0
 
 
@@ -71,7 +71,7 @@ class _Experiments:
         self._bug, self._where, self._show_progress = bug, where, show_progress
         self._is_simulated = has_virtual_time(where.backend)
         self._runs = self._steps = 0
-        self._step_ends_at = 0.0
+        self._this_step = WorkMeter()
         self._own_symptoms: set[Symptom] = set()
 
     def find_cover(self, campaigns: Iterable[Path]) -> Cover | None:
@@ -122,7 +122,7 @@ class _Experiments:
             return
         whole = with_only_kinds(with_ordinary_faults(run), needed | ONLY_TIMING)
         controls = (without_kinds(whole, kinds) for kinds in _needs_of(with_only_kinds(whole, needed)))
-        if not self._first_with_bug(controls):
+        if all(control is not None and not self._shows_bug(control) for control in map(self._run, controls)):
             yield whole
 
     def _with_alternatives(self, needed: Sequence[str], schedules: list[Plan], plans: list[Plan]) -> list[str]:
@@ -176,11 +176,11 @@ class _Experiments:
 
     def _begin_step(self) -> None:
         self._steps += 1
-        self._step_ends_at = processor_time() + STEP_S
+        self._this_step = WorkMeter()
 
     def _run(self, plan: Plan) -> Result | None:
-        """Return None if the plan cannot run, or if the time of this step is over."""
-        if processor_time() > self._step_ends_at:
+        """Return None if the plan cannot run, or if this step has had its work."""
+        if self._this_step.work_s > STEP_S:
             return None
         self._runs += 1
         self._show_progress((self._steps - 1) / 3, f"step {self._steps} of 3, run {self._runs}")

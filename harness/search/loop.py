@@ -8,7 +8,7 @@ The loop wakes when a job returns, or after a second.  It then gives each idle w
    that rule.  The batch takes that campaign's next seeds: as many as fit into BATCH_S, and on real nodes only one.
 
 A campaign is charged for a batch when the batch begins, with an estimate.  Otherwise all idle workers would get the
-same campaign, because it would still have had the least time.  The true time replaces the estimate later.
+same campaign, because it would still have had the least work.  The true work replaces the estimate later.
 
 The seeds of a batch count when the batch has come back, which it does at once after a failure.  When the time is over,
 no new batch begins.  Work that still runs after a grace is abandoned, and its seeds have no verdict.
@@ -16,7 +16,9 @@ no new batch begins.  Work that still runs after a grace is abandoned, and its s
 That must not drop just the runs that fail, and a run whose nodes do not recover is the longest of all.  So the loop
 goes on while a run is past its heal.  If such a run has not ended after FINISH_S, the search is unknown.
 
-A run of real nodes on Dask is not abandoned either.
+A Dask worker does not tell how far its run has come, so the loop waits for all of them in this way.
+
+A search for a number of runs has no time.  It ends early, and is unknown, only if a batch has run for HANG_S.
 """
 
 from __future__ import annotations
@@ -29,7 +31,6 @@ from collections.abc import Iterator
 from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, wait
 from contextlib import ExitStack
 from functools import partial
-from itertools import islice
 from math import inf
 from shlex import quote
 from typing import Any, NamedTuple
@@ -41,24 +42,33 @@ from harness.outcome.rules import RULES, tries_of
 from harness.outcome.seed_result import SeedResult, left_out
 from harness.run.measured import had_full_machine
 from harness.run.repeat import AGREEMENTS
+from harness.search.remote import dask_workers
 from harness.search.results import NOT_STARTED, count_situations
 from harness.search.seed import run_batch
-from harness.search.work import CampaignProgress, Job, Until, Work
-from harness.search.workers import FINISH_S, GRACE_S, REAL_GRACE_S, Inline, Processes, Workers, dask_cluster, has_result
+from harness.search.work import BATCH_MAX, BATCH_S, CampaignProgress, Job, Until, Work
+from harness.search.workers import (
+    FINISH_S,
+    GRACE_S,
+    REAL_GRACE_S,
+    Inline,
+    Processes,
+    Workers,
+    has_result,
+    worker_has_died,
+)
 from harness.shrink.smallest import knhk_program
 from harness.support.errors import LOG_FOLLOWS, BadInput, NotStarted
 from harness.support.output import say
 from harness.support.progress import state_of
 
-BATCH_S = 5.0
-"""The aim for the length of a batch.  An interrupted sweep loses so much work of each process."""
-BATCH_MAX = 100
 TRIES = tries_of("worker-died")
 """So many times a batch is run if its worker process dies."""
 LATE_S = 600.0
 """An abandoned batch counts as lost if it has run for so long, because it probably hangs."""
 SLOWER = 20
 """So does a batch that has run for three graces, and SLOWER times as long as any earlier run of its campaign."""
+HANG_S = 1800.0
+WAIT_FOR_WORKERS_S = 0.1
 TIME_WAS_OVER = "the time was over"
 UNDECIDED = "it did not end long after its heal, so its nodes may not have recovered; `knhk run` has no such limit"
 
@@ -90,41 +100,48 @@ class Loop:
         """What virtual time could not follow, without any numbers."""
         self._agreements = 0
         """The runs that a second run has repeated exactly."""
+        self._all_seeds = min(until.runs, sum(progress.seeds_left for progress in work.campaigns))
+        self._begun_at: dict[Future[Any], float] = {}
+        """When each running batch began, the oldest first."""
 
     def run(self) -> Iterator[CampaignProgress]:
-        shrink_workers, batch_workers = self._start_workers()
+        workers = self._start_workers()
         self._totals.begun = time.monotonic()
         left_s = self._until.seconds
         unfinished = list(self._work.campaigns)
-        all_seeds = sum(progress.seeds_left for progress in unfinished)
         with state_of("sweep") as show_progress:
-            while self._goes_on(batch_workers, left_s):
+            while self._goes_on(workers, left_s):
                 if self._work.watch is not None:
                     self._work.watch()
-                must_wait_for_workers = not self._begin_jobs(shrink_workers, batch_workers, left_s)
+                must_wait_for_workers = not self._begin_jobs(workers, left_s)
                 if not self.running:
                     if not must_wait_for_workers or left_s <= 0:
                         break
-                    time.sleep(min(1.0, left_s))
+                    time.sleep(WAIT_FOR_WORKERS_S)
                 for future in wait(self.running, timeout=1.0, return_when=FIRST_COMPLETED).done:
+                    self._begun_at.pop(future, None)
                     self._returned(future, *self.running.pop(future))
                 for progress in self._finished_among(unfinished):
                     unfinished.remove(progress)
                     yield self._closed(progress)
                 spent_s = time.monotonic() - self._totals.begun
                 left_s = self._until.seconds - spent_s
-                self._work.queue_shrinks(has_new_runs=bool(self._may_begin_batch(left_s)))
-                share_done = max(spent_s / self._until.seconds, self._totals.seeds / (all_seeds or 1))
-                show_progress(min(1.0, share_done), self._totals.progress())
-        past_heal = self._past_heal(batch_workers)
-        for workers in {shrink_workers, batch_workers}:
-            workers.abandon(real=self._real)
-        if not batch_workers.size:
-            self._ledger.lost.append(f"the dask cluster at {self._work.dask} has no worker")
+                self._work.queue_shrinks(has_new_runs=self._has_new_runs(left_s), workers=workers.size)
+                show_progress(min(1.0, self._share_done(spent_s)), self._totals.progress())
+        past_heal = self._past_heal(workers)
+        if problem := workers.problem():
+            self._ledger.lost.append(problem)
+        workers.abandon(real=self._real)
         self._take_last_results(past_heal)
         yield from map(self._closed, unfinished)
 
-    def _goes_on(self, batch_workers: Workers, left_s: float) -> bool:
+    def _share_done(self, spent_s: float) -> float:
+        return max(spent_s / self._until.seconds, self._totals.seeds / (self._all_seeds or 1))
+
+    def _goes_on(self, workers: Workers, left_s: float) -> bool:
+        if workers.is_lost or self._has_hanging_batch():
+            self._totals.why_abandoned = "the sweep could not go on"
+            return False
         overdue_s = -left_s - (REAL_GRACE_S if self._real else GRACE_S)
         if (
             self._real and self._ledger.ended_by_failure
@@ -133,13 +150,17 @@ class Loop:
             return overdue_s < 0 and (is_shrinking or bool(self._work.shrinks))
         if overdue_s < 0:
             return True
-        return overdue_s < FINISH_S and bool(self._past_heal(batch_workers))
+        return overdue_s < FINISH_S and bool(self._past_heal(workers))
+
+    def _has_hanging_batch(self) -> bool:
+        oldest_at = next(iter(self._begun_at.values()), inf)
+        return self._until.runs < inf and time.monotonic() - oldest_at > HANG_S
 
     def _past_heal(self, workers: Workers) -> set[Future[Any]]:
-        """Return the batches that must get their verdict.  A real run on dask may be past its heal unseen."""
-        if self._ledger.ended_by_failure:
+        """Return the batches that must get their verdict.  A run on Dask may be past its heal unseen."""
+        if self._ledger.ended_by_failure or workers.is_lost:
             return set()
-        any_may_be = self._real and self._work.dask is not None and workers.size > 0
+        any_may_be = self._work.dask is not None and workers.size > 0
         batches = {future: job for future, (queue, job) in self.running.items() if queue is self._batches}
         return {future for future, job in batches.items() if any_may_be or job.earlier or workers.is_past_heal(future)}
 
@@ -162,69 +183,56 @@ class Loop:
         failed_starts = len(progress.failed_starts) + 1
         return RULES["not-started"].limit.allows(failed_starts, progress.result.seeds, named=not may_be_chance)
 
-    def _start_workers(self) -> tuple[Workers, Workers]:
-        """Return the workers for shrinks and those for batches.  They differ only with dask.
-
-        Failures are always shrunk on this machine, which has the store.
-        """
+    def _start_workers(self) -> Workers:
         work = self._work
-        local: Workers
-        if work.inline:
-            local = Inline()
-        else:
-            processes = self._jobs if work.dask is None else 1
-            local = Processes(self.stack, processes, gives_way=work.gives_way)
-        if work.dask is None:
-            return local, local
-        return local, self.stack.enter_context(dask_cluster(work.dask))
+        if work.dask is not None:
+            return self.stack.enter_context(dask_workers(work))
+        return Inline() if work.inline else Processes(self.stack, self._jobs, gives_way=work.gives_way)
 
     def _finished_among(self, campaigns: list[CampaignProgress]) -> list[CampaignProgress]:
+        if all(progress.seeds_left for progress in campaigns):
+            return []
         jobs = [*self._batches, *(running.job for running in self.running.values())]
         with_jobs = {job.progress for job in jobs}
         return [progress for progress in campaigns if not progress.seeds_left and progress not in with_jobs]
 
     # Beginning jobs
 
-    def _begin_jobs(self, shrink_workers: Workers, batch_workers: Workers, left_s: float) -> bool:
-        """Begin the jobs that can begin now.  Return false if the search must wait for workers."""
-        no_time_for_batches = 0.0  # so a worker for shrinks stays idle if no shrink waits
-        self._fill(shrink_workers, self._work.shrinks, no_time_for_batches)
-        return self._fill(batch_workers, self._batches, left_s) > 0
-
-    def _fill(self, workers: Workers, queue: deque[Job], left_s: float) -> int:
-        """Give each idle worker a job of `queue`, or a new batch if time is left.  Return the number of workers."""
+    def _begin_jobs(self, workers: Workers, left_s: float) -> bool:
+        """Give each idle worker a job.  Return false if the search must wait for workers."""
         size = workers.size
-        if self._work.dask is None:  # shrinks and batches share the workers
-            busy = len(self.running)
-        else:
-            busy = sum(running.queue is queue for running in self.running.values())
-        for _ in range(size - busy):
-            if queue:
-                job = queue.popleft()
-            elif campaigns := self._may_begin_batch(left_s):
-                job = self._next_batch(self._work.choose(campaigns), left_s)
-            else:
+        for _ in range(size - len(self.running)):
+            queue = self._work.shrinks or self._batches
+            job = queue.popleft() if queue else self._new_batch(left_s)
+            if job is None:
                 break
             self._track(workers.submit(job.call), queue, job)
-        return size
+        return size > 0
+
+    def _has_new_runs(self, left_s: float) -> bool:
+        return bool(self._may_begin_batch(left_s))
 
     def _may_begin_batch(self, left_s: float) -> list[CampaignProgress]:
-        return [progress for progress in self._work.campaigns if progress.seeds_left and left_s > progress.margin_s]
+        campaigns = self._work.campaigns
+        if self._until.runs < inf and sum(progress.seeds_begun for progress in campaigns) >= self._until.runs:
+            return []
+        return [progress for progress in campaigns if progress.seeds_left and left_s > progress.margin_s]
+
+    def _new_batch(self, left_s: float) -> Job | None:
+        campaigns = self._may_begin_batch(left_s)
+        return self._next_batch(self._work.choose(campaigns), left_s) if campaigns else None
 
     def _next_batch(self, progress: CampaignProgress, left_s: float) -> Job:
-        """Take the campaign's next seeds, and charge it with an estimate of their time."""
+        """Take the campaign's next seeds, and charge it with an estimate of their work."""
         estimate_s = progress.spent_s / progress.seeds_begun if progress.seeds_begun else BATCH_S
-        seeds = list(islice(progress.seeds, self._batch_size(progress, estimate_s, left_s)))
-        progress.spent_s += estimate_s * len(seeds)
-        progress.seeds_begun += len(seeds)
-        progress.seeds_left -= len(seeds)
-        return self._batch(progress, seeds, estimate_s)
+        seeds = progress.take_seeds(self._batch_size(progress, left_s), estimate_s)
+        return self._batch(progress, seeds)._replace(estimate_s=estimate_s)
 
-    def _batch_size(self, progress: CampaignProgress, estimate_s: float, left_s: float) -> int:
-        work = self._work
-        if work.inline or self._real or work.takes_single_seeds(progress):
+    def _batch_size(self, progress: CampaignProgress, left_s: float) -> int:
+        work, result = self._work, progress.result
+        if work.inline or self._real or not result.seeds or work.takes_single_seeds(progress):
             return 1
-        fit_into_time = min(BATCH_S, left_s) / max(estimate_s, 0.001)
+        fit_into_time = min(BATCH_S, left_s) / max(result.wall_s / result.seeds, 0.001)
         share_of_one_worker = progress.seeds_left / self._jobs
         size = min(BATCH_MAX, fit_into_time, share_of_one_worker)
         if work.endless and len(work.campaigns) > 1:
@@ -232,31 +240,30 @@ class Loop:
             size = min(size, progress.seeds_begun)
         return max(1, int(size))
 
-    def _batch(self, progress: CampaignProgress, seeds: list[int], estimate_s: float) -> Job:
-        """Return the job for these seeds.  The campaign was charged `estimate_s` for each."""
+    def _batch(self, progress: CampaignProgress, seeds: list[int]) -> Job:
         work = self._work
-        store = work.store if work.dask is None else None
         call = partial(
             run_batch,
-            progress.campaign,
-            seeds,
-            progress.where,
-            store,
-            work.keep_all,
+            campaign=progress.campaign,
+            seeds=seeds,
+            where=progress.where,
+            store=work.store,
+            keep_all=work.keep_all,
             count=not work.endless,
             stop_early=True,
             accepted=progress.accepted,
             seems_deterministic=work.endless and self._agreements >= AGREEMENTS,
         )
-        return Job(progress, seeds, call, then=partial(self._take_batch, progress, seeds, estimate_s))
+        return Job(progress, seeds, call)
 
     def _track(self, future: Future[Any], queue: deque[Job], job: Job) -> None:
-        longest_s = job.progress.longest_s
-        too_slow_s = max(3 * GRACE_S, BATCH_S + SLOWER * longest_s) if longest_s else inf
+        slowest_s = job.progress.slowest_s
+        too_slow_s = max(3 * GRACE_S, BATCH_S + SLOWER * slowest_s) if slowest_s else inf
         hangs_at = time.monotonic() + min(too_slow_s, LATE_S)
         self.running[future] = RunningJob(queue, job._replace(hangs_at=hangs_at))
         if queue is self._batches:
             job.progress.batches_running += 1
+            self._begun_at[future] = time.monotonic()
 
     # Taking results
 
@@ -266,11 +273,10 @@ class Loop:
             job.progress.batches_running -= 1
         error = BrokenExecutor("the scheduler has dropped it") if future.cancelled() else future.exception()
         if error is None:
-            job.then(future.result())
+            self._take_result(job, future.result())
             return
         # Any other error may be the subject's, and another try would hide it.
-        worker_died = isinstance(error, BrokenExecutor | KeyboardInterrupt)
-        if worker_died and job.tries < TRIES:
+        if worker_has_died(future) and self._may_try_again(job):
             self._totals.repeated += 1
             queue.append(job._replace(tries=job.tries + 1))
             return
@@ -288,30 +294,39 @@ class Loop:
         if self._work.endless:
             self._report_lost(job, error)
 
+    def _may_try_again(self, job: Job) -> bool:
+        return job.tries < TRIES
+
+    def _take_result(self, job: Job, result: Any) -> None:
+        if job.then is None:
+            self._take_batch(job, result)
+        else:
+            job.then(result)
+
+    def _queue_rest(self, job: Job, seeds: list[int]) -> None:
+        """Let the seeds that a batch has not reached wait for a worker."""
+        if seeds:
+            self._batches.append(Job(job.progress, seeds, partial(job.call, seeds=seeds), estimate_s=job.estimate_s))
+
     def _take_failed_start(self, job: Job, error: NotStarted) -> None:
         """A batch raises only for its first seed.  In the simulator chance explains nothing, so that seed is lost."""
         progress, seed = job.progress, job.seeds[0]
         progress.failed_starts.append(error)
         problem = error.problem.removesuffix(LOG_FOLLOWS)
         if not has_virtual_time(progress.where.backend):
-            job.then([left_out(seed, "not-started", [problem])])
+            self._take_batch(job, [left_out(seed, "not-started", [problem])])
             return
         self._lose(job._replace(seeds=[seed]), "not-started", f"its nodes did not start: {problem}")
-        if rest := job.seeds[1:]:
-            self._batches.append(self._batch(progress, rest, estimate_s=0.0))
+        self._queue_rest(job, job.seeds[1:])
 
     def _lose(self, job: Job, why: WhyLost, problem: str) -> None:
         self._ledger.add(Lost(job.progress.name, job.seeds[0], why, f"{job.name}: {problem}"))
 
-    def _take_batch(
-        self, progress: CampaignProgress, seeds: list[int], estimate_s: float, runs: list[SeedResult]
-    ) -> None:
-        """Take the `runs` of a batch.  There are fewer runs than `seeds` if the batch has stopped early."""
+    def _take_batch(self, job: Job, runs: list[SeedResult]) -> None:
+        """Take the `runs` of a batch.  There are fewer runs than seeds if the batch has stopped early."""
+        progress = job.progress
         for run in runs:
-            # A seed that could not begin keeps its estimate.  Else its campaign would cost nothing, and always be next.
-            if run.wall_s or not run.lacking:
-                progress.spent_s += run.wall_s + run.compared_s - estimate_s
-        for run in runs:
+            progress.note_run(run, job.estimate_s)
             self._ledger.add(outcome_of(progress.name, run))
             if run.lacking:
                 self._add_skipped(progress, run)
@@ -331,8 +346,8 @@ class Loop:
                 other.seeds_left = 0
         elif last.ends_campaign or (is_failure and self._until.failure_ends == "campaign"):
             progress.seeds_left = 0
-        elif rest := seeds[len(runs) :]:
-            self._batches.append(self._batch(progress, rest, estimate_s))
+        else:
+            self._queue_rest(job, job.seeds[len(runs) :])
 
     def _is_refused_again(self, progress: CampaignProgress, runs: list[SeedResult]) -> bool:
         """Each further run would take long to meet the same refusal."""
@@ -356,9 +371,6 @@ class Loop:
 
     def _add_run(self, progress: CampaignProgress, run: SeedResult) -> None:
         totals, result = self._totals, progress.result
-        progress.first_run_s = progress.first_run_s or run.wall_s
-        progress.longest_s = max(progress.longest_s, run.wall_s)
-        progress.last_run = run
         self._agreements += run.was_repeated
         totals.reached.update(run.situations)
         if run.validity == "valid":
@@ -369,8 +381,9 @@ class Loop:
         result.unstored = result.unstored or run.unstored
         result.lacking = []
         result.fitted = result.fitted or run.fitted
-        for name, reached in count_situations(progress.campaign, [run], progress.where).items():
-            result.situations[name] = result.situations.get(name, 0) + reached
+        if result.seeds == 1:  # finding the required situations takes longer than all else here
+            result.situations = count_situations(progress.campaign, [], progress.where)
+        result.situations = {name: runs + (name in run.situations) for name, runs in result.situations.items()}
         self._ledger.unstored = self._ledger.unstored or run.unstored
         totals.virtual_s += run.virtual_s
         totals.last_seed = max(totals.last_seed, run.seed)
@@ -399,8 +412,8 @@ class Loop:
             is_batch = queue is self._batches
             without_verdict = job.seeds
             if has_result(future):
-                job.then(future.result())  # this puts the rest of a batch into the queue
-                without_verdict = job.seeds[len(future.result()) :]
+                self._take_result(job, future.result())  # this puts the rest of a batch into the queue
+                without_verdict = job.seeds[len(future.result()) :] if is_batch else []
             else:
                 queue.append(job)
             if not is_batch or not without_verdict:

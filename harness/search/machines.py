@@ -20,7 +20,7 @@ class Machine(Protocol):
         """Return whether this machine can run the campaign, and has an idle worker for it."""
 
     def submit(self, key: CampaignOn, call: Callable[..., Any]) -> Future[Any]:
-        """Run `call`, which is a `run_batch` with all its arguments."""
+        """Run `call`, which is a batch or a shrink of the campaign `key`."""
 
 
 class Machines(Protocol):

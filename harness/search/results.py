@@ -157,6 +157,11 @@ class SweepTotals:
     """The most that any valid run has had."""
     reached: Counter[str] = field(default_factory=Counter)
     """How many runs have reached each rare situation."""
+    runs_asked: int | None = None
+    """The number of `--runs`."""
+    why_abandoned: str = "the time was over"
+    refused_workers: list[str] = field(default_factory=list)
+    """A line for each Dask worker that was not used."""
 
     @property
     def exit_code(self) -> int:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from math import inf
 
 from harness.backends.registry import has_virtual_time
 from harness.fit.obstacles import situations_for
@@ -15,8 +16,8 @@ from harness.project import find_project
 from harness.run.store import stamp
 from harness.search.clusters import ClusterLoop
 from harness.search.corpus import accepted_bugs
+from harness.search.listed_loop import ListedLoop
 from harness.search.loop import Loop
-from harness.search.remote_simulator import RemoteSimulatorLoop
 from harness.search.unfinished import close_unfinished, keep_abandoned
 from harness.search.work import CampaignProgress, Until, Work
 
@@ -57,6 +58,6 @@ def _loop_for(work: Work, until: Until) -> Loop:
     may_share_machines = work.jobs != 1 or work.dask is not None
     if real and may_share_machines:
         return ClusterLoop(work, until, real=True)
-    if work.dask is not None:
-        return RemoteSimulatorLoop(work, until)
+    if not real and until.runs < inf:
+        return ListedLoop(work, until)
     return Loop(work, until, real=real)

@@ -58,6 +58,7 @@ from harness.outcome.seed_result import Try as Try
 from harness.outcome.seed_result import left_out
 from harness.plan.campaign import Campaign
 from harness.plan.plan import Plan
+from harness.run.counted_work import WorkMeter
 from harness.run.execution import TRIES, Result, execute, retry_reason, store_outcome, until_decided
 from harness.run.header import subject_entry
 from harness.run.latencies import encoded_latencies
@@ -141,11 +142,14 @@ def run_seed(
         rule, detail = found
         if tries.kept is not None:
             mark_skipped(Path(tries.kept), detail)
-        result = replace(left_out(seed, rule.name, [detail]), wall_s=outcome.wall_s, kept=tries.kept)
+        result = replace(
+            left_out(seed, rule.name, [detail]), wall_s=outcome.wall_s, work_s=outcome.work_s, kept=tries.kept
+        )
         return replace(result, retried=tries.repeated, in_doubt=retry is not None, retry=retry)
 
+    comparing = WorkMeter()
     judgement, compared_s = _compare_with_accepted(outcome, where, accepted)
-    wall_s = outcome.wall_s
+    wall_s, work_s, trace_hash = outcome.wall_s, outcome.work_s + comparing.work_s, outcome.trace_hash
     if not stores_each_try:
         outcome = judgement.run
         if not outcome.as_expected and not judgement.file:
@@ -159,8 +163,10 @@ def run_seed(
         result = replace(result, restart_s=restart_time(outcome.evidence))
     elif where.subject.kind.own_clients and not where.subject.kind.in_python and outcome.as_expected:
         result = replace(result, operation_s=_cost_of_operation(outcome, cost_s))
+        result = replace(result, operation_work_s=_cost_of_operation(outcome, outcome.work_s))
     if compared_s:
         result = replace(_as_judged(result, judgement, outcome), wall_s=wall_s, compared_s=compared_s)
+        result = replace(result, work_s=work_s, trace_hash=trace_hash)
     unstored = tries.unstored
     if count and store is not None and result.as_expected and result.kept is None:
         unstored = unstored or count_result(store, campaign.name, where, result)
@@ -320,11 +326,12 @@ def run_batch(
     earlier: Sequence[Try] = (),
     accepted: AcceptedBugs | None = None,
     seems_deterministic: bool = False,
+    stop_at_failure: bool = True,
 ) -> list[SeedResult]:
     """Run several seeds, one after the other.  The search loop calls this function in its workers.
 
     With `stop_early`, return the results so far after a failure, and if a later seed is interrupted or cannot run.  So
-    a seed that hangs takes no failure with it.
+    a seed that hangs takes no failure with it.  Without `stop_at_failure`, a failure is no reason to stop.
     """
     results: list[SeedResult] = []
     for seed in seeds:
@@ -346,7 +353,7 @@ def run_batch(
                 break
             raise
         results.append(result)
-        if stop_early and not result.as_expected and not result.lacking:
+        if stop_early and stop_at_failure and not result.as_expected and not result.lacking:
             break
     return results
 
@@ -368,6 +375,7 @@ def count_result(store: Path, campaign: str, where: Where, result: SeedResult, f
         sometimes=result.sometimes,
         latencies=result.latencies,
         accepted=result.accepted,
+        trace_hash=result.trace_hash,
     )
     return count_run(store, run)
 
@@ -394,6 +402,8 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         has_crash_place=bool(crash_places(verdict)),
         virtual_s=outcome.virtual_s,
         wall_s=outcome.wall_s,
+        work_s=outcome.work_s,
+        trace_hash=outcome.trace_hash,
         lines=lines,
         summary=summary,
         kept=kept,

@@ -1,10 +1,13 @@
-"""Runs ever new seeds of many campaigns until a time is over: `sweep --for`, and the nightly run.
+"""Runs ever new seeds of many campaigns until a time is over, or for a number of runs: `sweep --for`,
+`sweep --runs` and the nightly run.
 
 `turns` decides which campaign is next, and `loop` how many seeds it gets.  Each campaign counts its seeds upwards from
 the first seed, and leaves out those that have a verdict in the store.  So the next sweep into that store goes on with
-other seeds.  A seed that was only counted as the duplicate of a failure runs again once that failure is closed.
+other seeds.  A seed that was only counted as the duplicate of a failure runs again once that failure is closed.  But
+`--runs` makes the same runs with any store: see `run_list`.
 
-A sweep that names no campaign first repeats the subject's known failures (`known_failures`).
+A sweep that names no campaign first repeats the subject's known failures (`known_failures`).  Of several shards, only
+the first tests the corpus.  Each tests the failures of its own store, because the others may not have them.
 
 A run with the expected verdict leaves one line in the store.  `triage` decides which failures are shrunk and kept,
 while the sweep goes on.  On real nodes, every repeated try is kept, too.
@@ -15,10 +18,8 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import count
 from math import ceil, inf
 from pathlib import Path
-from statistics import median
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -26,24 +27,26 @@ from msgspec.structs import replace
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.fit import Where
 from harness.fit.obstacles import campaign_obstacles, runnable_campaigns
-from harness.outcome.ledger import CampaignTally, ClaimEvidence, Ledger
+from harness.outcome.ledger import Ledger
 from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import large
 from harness.plan.campaign import Campaign, read_campaign
 from harness.project import find_project
-from harness.run.store import seeds_run
+from harness.run.store import SeedsRun
 from harness.search.known_failures import FailingAgain, KnownFailures
 from harness.search.repeat_corpus import repeat_corpus
 from harness.search.repeat_stored import repeat_stored
 from harness.search.results import SweepTotals
+from harness.search.scheduler import Scheduler
 from harness.search.search import search
 from harness.search.seed import SeedResult
+from harness.search.shard import WHOLE, Shard
 from harness.search.shrink_time import ShrinkTime, budget_until
 from harness.search.stored_failures import stores_of_nights
 from harness.search.triage import Triage, store_and_shrink
-from harness.search.turns import in_opening, next_campaign, opening_has_ended, takes_single_seeds, unfinished_opening
+from harness.search.turns import in_opening, opening_has_ended, takes_single_seeds, unfinished_opening
 from harness.search.work import CampaignProgress, Until, Work
-from harness.subjects.claims import FAILOVER, RESETS_RUN, claims_of
+from harness.subjects.claims import claims_of
 from harness.support.output import say
 from harness.workers.room import processors
 
@@ -78,6 +81,9 @@ class SweepOptions:
     """Beside simulated campaigns: those that get one seed on real nodes, before the simulator fills the machine."""
     earlier: Sequence[FailingAgain] = ()
     """The failures of earlier searches that the store has, and that still show."""
+    runs: int | None = None
+    """With a number of runs, the time of the sweep is infinite."""
+    shard: Shard = WHOLE
 
 
 class KnownOf(NamedTuple):
@@ -103,23 +109,28 @@ def sweep_for(
     """
 
     def with_new_seeds(campaign: Campaign, where: Where, margin_s: float = 0.0) -> CampaignProgress:
-        stored_seeds = seeds_run(store, campaign.name, {failing.stored.fingerprint for failing in earlier})
-        seeds = (seed for seed in count(first_seed) if seed not in stored_seeds)
+        stored_seeds = seeds_in_store.of(campaign.name) if seeds_in_store is not None else set()
+        seeds = (seed for seed in options.shard.own_seeds(first_seed) if seed not in stored_seeds)
         stored_runs = len(stored_seeds)
         return CampaignProgress(campaign, where, seeds, named=options.named, margin_s=margin_s, stored_runs=stored_runs)
 
     earlier = list(options.earlier)
-    totals = SweepTotals()
+    totals = SweepTotals(runs_asked=options.runs)
+    totals.ledger.shard = options.shard.label
+    is_counted = totals.ledger.counts_runs = options.runs is not None
     given_s = seconds
-    workers = inf if options.dask is not None else options.jobs or processors()  # shrinks take no time from dask
-    triage = Triage(totals, store, ShrinkTime(inf, workers), keep_all=keep_all)
+    triage = Triage(
+        totals, store, ShrinkTime(inf, options.jobs or processors()), keep_all=keep_all, counts_work=is_counted
+    )
     campaigns: list[CampaignProgress] = []
     try:
         totals.ledger.merge(ledger_before_runs(options))
         if known_of is not None:
             begun = time.monotonic()
-            earlier += _repeat_known(known_of, store, totals, until=begun + seconds * KNOWN_SHARE)
+            earlier += _repeat_known(known_of, store, totals, options.shard, until=begun + seconds * KNOWN_SHARE)
             seconds -= min(time.monotonic() - begun, seconds * KNOWN_SHARE)
+        open_failures = {failing.stored.fingerprint for failing in earlier}
+        seeds_in_store = None if is_counted else SeedsRun(store, open_failures)
         campaigns = [with_new_seeds(campaign, where) for campaign, where in options.campaigns]
         if campaigns and options.with_large and seconds > LARGE_S:
             large_campaigns = _large_campaigns(campaigns[0].where, totals)
@@ -128,12 +139,12 @@ def sweep_for(
         for failure in earlier:
             triage.take_earlier(failure, next(iter(campaigns), None))
         real = [with_new_seeds(campaign, where) for campaign, where in options.in_real_time]
-        if real and not (until_caught and _has_failed(totals)):
+        if real and options.shard.is_first and not (until_caught and _has_failed(totals)):
             seconds = max(seconds - _run_once(real, triage), seconds / 2)
         if until_caught and _has_failed(totals):
             totals.ledger.ended_by_failure = True
             return totals
-        totals.spent_before_s = given_s - seconds
+        totals.spent_before_s = 0.0 if is_counted else given_s - seconds
         triage.time.ends_at = time.monotonic() + seconds
         if until_caught:
             triage.jobs_at_end = options.jobs or processors()
@@ -144,11 +155,15 @@ def sweep_for(
             totals,
             keep_all=keep_all,
             dask=options.dask,
-            gives_way=options.gives_way or options.dask is not None,
+            gives_way=options.gives_way,
             watch=options.watch,
+            shard=options.shard,
+            first_seed=first_seed,
             triage=triage,
         )
-        list(search(work, Until(seconds, failure_ends="search" if until_caught else "nothing")))
+        list(
+            search(work, Until(seconds, failure_ends="search" if until_caught else "nothing", runs=_own_runs(options)))
+        )
     except KeyboardInterrupt:
         totals.ledger.interrupted = True
     finally:
@@ -156,21 +171,35 @@ def sweep_for(
     if not totals.ledger.ended_by_failure:
         totals.opening_left = unfinished_opening(campaigns)
         totals.opening_spent_s = sum(progress.first_run_s for progress in campaigns if in_opening(progress))
-        if totals.opening_left:
+        if options.runs is not None:
+            opening_runs = sum(map(in_opening, campaigns))
+            totals.ledger.more_time = runs_option(2 * max(options.runs, opening_runs))
+        elif totals.opening_left:
             totals.ledger.more_time = for_option(totals.spent_before_s + opening_needs_s(totals, seconds))
     return totals
+
+
+def _own_runs(options: SweepOptions) -> float:
+    """In the simulator, each shard goes through the whole list.  Real runs have no such list, so shards divide them."""
+    if options.runs is None:
+        return inf
+    is_simulated = all(has_virtual_time(where.backend) for _, where in options.campaigns)
+    return options.runs if is_simulated else options.shard.share_of(options.runs)
 
 
 def _has_failed(totals: SweepTotals) -> bool:
     return totals.has_failure or any(check.result == "failed" for check in totals.ledger.checks)
 
 
-def _repeat_known(known_of: KnownOf, store: Path, totals: SweepTotals, *, until: float) -> list[FailingAgain]:
+def _repeat_known(
+    known_of: KnownOf, store: Path, totals: SweepTotals, shard: Shard, *, until: float
+) -> list[FailingAgain]:
     """Repeat the corpus and the failures of `store`, also those of the nightly runs in it."""
     known = KnownFailures(
         find_project(), known_of.subject, store, totals.ledger, totals.coverage, until, known_of.only_backend
     )
-    totals.known += repeat_corpus(known).in_lines()
+    if shard.is_first:
+        totals.known += repeat_corpus(known).in_lines()
     totals.known += repeat_stored(known, [store, *stores_of_nights(store / "nights")]).in_lines()
     for returned in known.returned:
         totals.returned.append(str(returned.run))
@@ -247,6 +276,10 @@ def for_option(seconds: float) -> str:
     return f"--for {ceil(seconds / 60)}m"
 
 
+def runs_option(runs: float) -> str:
+    return f"--runs {10 * ceil(runs / 10)}"
+
+
 def _large_campaigns(where: Where, totals: SweepTotals) -> list[tuple[Campaign, Where]]:
     """Return the large campaigns that can run, and note the others as skipped.  Real nodes get none."""
     if not has_virtual_time(where.backend) or not where.subject.kind.large_campaigns:
@@ -272,74 +305,33 @@ class _NewSeeds(Work):
     """The work of a timed sweep."""
 
     triage: Triage
-    restarts: dict[str, list[float]] = field(default_factory=dict)
-    """For each backend, how long its nodes took to serve again after kills."""
     endless = True
 
+    def __post_init__(self) -> None:
+        self._scheduler = Scheduler(self.campaigns, self.totals.ledger)
+
     def choose(self, campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
-        self._note_missing_evidence()
-        return next_campaign(campaigns)
+        return self._scheduler.choose(campaigns)
 
     def takes_single_seeds(self, progress: CampaignProgress) -> bool:
         return takes_single_seeds(progress)
 
-    def queue_shrinks(self, *, has_new_runs: bool) -> None:
+    def queue_shrinks(self, *, has_new_runs: bool, workers: int) -> None:
         """A failure waits for the end of the opening.  Otherwise a few slow failures could take a claim's time."""
+        if self.dask is not None:
+            self.triage.time.workers = max(1, workers)
         if self.shrinks or (has_new_runs and not opening_has_ended(self.campaigns)):
             return
         if job := self.triage.next_shrink(has_new_runs=has_new_runs):
             self.shrinks.append(job)
-
-    def _note_missing_evidence(self) -> None:
-        """A claim whose short run has failed needs no further seed of it."""
-        ledger = self.totals.ledger
-        failover = ledger.evidence.get(FAILOVER, ClaimEvidence())
-        lacks_nodes = FAILOVER in ledger.claims and bool(failover.nodes_left) and not failover.broken
-        open_claims = [claim for name, claim in ledger.claims.items() if name not in ledger.evidence]
-        if lacks_nodes:
-            open_claims.append(ledger.claims[FAILOVER])
-        may_still_show = {progress.campaign.name for progress in self.campaigns if progress.batches_running}
-        owing = {
-            run
-            for claim in open_claims
-            if not claim.optional and may_still_show.isdisjoint(claim.runs)
-            for run in claim.runs
-        }
-        owing.discard(RESETS_RUN)  # its faults give no other evidence
-        if RESETS_RUN not in may_still_show and not ledger.campaigns.get(RESETS_RUN, CampaignTally()).judged:
-            owing.add(RESETS_RUN)  # its seeds were left out
-        for progress in filter(in_opening, self.campaigns):
-            has_not_passed = progress.last_run is not None and not progress.last_run.as_expected
-            has_faults = bool(progress.campaign.faults)
-            progress.owes_evidence = progress.campaign.name in owing and has_faults and not has_not_passed
-            if lacks_nodes and progress.campaign.name in ledger.claims[FAILOVER].runs:
-                progress.owed_nodes = max(failover.nodes_away)
 
     def take(self, progress: CampaignProgress, run: SeedResult) -> None:
         for earlier in run.retried:
             say(f"{progress.campaign.name} seed {run.seed}: {earlier.line()}")
         if self.totals.opening_ended_s is None and in_opening(progress) and opening_has_ended(self.campaigns):
             self.totals.opening_ended_s = time.monotonic() - self.totals.begun
-        if run.restart_s is not None:
-            self._pace_restarts(progress.where.backend, run.restart_s)
-        if run.operation_s is not None:
-            self._size_loads(progress.where.backend, run.operation_s)
+        self._scheduler.learn(progress, run)
         self.triage.take(progress, run)
-
-    def _pace_restarts(self, backend: str, restart_s: float) -> None:
-        """Let later plans leave the nodes the time that a restart takes."""
-        measured = self.restarts.setdefault(backend, [])
-        measured.append(restart_s)
-        for progress in self.campaigns:
-            if progress.where.backend == backend:
-                progress.where = replace(progress.where, restart_s=median(measured))
-
-    def _size_loads(self, backend: str, operation_s: float) -> None:
-        """The lowest figure counts, because each one includes the start, and the faults of its run."""
-        for progress in self.campaigns:
-            known_s = progress.where.operation_s
-            if progress.where.backend == backend and (not known_s or operation_s < known_s):
-                progress.where = replace(progress.where, operation_s=operation_s)
 
 
 def keep(

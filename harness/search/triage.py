@@ -54,6 +54,8 @@ from harness.support.errors import BadInput
 from harness.support.output import say
 
 NOT_COMPARED_MAX = 10
+COUNTED_SHRINKS = 3
+COUNTED_BUDGET = Budget(30.0, longest_s=180.0, counts_work=True)
 
 
 @dataclass(eq=False)
@@ -93,6 +95,7 @@ class _Group:
     """Those that are distinct or unfinished."""
     fingerprint: str = ""
     """That of the first of them."""
+    shrinks_begun: int = 0
 
     @property
     def has_begun(self) -> bool:
@@ -115,13 +118,17 @@ class Shrunk(NamedTuple):
 
 @dataclass
 class Triage:
-    """With `keep_all`, no run is removed.  A sweep that ends at its first failure shrinks that with `jobs_at_end`."""
+    """With `keep_all`, no run is removed.  A sweep that ends at its first failure shrinks that with `jobs_at_end`.
+
+    A sweep that `counts_work` has no time to share.  It shrinks after its last run, a fixed number of each group.
+    """
 
     totals: SweepTotals
     store: Path
     time: ShrinkTime
     keep_all: bool = False
     jobs_at_end: int = 0
+    counts_work: bool = False
     _groups: dict[tuple[str, ...], _Group] = field(default_factory=dict)
 
     # Taking failures
@@ -203,6 +210,8 @@ class Triage:
     def next_shrink(self, *, has_new_runs: bool) -> Job | None:
         """Return the shrink that may begin now.  Without new runs, the sweep ends as soon as each group has had one."""
         waiting = [(failed, group) for group in self._groups.values() for failed in group.waiting if failed.progress]
+        if self.counts_work:
+            return None if has_new_runs else self._counted_shrink(waiting)
         if not waiting:
             return None
         failed, group = min(waiting, key=lambda pair: _rank(*pair))
@@ -221,15 +230,34 @@ class Triage:
         budget = self.time.budget(run_s=0.0 if is_first else failed.run.wall_s)
         return self._shrink(failed, group, budget) if budget.seconds >= USEFUL_S else None
 
+    def _counted_shrink(self, waiting: list[tuple[_Failed, _Group]]) -> Job | None:
+        """A group has one shrink at a time, because each result decides which of its failures is next."""
+        shrinks_max = 1 if self.jobs_at_end else COUNTED_SHRINKS
+        due = [
+            (failed, group) for failed, group in waiting if not group.shrinking and group.shrinks_begun < shrinks_max
+        ]
+        if not due:
+            return None
+        failed, group = min(due, key=lambda pair: _rank(*pair))
+        return self._shrink(failed, group, COUNTED_BUDGET._replace(jobs=self.jobs_at_end or 1))
+
     def _shrink(self, failed: _Failed, group: _Group, budget: Budget) -> Job:
         assert failed.progress is not None
         group.waiting.remove(failed)
         group.shrinking.append(failed)
+        group.shrinks_begun += 1
         charged_s = (
             max(budget.seconds, budget.longest_s) + CLOSING_RUNS * failed.run.wall_s if failed.run.anomalies else 0.0
         )
         self.time.charged_s += charged_s
-        call = partial(store_and_shrink, failed.progress.campaign, failed.run, failed.where, self.store, budget)
+        call = partial(
+            store_and_shrink,
+            campaign=failed.progress.campaign,
+            result=failed.run,
+            where=failed.where,
+            store=self.store,
+            budget=budget,
+        )
         return Job(failed.progress, [failed.run.seed], call, then=partial(self._take_shrunk, failed, group, charged_s))
 
     def _take_shrunk(self, failed: _Failed, group: _Group, charged_s: float, shrunk: Shrunk) -> None:
@@ -365,9 +393,16 @@ def store_and_shrink(campaign: Campaign, result: SeedResult, where: Where, store
         except BaseException:
             remove_run(path)
             raise
-    seconds, longest_s, jobs = budget
+    seconds, longest_s, jobs, counts_work = budget
     smallest = find_smallest(
-        plan, result.anomalies, where=where, beside=path, budget_s=seconds, longest_s=longest_s, jobs=jobs
+        plan,
+        result.anomalies,
+        where=where,
+        beside=path,
+        budget_s=seconds,
+        longest_s=longest_s,
+        jobs=jobs,
+        counts_work=counts_work,
     )
     if smallest is None:
         name = fingerprint(plan, read_verdict(path))

@@ -28,8 +28,8 @@ Nodes that send each other nothing, such as those of an echo server, cannot be h
 as the runs show that, a campaign with pauses is next, even within the opening.  And a campaign whose fixed faults have
 hit nothing for that reason gets no second run.
 
-Verdicts play no part in the choice.  `loop` asks for a campaign whenever a worker is idle, and decides how many seeds
-the campaign gets.  `timed_sweep` says which seeds these are.
+In the simulator, "time" means counted work (`harness.run.counted_work`), so a slow machine has the same shares.
+Verdicts play no part in the choice.  `loop` or `run_list` asks for a campaign, and decides how many seeds it gets.
 """
 
 from __future__ import annotations
@@ -96,7 +96,7 @@ def next_campaign(campaigns: Sequence[CampaignProgress]) -> CampaignProgress:
         if pausing := _untried_pauses(campaigns):
             return min(pausing, key=cost)
         campaigns = [progress for progress in campaigns if not _cannot_hit(progress)] or campaigns
-    rest_of_opening = [progress for progress in campaigns if in_opening(progress) and _awaits_a_run(progress)]
+    rest_of_opening = [progress for progress in campaigns if awaits_opening_run(progress)]
     if rest_of_opening:
         begun = {progress.campaign.name for progress in campaigns if not _has_not_begun(progress)}
         return min(rest_of_opening, key=lambda progress: _rank_in_opening(progress, begun))
@@ -140,6 +140,10 @@ def _owes_an_outage(progress: CampaignProgress) -> bool:
 
 def in_opening(progress: CampaignProgress) -> bool:
     return progress.opens
+
+
+def awaits_opening_run(progress: CampaignProgress) -> bool:
+    return in_opening(progress) and _awaits_a_run(progress)
 
 
 def opening_has_ended(campaigns: Sequence[CampaignProgress]) -> bool:
@@ -340,7 +344,7 @@ def _expected_s(progress: CampaignProgress, opening: Sequence[CampaignProgress])
     backend = progress.where.backend
     ended = [other for other in opening if other.last_run is not None and other.where.backend == backend]
     if has_virtual_time(backend):
-        return mean(other.first_run_s for other in ended) if ended else 1.0
+        return mean(other.slowest_s for other in ended) if ended else 1.0
     if not ended:
         return cost(progress) + START_AND_STOP_S
     start_and_stop_s = mean(max(0.0, other.first_run_s - cost(other)) for other in ended)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import islice
 from math import inf
 from pathlib import Path
 from typing import Any, ClassVar, Literal, NamedTuple, Self
@@ -16,11 +17,16 @@ from harness.project import Project
 from harness.search.accepted import AcceptedBugs
 from harness.search.results import SweepResult, SweepTotals
 from harness.search.seed import SeedResult, Try
+from harness.search.shard import WHOLE, Shard
 from harness.support.errors import BadInput
+
+BATCH_S = 5.0
+"""The aim for the length of a batch.  An interrupted sweep loses so much work of each process."""
+BATCH_MAX = 100
 
 
 class Until(NamedTuple):
-    """When a search ends before its seeds do.  No batch begins after `seconds`.
+    """When a search ends before its seeds do.  No batch begins after `seconds`, or after `runs` seeds.
 
     The first unexpected verdict that is not unknown ends what `failure_ends` names.  Running batches still come back,
     but a search that has ended so does not wait for further runs of real nodes.
@@ -28,6 +34,7 @@ class Until(NamedTuple):
 
     seconds: float = inf
     failure_ends: Literal["nothing", "campaign", "search"] = "nothing"
+    runs: float = inf
 
 
 @dataclass(eq=False)
@@ -52,14 +59,17 @@ class CampaignProgress:
     stored_runs: int = 0
     """The runs of the campaign that were in the store before the search."""
     margin_s: float = 0.0
-    """No run begins if less time than this is left."""
+    """No run begins if less time than this is left.  In a `RunList`, none begins before so much work is done."""
     seeds_begun: int = 0
     """The seeds that batches have taken, whether their runs have ended or not."""
     batches_running: int = 0
     spent_s: float = 0.0
-    """The real time of all its runs.  A run that has not ended yet counts with an estimate."""
+    """The work seconds of all its runs.  A run that has not ended yet counts with an estimate."""
     first_run_s: float = 0.0
     longest_s: float = 0.0
+    """The work seconds of its first run, and of its costliest one."""
+    slowest_s: float = 0.0
+    """The real time of its slowest run."""
     last_run: SeedResult | None = None
     """The run that ended last.  A skipped seed is no run."""
     error: BadInput | None = None
@@ -93,14 +103,36 @@ class CampaignProgress:
         """Whether each seed has other faults and other machines."""
         return self.campaign.is_swarm or isinstance(self.campaign, OpenCampaign)
 
+    def take_seeds(self, size: int, estimate_s: float) -> list[int]:
+        """Return the next seeds, and charge the campaign with an estimate of the work of each."""
+        seeds = list(islice(self.seeds, size))
+        self.spent_s += estimate_s * len(seeds)
+        self.seeds_begun += len(seeds)
+        self.seeds_left -= len(seeds)
+        return seeds
+
+    def note_run(self, run: SeedResult, estimate_s: float) -> None:
+        """Replace the estimate of a seed by its true work."""
+        # A seed that could not begin keeps its estimate.  Else its campaign would cost nothing, and always be next.
+        if run.work_s or not run.lacking:
+            self.spent_s += run.work_s - estimate_s
+        if run.lacking:
+            return
+        self.first_run_s = self.first_run_s or run.work_s
+        self.longest_s = max(self.longest_s, run.work_s)
+        self.slowest_s = max(self.slowest_s, run.wall_s)
+        self.last_run = run
+
     @classmethod
-    def of(cls, path: Path, where: Where, seeds: Sequence[int], *, named: bool = False) -> Self:
+    def of(cls, path: Path, where: Where, seeds: Sequence[int], *, named: bool = False, shard: Shard = WHOLE) -> Self:
         """Begin with a campaign's file.  No seeds are left if the campaign cannot run.  Raises BadInput."""
         campaign = read_campaign(path)
         obstacles = campaign_obstacles(campaign, where, seed=seeds[0], source=path.name)
         # Each seed of an open campaign draws its own plan, so the first seed's obstacles need not stop the later ones.
         is_open = isinstance(campaign, OpenCampaign)
         later_seeds_may_run = is_open and len(seeds) > 1 and where.transport in (None, *transports_for(campaign, where))
+        if shard.label:
+            seeds = [seed for seed in seeds if shard.owns_run(campaign.name, seed)]
         progress = cls(campaign, where, iter(seeds), seeds_left=len(seeds), path=path, named=named)
         progress.result.lacking = obstacles
         if obstacles and not later_seeds_may_run:
@@ -109,17 +141,21 @@ class CampaignProgress:
 
 
 class Job(NamedTuple):
-    """A batch of `seeds`, or the shrinking of one seed.  A worker runs `call`, and `then` gets the result."""
+    """A batch of `seeds`, or the shrinking of one seed.  A worker runs `call`.
+
+    `then` gets the result of a shrink.  The loop takes that of a batch, and has charged `estimate_s` for each seed.
+    """
 
     progress: CampaignProgress
     seeds: list[int]
-    call: Callable[[], Any]
-    then: Callable[[Any], None]
+    call: Callable[..., Any]
+    then: Callable[[Any], None] | None = None
     tries: int = 1
     hangs_at: float = inf
     """The monotonic time after which the job counts as hanging."""
     earlier: tuple[Try, ...] = ()
     """The try that this one follows.  Such a job has its machine alone."""
+    estimate_s: float = 0.0
 
     @property
     def name(self) -> str:
@@ -153,6 +189,9 @@ class Work:
     """The failures that wait to be shrunk.  They go before new seeds, so that failures do not pile up."""
     project: Project | None = None
     """The project whose corpus has the accepted bugs.  The default is that of the current directory."""
+    shard: Shard = WHOLE
+    first_seed: int = 0
+    """These two are for a `RunList`, which does not use the campaigns' own seeds."""
     endless: ClassVar[bool] = False
     """Endless work outlives every error of a job, and `take` counts its runs in the store."""
 
@@ -163,7 +202,7 @@ class Work:
     def takes_single_seeds(self, progress: CampaignProgress) -> bool:
         return False
 
-    def queue_shrinks(self, *, has_new_runs: bool) -> None:
+    def queue_shrinks(self, *, has_new_runs: bool, workers: int) -> None:
         """Add the shrinks that may begin now to `shrinks`.  `has_new_runs` is false when no further batch can begin."""
 
     def take(self, progress: CampaignProgress, run: SeedResult) -> None:

@@ -1,10 +1,10 @@
-"""Where a search runs: in this process, in processes on this machine, or on a cluster of dask.distributed."""
+"""Where a search runs: in this process, in processes on this machine, or on a Dask cluster (`remote`)."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from concurrent.futures import BrokenExecutor, Future
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Any, Protocol
 
 from harness.support.ending import ENDING_S
@@ -30,7 +30,14 @@ class Workers(Protocol):
     @property
     def size(self) -> int: ...
 
-    def submit(self, call: Callable[..., Any], /, *arguments: Any) -> Future[Any]: ...
+    @property
+    def is_lost(self) -> bool:
+        """Whether no worker is left, and none will come."""
+
+    def problem(self) -> str | None:
+        """Return why there is no worker, if there is none."""
+
+    def submit(self, call: Callable[..., Any], /) -> Future[Any]: ...
 
     def is_past_heal(self, future: Future[Any]) -> bool:
         """Return whether this work is known to be in a run that has lifted its faults, or in a further try of it."""
@@ -43,7 +50,20 @@ def has_result(future: Future[Any]) -> bool:
     return future.done() and not future.cancelled() and future.exception() is None
 
 
-class Inline:
+def worker_has_died(future: Future[Any]) -> bool:
+    return future.cancelled() or isinstance(future.exception(), BrokenExecutor | KeyboardInterrupt)
+
+
+class _Local:
+    """This machine always has workers."""
+
+    is_lost = False
+
+    def problem(self) -> None:
+        return None
+
+
+class Inline(_Local):
     """This process, in which a debugger and a test's patches work.  `submit` returns when the work is done."""
 
     size = 1
@@ -63,7 +83,7 @@ class Inline:
         pass
 
 
-class Processes:
+class Processes(_Local):
     """Processes on this machine.  Each has a pool of its own, so one that dies takes only its own work with it."""
 
     def __init__(self, stack: ExitStack, size: int, *, gives_way: bool = False) -> None:
@@ -100,47 +120,19 @@ class Processes:
 
 
 class Cluster:
-    """The workers of a dask scheduler.  If a worker dies, the scheduler gives its work to another.
-
-    The workers whose addresses are in `refused` are not counted, and are avoided.
-    """
+    """A connection to a Dask scheduler.  A search uses its `client` through `remote`, which has the safeguards."""
 
     def __init__(self, client: Any) -> None:
         self.client = client
-        self.refused: set[str] = set()
-        self._gone = False
-        self._threads: dict[str, int] = {}
 
     @property
     def size(self) -> int:
-        """The number of threads that the workers have now.  Workers may come and go, and the scheduler may go."""
-        self._threads = {}
-        if not self._gone:
-            try:
-                self._threads = self.client.nthreads(callback_timeout=CONNECT_S)
-            except (OSError, RuntimeError, AttributeError):  # the last is that of a client that has closed itself
-                self._gone = self.client.status != "running"
-        return sum(self._threads[address] for address in self._usable())
-
-    @property
-    def all_refused(self) -> bool:
-        return bool(self._threads) and not self._usable()
-
-    def _usable(self) -> list[str]:
-        return [address for address in self._threads if address not in self.refused]
+        """The number of threads that the workers have now."""
+        return int(sum(self.client.nthreads(callback_timeout=CONNECT_S).values()))
 
     def submit(self, call: Callable[..., Any], /, *arguments: Any) -> Future[Any]:
-        # The list is only a preference, because else the scheduler would keep the work of a dead worker for ever.
-        preference = {"workers": self._usable(), "allow_other_workers": True} if self.refused else {}
-        future: Future[Any] = self.client.get_executor(pure=False, **preference).submit(call, *arguments)
+        future: Future[Any] = self.client.get_executor(pure=False).submit(call, *arguments)
         return future
-
-    def is_past_heal(self, future: Future[Any]) -> bool:
-        """A dask worker does not tell how far its run has come."""
-        return False
-
-    def abandon(self, *, real: bool) -> None:
-        """Do nothing: the scheduler drops the work when the client closes."""
 
 
 @contextmanager
@@ -151,8 +143,11 @@ def dask_cluster(address: str) -> Iterator[Cluster]:
     except ImportError:
         raise BadInput("--dask", "", "needs dask.distributed: pip install distributed") from None
     try:
-        client = Client(address, timeout=CONNECT_S)
-    except (OSError, ValueError) as error:
+        client = Client(address, timeout=CONNECT_S, set_as_default=False)
+    except (OSError, ValueError, TypeError) as error:  # the last is for a TLS address without certificates
         raise BadInput("--dask", address, f"no scheduler answers: {error}") from None
-    with client:
+    try:
         yield Cluster(client)
+    finally:
+        with suppress(Exception):  # the results of a search must not be lost with its scheduler
+            client.close(timeout=CONNECT_S)

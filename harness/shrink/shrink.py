@@ -72,7 +72,7 @@ from harness.support.errors import BadInput
 from harness.support.named import is_reference
 
 BUDGET_S = 60.0
-"""Of processor time, so that a busy machine does not change the result."""
+"""In work seconds, so that each machine finds the same schedule."""
 SPIN_S = 0.5
 """When a hang is shrunk, so much processor time in the same loop counts as that hang.  The last run proves it."""
 SLOW_S = 2.0
@@ -98,7 +98,7 @@ class Shrinker:
 
     The plan keeps only the checker that finds `target`, unless the anomaly needs the requests of another.  `stored` is
     a run of `plan`.  It saves runs, because it has the cause and the time of the anomaly.  `Budget` explains
-    `budget_s`, `longest_s` and `jobs`.
+    `budget_s`, `longest_s`, `jobs` and `counts_work`.
     """
 
     def __init__(
@@ -111,6 +111,7 @@ class Shrinker:
         longest_s: float = 0.0,
         jobs: int = 1,
         stored: Result | None = None,
+        counts_work: bool = True,
     ) -> None:
         self.plan = judged_only_for(plan, target, with_recovery=stored is not None and needs_recovery(stored, target))
         self.target = target
@@ -118,7 +119,7 @@ class Shrinker:
         self._whole = plan
         self._where = where
         self._run_of_plan = stored
-        self._tries = Tries(Budget(budget_s, longest_s, jobs))
+        self._tries = Tries(Budget(budget_s, longest_s, jobs, counts_work))
         self._ends_at_heal = False
         self._stuck_at = inf
         """The size at which further tries have found nothing."""
@@ -138,7 +139,7 @@ class Shrinker:
     def is_late(self) -> bool:
         """Whether runs are slow, and either the time is over or each further run would have the long wait."""
         waits_long = self._run_of_plan is not None and has_waited_long(self._run_of_plan)
-        return (self._tries.share_used > 1 or waits_long) and self._tries.longest_s > SLOW_S
+        return (self._tries.share_used > 1 or waits_long) and self._tries.costliest_s > SLOW_S
 
     def go_on_from(self, earlier: Plan, bookmark: Bookmark) -> None:
         """Begin where an earlier search has stopped, unless its plan no longer shows the anomaly."""

@@ -66,7 +66,7 @@ TRAIL_ROWS = 20
 MESSAGE_SHOWN = 600
 REPEATS = 3
 AT_ONCE_S = 10.0
-"""The processor time for the search in commands other than `shrink`."""
+"""The work seconds for the search in commands other than `shrink`."""
 SLOW_RUNS_FACTOR = 6
 """If runs are slow, a search whose time the user has not named may take so many times as long."""
 
@@ -109,13 +109,14 @@ def find_smallest(
     longest_s: float | None = None,
     jobs: int | None = None,
     on_servers: bool = False,
+    counts_work: bool = True,
 ) -> Smallest | None:
     """Make `plan` as small as possible, so that it still shows one of `anomalies`.  Return a run of the smallest plan.
 
-    The search takes `budget_s` of processor time.  If runs are slow, it takes up to `longest_s`, by default
-    SLOW_RUNS_FACTOR times as much, and uses `jobs` processors, by default all.  Return None if the campaign expects all
-    of `anomalies`, or if the simulator cannot run the plan or shows none of them.  The run is stored in
-    `beside`/smallest.  If one is there already, the search goes on from it.
+    The search takes `budget_s` work seconds, or without `counts_work` so much CPU time.  If runs are slow, it takes up
+    to `longest_s`, by default SLOW_RUNS_FACTOR times as much, and uses `jobs` processors, by default all.  Return None
+    if the campaign expects all of `anomalies`, or if the simulator cannot run the plan or shows none of them.  The run
+    is stored in `beside`/smallest.  If one is there already, the search goes on from it.
 
     With `on_servers`, a real run of an unmodified program is shrunk on its own backend, which takes seconds for each
     candidate.  `budget_s` is then real time.
@@ -138,7 +139,7 @@ def find_smallest(
     shrink = _shrink_in_simulator if has_virtual_time(where.backend) else _shrink_on_real_nodes
     if longest_s is None:
         longest_s = SLOW_RUNS_FACTOR * budget_s
-    return shrink(plan, target, where, beside, Budget(budget_s, longest_s, jobs or processors()))
+    return shrink(plan, target, where, beside, Budget(budget_s, longest_s, jobs or processors(), counts_work))
 
 
 def _stored_verdict(run: Path | None) -> Verdict | None:
@@ -163,8 +164,17 @@ def _shrink_in_simulator(plan: Plan, target: str, where: Where, beside: Path | N
     stored = None
     if beside is not None and _is_same_run(plan, where, beside):
         stored = _stored_run(plan, beside)
-    seconds, longest_s, jobs = budget
-    shrinker = Shrinker(plan, target, where=where, budget_s=seconds, longest_s=longest_s, jobs=jobs, stored=stored)
+    seconds, longest_s, jobs, counts_work = budget
+    shrinker = Shrinker(
+        plan,
+        target,
+        where=where,
+        budget_s=seconds,
+        longest_s=longest_s,
+        jobs=jobs,
+        stored=stored,
+        counts_work=counts_work,
+    )
     if (earlier := _earlier_for(target, beside)) and earlier.path:
         shrinker.go_on_from(earlier.outcome.plan, read_bookmark(earlier.path))
     _run_with_progress(shrinker, plan)
@@ -277,12 +287,26 @@ def how_often(plan: Plan, anomalies: Sequence[str], where: Where) -> str:
 
 
 def search_and_measure(
-    plan: Plan, anomalies: Sequence[str], *, where: Where, beside: Path, budget_s: float, longest_s: float | None = None
+    plan: Plan,
+    anomalies: Sequence[str],
+    *,
+    where: Where,
+    beside: Path,
+    budget_s: float,
+    longest_s: float | None = None,
+    counts_work: bool = True,
 ) -> Found:
     """Call `find_smallest`.  Return the size of its plan, or of `plan` if it finds none, and the cost of the search."""
     wall, cpu = time.monotonic(), processor_time()
     found = find_smallest(
-        plan, anomalies, where=where, beside=beside, budget_s=budget_s, longest_s=longest_s, on_servers=True
+        plan,
+        anomalies,
+        where=where,
+        beside=beside,
+        budget_s=budget_s,
+        longest_s=longest_s,
+        on_servers=True,
+        counts_work=counts_work,
     )
     small = found.outcome.plan if found is not None else plan
     return Found(

@@ -24,7 +24,7 @@ from harness.cli.init import WORKFLOW
 from harness.support.places import ROOT
 from tests.docs.test_examples import blocks
 
-GITHUB_NIGHTLY, GITHUB_PAGES, GITLAB, GITLAB_SHELL_RUNNER = blocks("guides/ci.md", "yaml")
+GITHUB_NIGHTLY, GITHUB_PAGES, GITHUB_MATRIX, GITLAB, GITLAB_SHELL_RUNNER = blocks("guides/ci.md", "yaml")
 WHOLE_JOBS = os.environ.get("WHOLE_JOBS")
 SOURCE = "knhk.whl"
 JOB_S = 1200
@@ -75,6 +75,7 @@ class Job:
     environment: dict[str, str]
     passed: bool = True
     log: str = ""
+    shard: int | None = None
     missing: list[str] = field(default_factory=list)
     """The paths that the job wanted to keep, and that had no file."""
 
@@ -88,6 +89,7 @@ class Job:
 
     def run(self, script):
         script = script.replace("--for 15m", f"--for {WHOLE_JOBS or '1s'}")
+        script = script if WHOLE_JOBS else script.replace("--runs 300", "--runs 30")
         command = ["bash", "-e", "-c", STAND_INS + script]
         options = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": JOB_S}
         done = subprocess.run(command, cwd=self.workspace, env=self.environment, **options)
@@ -155,9 +157,17 @@ class GitHub(Service):
         text = (self.project / WORKFLOW).read_text() + GITHUB_PAGES
         return self._run(text, "nightly", {"KNHK_SOURCE": SOURCE})
 
-    def _run(self, text, name, filled_in):
+    def matrix_jobs(self, shards):
+        """Run these of two shards, and return them with the job that joins them."""
+        self._shards = []
+        for shard in shards:
+            self._shards.append(self._run(GITHUB_MATRIX, "search", self.variables, shard=shard))
+        return *self._shards, self._run(GITHUB_MATRIX, "result", self.variables)
+
+    def _run(self, text, name, filled_in, shard=None):
         workflow = yaml.safe_load(text)
         job = self.new_job(workflow["env"], filled_in)
+        job.shard = shard
         for step in workflow["jobs"][name]["steps"]:
             assert step.keys() <= {"if", "run", "uses", "with"}, step
             if not self._is_due(job, step.get("if", "success()")):
@@ -172,12 +182,15 @@ class GitHub(Service):
     def _is_due(self, job, condition):
         if variable := re.fullmatch(r"env\.(\w+) != ''", condition):
             return job.passed and job.environment[variable[1]] != ""
+        if condition == "matrix.shard == 1":
+            return job.passed and job.shard == 1
         return {"success()": job.passed, "failure()": not job.passed, "always()": True}[condition]
 
     def _evaluated(self, job, text):
         values = {f"env.{name}": value for name, value in job.environment.items()}
         values |= {"github.run_id": str(job.number), "github.run_attempt": "1"}
-        return re.sub(r"\$\{\{ (.*?) \}\}", lambda expression: values[expression[1]], text)
+        values |= {"matrix.shard": str(job.shard), "strategy.job-total": "2"}
+        return re.sub(r"\$\{\{ (.*?) \}\}", lambda expression: values[expression[1]], str(text))
 
     def _use(self, job, action, inputs):
         if action == "actions/checkout":
@@ -189,6 +202,9 @@ class GitHub(Service):
             self.save(job, inputs["path"], inputs["key"])
         elif action == "actions/upload-artifact":
             job.keep(inputs["path"], job.artifacts / inputs["name"], follow_links=True)
+        elif action == "actions/download-artifact":
+            for artifact in (found for shard in self._shards for found in shard.artifacts.glob(inputs["pattern"])):
+                shutil.copytree(artifact, job.workspace / inputs["path"] / artifact.name)
         elif action == "actions/upload-pages-artifact":
             job.keep(inputs["path"], job.directory / "pages", follow_links=True)
         else:

@@ -130,6 +130,24 @@ def test_red_jobs_keep_their_failure_and_a_night_has_new_seeds_even_without_its_
     assert third.passed and ": gone" in report_of(third), third.log
 
 
+@pytest.mark.parametrize("service", [GitHub])
+def test_a_matrix_of_jobs_is_red_until_the_fix_and_unknown_without_a_shard(push):
+    main(["init"])
+    edit("my_mesh.py", "ACKNOWLEDGE_EARLY = False", "ACKNOWLEDGE_EARLY = True")
+    service = push("asyncio")
+    *_, result = service.matrix_jobs([1, 2])
+    assert not result.passed and "lost-write" in report_of(result), result.log
+
+    edit("my_mesh.py", "ACKNOWLEDGE_EARLY = True", "ACKNOWLEDGE_EARLY = False")
+    commit(service.project)
+    first, second, result = service.matrix_jobs([1, 2])
+    assert "earlier failures" in first.log and "earlier failures" not in second.log
+    assert result.passed and ": gone" in report_of(result), result.log
+
+    second, result = service.matrix_jobs([2])
+    assert second.passed and not result.passed and "missing shards: 1/2" in result.log
+
+
 @pytest.mark.containers(problem=problem_here(("knhk-example-python",)))
 class TestImage:
     """pytest-xdist may give each class to another worker."""

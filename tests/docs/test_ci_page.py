@@ -15,7 +15,7 @@ from docs.commit_jobs import JOBS
 from harness.cli.init import WORKFLOW
 from harness.cli.parser import build_parser, main
 from harness.support.places import ROOT
-from tests.docs.ci_machines import GITHUB_NIGHTLY, GITHUB_PAGES
+from tests.docs.ci_machines import GITHUB_MATRIX, GITHUB_NIGHTLY, GITHUB_PAGES
 
 
 def test_the_nightly_workflow_is_the_one_that_init_writes(tmp_path):
@@ -54,7 +54,7 @@ def test_the_job_for_pages_is_our_own():
 
 def test_each_action_has_one_version_everywhere():
     ours = [file.read_text() for file in (ROOT / ".github").rglob("*.yml")]
-    text = "".join([*(job.workflow for job in JOBS.values()), GITHUB_NIGHTLY, GITHUB_PAGES, *ours])
+    text = "".join([*(job.workflow for job in JOBS.values()), GITHUB_NIGHTLY, GITHUB_PAGES, GITHUB_MATRIX, *ours])
     versions = Counter(action for action, _ in set(re.findall(r"uses: (actions/[\w-]+)\S*@(\S+)", text)))
     assert set(versions.values()) == {1}, versions
 

@@ -199,7 +199,7 @@ def test_two_crashes_in_one_campaign_are_two_failures(mesh, monkeypatch):
     from harness.run.where import where_to
 
     mesh(TWO_CRASHES)
-    monkeypatch.setattr(loop, "islice", lambda seeds, size: range(8))
+    monkeypatch.setattr("harness.search.work.islice", lambda seeds, size: range(8))
     options = timed_sweep.SweepOptions(
         runnable_campaigns([Path("campaigns/small.toml")], where_to("sim", Path("subject.toml")))[0]
     )

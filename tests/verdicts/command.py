@@ -117,6 +117,6 @@ def main(arguments: list[str]) -> int:
         if len(cells) > 1:
             parser.error(f"--write takes one cell, and not {len(cells)}")
         write_project(cells[0], options.write, {})
-        print(f"cd {options.write} && knhk sweep --for 2m --until-caught")
+        print(f"cd {options.write} && knhk sweep --runs 300 --until-caught")
         return 0
     return report(run(cells, options))

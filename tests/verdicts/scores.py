@@ -13,12 +13,13 @@ from typing import NamedTuple
 from verdicts.cell import SYSTEMS, Cell
 from verdicts.expectations import expectation_of
 from verdicts.project import write_project
-from verdicts.sweep import Bound, Sweep, sweep
+from verdicts.sweep import Sweep, sweep
 from verdicts.variations import VARIATIONS
 
 KNOWN = Path(__file__).with_name("known.toml")
-BROKEN = Bound(runs=2, runs_max=30, strikes=10)
-CORRECT = Bound(runs=4, runs_max=30)
+RUNS_OF_CORRECT, RUNS_OF_BROKEN = 20, 60
+"""A broken cell can have more, because its sweep ends at the first failure."""
+RUNS_FOR_EACH_CAMPAIGN, RUNS_FOR_LARGE_CAMPAIGNS = 300, 1500
 ADVICE_ROUNDS = 3
 RAISED = {"start_s": 30.0, "deadline_s": 10.0, "round_s": 0.5, "timeout_s": 1.0}
 """The keys that advice may ask to raise without naming a value, and their defaults.  Following it doubles them."""
@@ -45,19 +46,9 @@ def score(cell: Cell, patience: int = 1) -> Score:
     """`patience` multiplies the number of runs."""
     begun = time.monotonic()
     subject, promise = expectation_of(cell)
-    usual = BROKEN if subject == "broken" else CORRECT
-    variation = VARIATIONS[cell.variation]
-    needs_a_minute = cell.defect is not None and cell.defect.onset == "minute"
-    is_alone = not SYSTEMS[cell.system].has_peers  # the other long campaigns need several nodes
-    bound = Bound(
-        usual.runs * patience,
-        usual.runs_max * patience,
-        usual.strikes * patience,
-        each_campaign=variation.needs_each_campaign or needs_a_minute,
-        with_large=variation.with_large or (needs_a_minute and is_alone),
-    )
+    runs = patience * runs_for(cell, subject)
     advised: dict[str, str] = {}
-    result = _sweep_cell(cell, advised, bound)
+    result = _sweep_cell(cell, advised, runs)
     for _ in range(ADVICE_ROUNDS):
         if subject == "broken" or result.colour != "unknown":
             break
@@ -65,17 +56,30 @@ def score(cell: Cell, patience: int = 1) -> Score:
         if not changes:
             break
         advised |= changes
-        result = _sweep_cell(cell, advised, bound)
+        result = _sweep_cell(cell, advised, runs)
     wrong, detail = judge(subject, result)
     seconds = round(time.monotonic() - begun, 1)
     evidence = result.campaigns, result.began, result.struck
     return Score(cell.name, subject, promise, result.colour, wrong, detail, advised, *evidence, seconds, result.output)
 
 
-def _sweep_cell(cell: Cell, advised: dict[str, str], bound: Bound) -> Sweep:
+def runs_for(cell: Cell, subject: str) -> int:
+    variation = VARIATIONS[cell.variation]
+    needs_a_minute = cell.defect is not None and cell.defect.onset == "minute"
+    is_alone = not SYSTEMS[cell.system].has_peers  # the other long campaigns need several nodes
+    if variation.with_large or (needs_a_minute and is_alone):
+        return RUNS_FOR_LARGE_CAMPAIGNS
+    if variation.needs_each_campaign or needs_a_minute:
+        return RUNS_FOR_EACH_CAMPAIGN
+    return RUNS_OF_BROKEN if subject == "broken" else RUNS_OF_CORRECT
+
+
+def _sweep_cell(cell: Cell, advised: dict[str, str], runs: int) -> Sweep:
+    """A sweep that only asks for more runs gets them once."""
     with tempfile.TemporaryDirectory(prefix="verdicts-") as folder:
         write_project(cell, Path(folder), advised)
-        return sweep(Path(folder), bound)
+        result = sweep(Path(folder), runs)
+        return sweep(Path(folder), 3 * runs) if result.only_lacks_runs else result
 
 
 def advice_in(output: str, advised: dict[str, str]) -> dict[str, str]:
@@ -98,9 +102,9 @@ def judge(subject: str, result: Sweep) -> tuple[str, str]:
     if subject == "correct":
         return ("" if result.colour == "green" else result.colour), first_reason
     runs = len(result.campaigns)
-    if result.colour == "green" or result.only_lacks_time:
+    if result.colour == "green" or result.only_lacks_runs:
         return "green", f"in {runs} runs, the defect began in {result.began} and struck in {result.struck}"
-    has_struck = result.struck_in_last_run if result.last_verdict else result.struck > 0
+    has_struck = result.struck_in_failed > 0 if result.failed else result.struck > 0
     if not has_struck:
         return result.colour, f"the defect has not caused this: {first_reason}"
     return "", first_reason

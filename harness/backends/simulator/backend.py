@@ -31,7 +31,7 @@ from harness.backends.simulator.host import Connections, Host, Mesh
 from harness.backends.simulator.invariants import KEY, Invariants
 from harness.backends.simulator.liars import SimulatedLiars
 from harness.backends.simulator.look import view_nodes
-from harness.backends.simulator.loop import Loop
+from harness.backends.simulator.loop import Loop, WorkDone
 from harness.backends.simulator.messages import MessageRecorder, Messages, reference_label, text_label
 from harness.backends.simulator.network import Edge, SimulatedNetwork
 from harness.backends.simulator.python_mesh import PythonMesh, stranger_name
@@ -283,6 +283,9 @@ class SimulatorBackend:
 
     def stop(self) -> None:
         self.loop.stopped = True
+
+    def work_done(self) -> WorkDone:
+        return self.loop.work_done()
 
     def trace_hash(self) -> str:
         """Return the hash over every delivered frame, journal write and fault of the run."""

@@ -11,11 +11,18 @@ from collections.abc import Callable, Hashable
 from hashlib import blake2b
 from heapq import heapify, heappop, heappush
 from itertools import count
-from typing import Any
+from typing import Any, NamedTuple
 
 _NOTES_A_BATCH = 512
 Entry = tuple[int, int, Callable[..., object], tuple[Any, ...]]
 """An event: its time, its number, a function and the arguments."""
+
+
+class WorkDone(NamedTuple):
+    """What a simulator has done so far.  Equal runs have equal counts, on any machine."""
+
+    events: int = 0
+    system_calls: int = 0
 
 
 def do_nothing() -> None:
@@ -121,6 +128,9 @@ class Loop:
                 call(arguments[0], arguments[1], arguments[2])
             else:
                 call(*arguments)
+
+    def work_done(self) -> WorkDone:
+        return WorkDone(self.events, self.held_calls)
 
     def trace_hash(self) -> str:
         """Return the hash of all entries so far, as 32 hex digits."""

@@ -208,6 +208,7 @@ BENCHES: dict[str, Callable[[], Iterable[str]]] = {
     "large": _later("harness.dev.bench.large"),
     "asyncio": _later("harness.dev.bench.event_loop"),
     "runs": _later("harness.dev.bench.runs"),
+    "many_machines": _later("harness.dev.bench.many_machines"),
     "virtual_time": _later("harness.dev.bench.virtual_time"),
     "server_costs": _later("harness.dev.bench.server_costs"),
     "set_full": bench_set_full,

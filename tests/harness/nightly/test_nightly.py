@@ -199,7 +199,7 @@ def test_a_campaign_that_fits_one_backend_is_not_skipped_for_the_reason_of_anoth
 
 def test_many_reasons_for_skips_are_one_line_on_the_terminal(tmp_path):
     coverage = Coverage(runs={"sim": {"ran": 1}}, skipped={f"campaign-{n}": f"reason {min(n, 3)}" for n in range(12)})
-    parts = [*night._coverage_parts(coverage, Ledger())[2:], night.Part("canary", True, "found")]
+    parts = [*night.coverage_parts(coverage, Ledger())[2:], night.Part("canary", True, "found")]
     record = Night(name="n", subject="s", next_seed=0, failures=[], parts=parts, figures={})
     skipped, other = night_lines(record, tmp_path)
     assert "12 campaigns" in skipped and other == "canary: found"

@@ -118,7 +118,7 @@ def test_a_run_that_hangs_is_abandoned_and_leaves_nothing(command, monkeypatch, 
 def test_a_failure_outlives_a_hang_in_its_batch_and_in_its_search(monkeypatch, capsys):
     take = timed_sweep._NewSeeds.take
     monkeypatch.setattr(timed_sweep._NewSeeds, "take", lambda *given: (take(*given), set_grace(monkeypatch, 0.5)))
-    monkeypatch.setattr(loop, "islice", lambda seeds, size: range(2))
+    monkeypatch.setattr("harness.search.work.islice", lambda seeds, size: range(2))
     monkeypatch.setattr(
         "harness.search.seed.run_seed", lambda *given, **more: (hangs if given[1] else run_seed)(*given, **more)
     )
@@ -137,12 +137,8 @@ def test_a_failure_without_a_fingerprint_makes_the_night_red():
     assert sweep_part("simulator", totals).ok is False and totals.exit_code == EXIT_INVALID
 
 
-def test_a_sweep_ends_when_the_dask_workers_are_gone(monkeypatch, capsys):
+def test_a_sweep_on_a_cluster_without_workers_is_unknown(capsys):
     distributed = pytest.importorskip("distributed")
-    set_grace(monkeypatch, 0.2)
     with distributed.LocalCluster(n_workers=0, dashboard_address="127.0.0.1:0") as cluster:
-        sizes = iter([1])
-        monkeypatch.setattr(workers.Cluster, "size", property(lambda _: next(sizes, 0)))
         assert main(["sweep", "pair.toml", "--for", "0.2s", "--dask", cluster.scheduler_address]) == EXIT_UNKNOWN
-    output = capsys.readouterr().out
-    assert "has no worker" in output and "abandoned, because the time was over: pair, seed 0" in output
+    assert "has no worker" in capsys.readouterr().out

@@ -104,7 +104,7 @@ class Project:
         return next(Path("corpus").glob(f"{campaign}-*.json"))
 
     def sweep(self, *options):
-        return self.knhk("sweep", "--for", "0.2s", "--jobs", "1", "--until-caught", *options)
+        return self.knhk("sweep", "--runs", "2", "--jobs", "1", "--until-caught", *options)
 
     def nightly(self):
         return self.knhk("nightly", "--for", "0.2s", "--jobs", "1", "--backend", "sim")
@@ -133,10 +133,6 @@ def project(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
     names = iter(f"2026010{day}T010000Z" for day in range(1, 9))
     monkeypatch.setattr(stored_nights, "name_for_now", lambda: next(names))
-    # A shrink that is cut short gives its failure another fingerprint.  A busy machine must not do that.
-    monkeypatch.setattr("harness.search.loop.GRACE_S", 600.0)
-    for module in ("search.shrink_time", "search.corpus", "cli.commands", "cli.search_commands"):
-        monkeypatch.setattr(f"harness.{module}.AT_ONCE_S", 600.0)
     monkeypatch.setattr(nearby, "OTHER_SEEDS", 1)
     monkeypatch.setattr(nearby, "WHOLE_RUNS", 1)
     monkeypatch.setattr(nearby, "SHIFTS_NS", ())

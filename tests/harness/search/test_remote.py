@@ -1,78 +1,127 @@
-"""Runs on dask workers: the workers say what they can do, send kept runs back, and may die."""
+"""What goes to a Dask worker, and what comes back.  test_dask_machines.py has whole sweeps on other machines."""
 
-import sys
+import io
+import pickle
+import subprocess
 import threading
 import time
-from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from unittest.mock import Mock
+from zipfile import ZipFile
 
 import psutil
 import pytest
 
 from harness.backends.local.leftovers import leftover_directories
 from harness.cli.parser import main
-from harness.fit.fit import Where
-from harness.plan.campaign import parse_campaign
+from harness.plan.campaign import read_campaign
 from harness.run.store import HISTORY, RunDirectory
 from harness.run.where import where_to
-from harness.search import remote, remote_simulator, remote_worker
-from harness.search.remote import unpack
-from harness.search.remote_worker import HARNESS, digests, examine, run_and_pack
-from harness.search.results import SweepTotals
-from harness.search.search import search
+from harness.search import remote_parcel, remote_project
+from harness.search.project_files import project_files
+from harness.search.remote_parcel import pack_answer, unpack
+from harness.search.remote_project import Mirror, pack_project
+from harness.search.remote_worker import _Session
 from harness.search.seed import SeedResult
-from harness.search.work import CampaignProgress, Until, Work
 from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID, BadInput
+from tests.harness.search.one_set import write_project
 from tests.harness.search.test_timed_sweep import TINY
 
 pytestmark = pytest.mark.skipif(not psutil.LINUX, reason="real nodes need Linux")
-CAMPAIGN = parse_campaign(TINY, source="tiny")
 
 
-def test_a_worker_with_other_files_is_refused_in_one_line(tmp_path):
-    main(["init", str(tmp_path), "--template", "server"])
-    where = where_to("local", tmp_path / "subject.toml")
-    expected, adapter = digests([(CAMPAIGN, where)]), where.subject.adapter_file
-    with pytest.raises(BadInput, match="has another version of the harness"):
-        examine([], expected | {HARNESS: "other"})
-    adapter.write_text(adapter.read_text() + "\n")
-    with pytest.raises(BadInput, match=f"^{adapter} differs there; copy it to the same path$"):
-        examine([], expected)
-    adapter.unlink()
-    with pytest.raises(BadInput, match="is missing there"):
-        examine([], expected)
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    monkeypatch.chdir(write_project(tmp_path / "project"))
+    return tmp_path / "project"
 
 
-def stand_in(_campaign, seeds, _where, store, _keep_all):
-    run = RunDirectory.in_store(store, "tiny", seeds[0])
+def write(*names, text=""):
+    for name in names:
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(text)
+
+
+def packed():
+    return pack_project(project_files([(read_campaign(Path("c.toml")), where_to("sim", Path("subject.toml")))]))
+
+
+def names_in(sent):
+    return {Path(name).name for name in ZipFile(io.BytesIO(sent.archive)).namelist()}
+
+
+def test_a_worker_gets_the_project_without_stores_environments_and_hidden_folders(project):
+    write(".env", "data/seed.sql", ".ssh/key", "venv/pyvenv.cfg", "store/counted.jsonl", "store/report/index.html")
+    (project / "data" / "loop").symlink_to(project)
+    names = names_in(packed())
+    assert names == {".env", "seed.sql", "__init__.py", "adapter.py", "c.toml", "pyproject.toml", "subject.toml"}
+
+
+@pytest.mark.parametrize("template", ["class", "asyncio", "server", "maelstrom"])
+def test_nothing_outside_of_a_new_project_counts_as_its_files(tmp_path, monkeypatch, template):
+    monkeypatch.chdir(tmp_path)
+    main(["init", "--template", template])
+    campaigns = [(read_campaign(Path("campaigns/my-campaign.toml")), where_to("sim", Path("subject.toml")))]
+    assert project_files(campaigns).folders == [tmp_path.resolve()]
+
+
+def test_of_too_many_ignored_files_the_named_ones_go_first_and_a_huge_one_is_compared(project, tmp_path, monkeypatch):
+    subprocess.run(["git", "init", "-q"], check=True)
+    write(".gitignore", text="target/\n")
+    write("settings.ini", text="program = target/server\ndata = target/tables")
+    write("target/server", text="s" * 2000)
+    write("target/leftover", text="l" * 1500)
+    write("target/tables", text="t" * 9000)
+    monkeypatch.setattr(remote_project, "PROJECT_BYTES_MAX", 4000)
+    sent = packed()
+    assert names_in(sent) & {"server", "leftover", "tables"} == {"server"}
+    write("target/tables", text="other")
+    with pytest.raises(BadInput, match="target/tables is too large to send, and the worker has no equal file"):
+        Mirror(sent, tmp_path / "worker").enter()
+
+
+def test_a_worker_gets_the_settings_but_not_the_machine_or_foreign_secrets(project, monkeypatch):
+    write("compose.yaml", text="password: ${DB_PASSWORD}\nmode: ${UNSET_HERE:-safe}")
+    variables = {"SHOP_MODE": "fast", "DB_PASSWORD": "a", "GITHUB_TOKEN": "b", "JAVA_HOME": "/usr", "DOCKER_HOST": "c"}
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    sent = packed()
+    assert sent.variables.keys() & {*variables, "PATH"} == {"SHOP_MODE", "DB_PASSWORD"}
+    assert "UNSET_HERE" in sent.unset
+
+
+def test_a_worker_with_another_harness_does_not_load_the_set_up(tmp_path):
+    request = pickle.dumps(({"the harness": "other"}, b"what this version cannot load"))
+    with pytest.raises(BadInput, match="the harness differs from the client's"):
+        _Session(tmp_path).join(request)
+
+
+def sent_back(tmp_path, *, passed):
+    there, here = tmp_path / "worker", tmp_path / "store"
+    run = RunDirectory.in_store(there, "tiny", 0)
     run.nodes().mkdir()
     (run.path / HISTORY).write_text("h" * 50)
     (run.nodes() / "n0.log").write_text("log")
     (run.nodes() / "data").write_text("d" * 40)
     (run.nodes() / "link").symlink_to(__file__)
-    return [SeedResult(seeds[0], "invalid", seeds[0] == 0, [], 1, 1, [f"run: {run.path}"], str(run.path))]
-
-
-def sent(seed, store):
-    parcel = run_and_pack(partial(stand_in, CAMPAIGN, [seed], Where("local"), None, False))
-    assert not Path(parcel.store).exists()
-    return unpack(parcel, store)[0], {file.name for file in store.rglob("*") if file.is_file()}
+    result = SeedResult(0, "invalid", passed, [], 1, 1, [f"run: {run.path}"], str(run.path))
+    parcel = pack_answer([result], there, {f"{there}/": f"{here}/"}, keep_all=False)
+    (result,) = unpack(parcel, partial(print, store=here))
+    return result, {file.name for file in here.rglob("*") if file.is_file()}
 
 
 def test_a_failed_run_comes_back_whole_and_a_passed_one_does_not(tmp_path):
-    run, files = sent(0, tmp_path)
+    run, files = sent_back(tmp_path, passed=True)
     assert run.kept is None and not files
-    run, files = sent(1, tmp_path)
+    run, files = sent_back(tmp_path, passed=False)
     assert files == {HISTORY, "n0.log", "data"} and run.unstored is None
-    assert Path(run.kept) == (tmp_path / "tiny" / "latest").resolve() and run.lines == [f"run: {run.kept}"]
+    assert Path(run.kept) == (tmp_path / "store/tiny/latest").resolve() and run.lines == [f"run: {run.kept}"]
 
 
 def test_a_run_that_is_too_large_keeps_its_history_and_says_what_is_missing(tmp_path, monkeypatch):
-    monkeypatch.setattr(remote_worker, "SENT_BYTES_MAX", 60)
-    run, files = sent(1, tmp_path)
+    monkeypatch.setattr(remote_parcel, "SENT_BYTES_MAX", 60)
+    run, files = sent_back(tmp_path, passed=False)
     assert files == {HISTORY, "n0.log"} and "nodes/data and larger files" in run.unstored
 
 
@@ -91,23 +140,21 @@ def kill_during_a_run(pids, killed):
 
 
 @pytest.mark.real_nodes
-def test_a_killed_worker_leaves_nothing_and_its_seed_runs_again(tmp_path, monkeypatch, capsys):
+def test_a_killed_worker_leaves_nothing_and_its_seed_runs_again(tmp_path, capsys):
     distributed = pytest.importorskip("distributed")
-    from harness.search.clusters import ClusterLoop
 
     (tmp_path / "tiny.toml").write_text(TINY.replace("nodes = 2", "nodes = 1").replace("200", "50").replace("0.2", "1"))
     (tmp_path / "torn.toml").write_text(
         TINY.replace("tiny", "torn")
         + 'faults = [{ fault = "kill", nodes = [0], disk = "torn", start_s = 0.1, duration_s = 0.05, required = true }]'
     )
-    monkeypatch.setattr(ClusterLoop, "_next_batch", only_once(ClusterLoop._next_batch))
     before, killed = leftover_directories(), []
     options = {"n_workers": 2, "threads_per_worker": 1, "host": "127.0.0.1", "dashboard_address": "127.0.0.1:0"}
     with distributed.LocalCluster(**options) as cluster:
         pids = [nanny.pid for nanny in cluster.workers.values()]
         threading.Thread(target=kill_during_a_run, args=(pids, killed), daemon=True).start()
         arguments = ["--backend", "local", "--dask", cluster.scheduler_address, "--keep-all", "--store", str(tmp_path)]
-        code = main(["sweep", str(tmp_path / "tiny.toml"), str(tmp_path / "torn.toml"), "--for", "60s", *arguments])
+        code = main(["sweep", str(tmp_path / "tiny.toml"), str(tmp_path / "torn.toml"), "--runs", "1", *arguments])
     output = capsys.readouterr()
     assert code in (EXIT_VALID, EXIT_UNKNOWN) and "in 1 run on" in output.out  # a busy machine makes the run unknown
     assert "can run 1 of 2 campaigns" in output.err and "skipped torn: " in output.out
@@ -115,73 +162,3 @@ def test_a_killed_worker_leaves_nothing_and_its_seed_runs_again(tmp_path, monkey
     assert list(tmp_path.glob("tiny/*Z-0/nodes/**/*.log"))
     assert killed and all(not one.is_running() or one.status() == psutil.STATUS_ZOMBIE for one in killed)
     assert set(leftover_directories()) <= set(before)
-
-
-def only_once(next_batch):
-    def last_batch(self, progress, left_s):
-        progress.seeds_left = 1
-        return next_batch(self, progress, left_s)
-
-    return last_batch
-
-
-def test_a_worker_that_cannot_start_the_nodes_is_avoided_only_if_another_can(tmp_path):
-    pytest.importorskip("distributed")
-    what, machines = ("tiny", "local"), remote.RemoteMachines(None, [], tmp_path, SweepTotals(), None)
-    for address in "ab":
-        machines._workers[address] = remote._Worker(address, 1, None, remote_worker.Abilities({what: ""}, {}))
-    avoided = []
-    for worker in machines._workers.values():
-        worker.tasks[future := Future()] = Mock(**{"result.side_effect": BadInput("tiny", "", "no such program")})
-        machines._collect(worker, gone=False)
-        avoided.append((machines.avoid(future.exception(), what), worker.can(what)))
-    assert avoided == [(True, False), (False, True)]
-
-
-def test_the_digests_cover_the_packages_beside_the_subject_but_not_its_tests(tmp_path):
-    main(["init", str(tmp_path)])
-    files = [tmp_path / name for name in ("app/__init__.py", "app/store/log.py", "tests/__init__.py")]
-    for file in files:
-        file.parent.mkdir(exist_ok=True)
-        file.touch()
-    found = digests([(CAMPAIGN, where_to("sim", tmp_path / "subject.toml"))])
-    assert [str(file) in found for file in files] == [True, True, False]
-
-
-@pytest.fixture
-def simulate(tmp_path, monkeypatch):
-    """Return a function that sweeps one seed of a new project, on two workers that outlive the sweep."""
-    distributed = pytest.importorskip("distributed")
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(sys, "path", sys.path.copy())
-    sys.modules.pop("my_mesh", None)  # another test's project has the same module
-    main(["init", "."])
-    where = where_to("sim", tmp_path / "subject.toml")
-    options = {"n_workers": 2, "threads_per_worker": 1, "host": "127.0.0.1", "dashboard_address": "127.0.0.1:0"}
-    with distributed.LocalCluster(processes=False, protocol="tcp://", **options) as cluster:
-
-        def sweep():
-            work = Work(
-                [CampaignProgress.of(tmp_path / "campaigns" / "my-campaign.toml", where, [0])],
-                dask=cluster.scheduler_address,
-            )
-            list(search(work, Until()))
-            return work.totals
-
-        yield sweep
-    sys.modules.pop("my_mesh", None)
-
-
-def test_a_worker_simulates_the_subject_as_it_is_now(simulate, tmp_path):
-    before = simulate()
-    assert before.seeds == 1 and not before.failed
-    source = tmp_path / "my_mesh.py"
-    source.write_text(source.read_text().replace("\nACKNOWLEDGE_EARLY = False", "\nACKNOWLEDGE_EARLY = True"))
-    assert simulate().failed["invalid"] == 1
-
-
-def test_a_simulated_batch_goes_to_each_worker_until_all_are_refused(simulate, monkeypatch):
-    monkeypatch.setattr(remote_simulator, "digests", lambda _: {str(Path("my_mesh.py").resolve()): "other"})
-    totals = simulate()
-    assert totals.seeds == 0 and not totals.abandoned and totals.exit_code == EXIT_UNKNOWN
-    assert sum("my_mesh.py differs there" in line for line in totals.lost) == 2

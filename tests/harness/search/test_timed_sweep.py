@@ -104,7 +104,7 @@ def test_of_equal_failures_one_is_kept_and_the_others_are_counted(sweep, tmp_pat
     assert f"Seen {len(counted(tmp_path)) + 1} times" in (store / "report" / "index.html").read_text()
 
 
-def interrupts_and_cleans_up_slowly(_campaign, _result, _where, store, *_):
+def interrupts_and_cleans_up_slowly(store, **_):
     try:
         time.sleep(0.2)
         os.kill(os.getppid(), signal.SIGINT)
@@ -122,7 +122,7 @@ def test_an_interrupted_sweep_waits_for_its_workers_and_names_what_has_failed(sw
 
 
 def dies_once(*arguments, **options):
-    marker = arguments[0].shows
+    marker = options["campaign"].shows
     if not os.path.exists(marker):  # noqa: PTH110
         open(marker, "w").close()  # noqa: PTH123
         os.kill(os.getpid(), signal.SIGKILL)
@@ -170,9 +170,8 @@ def test_a_run_that_cannot_be_stored_is_no_success(sweep, tmp_path, capsys, opti
     assert "result: unknown" in output.out and "not stored: " in output.err
 
 
-def test_dask_runs_the_same_batches(sweep, tmp_path, monkeypatch):
+def test_dask_runs_the_same_batches(sweep, tmp_path):
     distributed = pytest.importorskip("distributed")
-    monkeypatch.setattr("harness.search.loop.GRACE_S", 240.0)  # the worker must first import the harness
     options = {"n_workers": 1, "threads_per_worker": 1, "dashboard_address": "127.0.0.1:0"}
     with distributed.LocalCluster(**options) as cluster:
         assert sweep(TINY, "--dask", cluster.scheduler_address) == EXIT_VALID

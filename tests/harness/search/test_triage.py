@@ -69,7 +69,7 @@ class Sweep:
         job = self.triage.next_shrink(has_new_runs=True)
         if job is None:
             return None
-        directory = Path(job.call.args[1].kept)
+        directory = Path(job.call.keywords["result"].kept)
         self.shapes[directory] = result
         self.now += seconds
         job.then(Shrunk(LOST, str(directory), seconds))

@@ -147,7 +147,7 @@ def fails_at_first(steps, campaign, seed, *_, **__):
     return SeedResult(seed, "valid" if is_valid else "invalid", is_valid, [], 0.0, 0.01, [])
 
 
-def shrinks(steps, *_):
+def shrinks(steps, **_):
     with steps.open("a") as file:
         file.write("shrink ")
     return Shrunk("a fingerprint", str(steps.parent), 1.0)

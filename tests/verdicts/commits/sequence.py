@@ -168,7 +168,7 @@ class Sequence:
                 files = [str(project / "campaigns" / f"{name}.toml") for name in CAMPAIGNS]
                 self._expect(state.expected(set(BUGS)), "knhk", "sweep", *files, "--seeds", "2", *store, within=within)
             case "timed sweep":  # it is too short to test the claims, so the right result of a correct system is 2
-                options = ["--for", "0.01s", "--until-caught", "--jobs", "1", *store]
+                options = ["--runs", "1", "--until-caught", "--jobs", "1", *store]
                 expected = state.expected(state.kept | state.stored)
                 self._expect(expected, "knhk", "sweep", *options, within=within, green=(EXIT_VALID, EXIT_UNKNOWN))
 

@@ -27,6 +27,7 @@ from faults.planned import Action, PlannedFault, Trigger
 from harness.backends.backend import Answer, FaultDone, NodeObserver, Op
 from harness.backends.simulator.forked.channel import HarnessEnd, Last
 from harness.backends.simulator.forked.trace import Trace, first_difference
+from harness.backends.simulator.loop import WorkDone
 from harness.backends.simulator.messages import Messages
 from harness.backends.simulator.view import Look, Seen
 from harness.backends.steps import Listener
@@ -82,6 +83,7 @@ class ForkedBackend:
         self._seen: Seen = lambda view: None
         self._now = 0
         self._hash = ""
+        self._work_done = WorkDone()
         self._running = self._finished = False
 
     def _new_run(self, imports: Sequence[str]) -> HarnessEnd:
@@ -107,6 +109,9 @@ class ForkedBackend:
 
     def trace_hash(self) -> str:
         return self._hash
+
+    def work_done(self) -> WorkDone:
+        return self._work_done
 
     def drift(self) -> None:
         """Return None, because nothing is late in virtual time."""
@@ -204,8 +209,9 @@ class ForkedBackend:
         _remote_s += processor_s - self.processor_s
         self.processor_s = processor_s
 
-    def _note_stop(self, trace_hash: str, processor_s: float, last: Last | None) -> None:
+    def _note_stop(self, trace_hash: str, work: WorkDone, processor_s: float, last: Last | None) -> None:
         self._hash = trace_hash
+        self._work_done = work
         self._note_used(processor_s)
         if last is None:
             return

@@ -119,7 +119,7 @@ class Remote:
 
     def report(self) -> None:
         """Tell the harness that the simulator has stopped."""
-        self._send("stopped", (self.trace_hash(), self._processor_time(), self._last))
+        self._send("stopped", (self.trace_hash(), self._loop.work_done(), self._processor_time(), self._last))
 
     def _send(self, kind: str, content: object) -> None:
         self._pass_on_events()
