@@ -96,6 +96,7 @@ def _add_store(store: Path, stores: Stores) -> None:
 
 def _problems_of(searches: Sequence[Found]) -> Iterator[str]:
     ended = [found for found in searches if found.record.has_ended]
+    yield from (f"{found} was interrupted" for found in ended if found.record.ledger.interrupted)
     yield from (f"{found} did not end" for found in searches if not found.record.has_ended)
     for found in ended[1:]:
         if names := _other_code(ended[0].record, found.record):
@@ -141,6 +142,7 @@ def joined_record(stores: Stores, into: Path) -> SearchRecord:
         ledger.merge(record.ledger)
         coverage.merge(record.coverage)
         coverage.named |= record.coverage.named
+    ledger.interrupted = False  # that is one of the problems, and must not become the exit code of `join`
     ledger.mismatches += stores.problems
     ledger.checks += _failures_without_a_search(stores, into)
     return SearchRecord(

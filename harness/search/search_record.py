@@ -85,11 +85,22 @@ class Recording:
 
 def write_record(store: Path, record: SearchRecord) -> None:
     """Raises OSError."""
-    path = store / SEARCHES / f"{record.shard.number}-of-{record.shard.of}.json"
+    path = _file_of(store, record.shard)
     path.parent.mkdir(parents=True, exist_ok=True)
     partial = path.with_suffix(".partial")
     partial.write_bytes(msgspec.json.encode(record) + b"\n")
     partial.replace(path)
+
+
+def remove_record(store: Path, shard: Shard) -> None:
+    """Call this first.  Else a sweep that cannot even read its subject leaves the result of an earlier one."""
+    with suppress(OSError):
+        _remove_other_searches(store, shard)
+        _file_of(store, shard).unlink()
+
+
+def _file_of(store: Path, shard: Shard) -> Path:
+    return store / SEARCHES / f"{shard.number}-of-{shard.of}.json"
 
 
 def _remove_other_searches(store: Path, shard: Shard) -> None:

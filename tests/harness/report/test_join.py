@@ -10,6 +10,7 @@ import pytest
 from harness.cli.parser import main
 from harness.nightly import night
 from harness.search import timed_sweep
+from harness.search.search_record import read_record, write_record
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.harness.search.one_set import ADAPTER, write_project
 
@@ -87,6 +88,26 @@ def test_a_shard_with_other_runs_or_without_an_end_is_unknown(knhk):
 
     Path("../jobs/2/searches/2-of-2.json").write_text("{")
     assert knhk("join ../jobs")[0] == EXIT_UNKNOWN
+
+
+def test_a_shard_that_cannot_read_its_subject_does_not_pass_with_its_earlier_result(knhk):
+    shard(knhk, 1), shard(knhk, 2)
+    Path("subject.toml").write_text("typo = 1")
+    assert shard(knhk, 2)[0] == EXIT_BAD_INPUT
+    code, output = knhk("join ../jobs")
+    assert code == EXIT_UNKNOWN and "missing shards: 2/2" in output
+
+
+def test_an_interrupted_shard_is_unknown_and_hides_no_failure(knhk, monkeypatch):
+    shard(knhk, 1), shard(knhk, 2)
+    record = read_record(Path("../jobs/2/searches/2-of-2.json"))
+    record.ledger.interrupted = True
+    write_record(Path("../jobs/2"), record)
+    code, output = knhk("join ../jobs")
+    assert code == EXIT_UNKNOWN and "shard 2/2 in ../jobs/2 was interrupted" in output
+
+    monkeypatch.setenv("SHOP_LOSES", "1")
+    assert shard(knhk, 1)[0] == knhk("join ../jobs")[0] == EXIT_INVALID
 
 
 def test_a_red_store_beside_a_green_one_is_red_wherever_it_lies_now(knhk, monkeypatch):
