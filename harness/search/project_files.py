@@ -51,18 +51,21 @@ class ProjectFiles(NamedTuple):
     folders: list[Path]
     sources: list[Path]
     ignored: list[Path]
+    empty_folders: list[Path]
 
 
 def project_files(campaigns: Campaigns) -> ProjectFiles:
     """Return at most FILES_MAX files of each folder, those nearest to its top first.  The reference mesh has none."""
-    found = ProjectFiles(_folders_of(campaigns), [], [])
+    found = ProjectFiles(_folders_of(campaigns), [], [], [])
     for folder in found.folders:
         tracked = _listed_by_git(folder, "--recurse-submodules")
         in_git = tracked | _listed_by_git(folder, "--others", "--exclude-standard")
         tracked_folders = {above for file in tracked for above in file.parents}
         files = _walk(folder, tracked_folders) if folder.is_dir() else iter([folder])
         for file in islice(files, FILES_MAX):
-            if not in_git or file in in_git:
+            if file.is_dir():
+                found.empty_folders.append(file)
+            elif not in_git or file in in_git:
                 found.sources.append(file)
             else:
                 found.ignored.append(file)
@@ -101,11 +104,14 @@ def _listed_by_git(folder: Path, *options: str) -> set[Path]:
 
 
 def _walk(top: Path, tracked_folders: set[Path]) -> Iterator[Path]:
-    """Yield the files level by level.  A link is followed, unless it leads back to a folder above it."""
+    """Yield the files and the empty folders, level by level.  A link is followed, unless it leads to a parent."""
     waiting = deque([top])
     while waiting:
         with suppress(OSError):  # the subject cannot read that folder either
-            for entry in sorted(waiting.popleft().iterdir()):
+            folder = waiting.popleft()
+            if not (entries := sorted(folder.iterdir())):
+                yield folder
+            for entry in entries:
                 if entry.is_file():
                     yield entry
                 elif entry.is_dir() and os.access(entry, os.X_OK) and _is_of_the_project(entry, tracked_folders):

@@ -5,7 +5,7 @@ search's own thread only reads figures and gets futures, so nothing that a worke
 
 A worker is in one of these states:
 
-    joining   It gets the project, and compares what cannot be sent (`remote_worker`).
+    joining   It gets the project, compares what cannot be sent (`remote_worker`), and makes a run (`remote_trial`).
     ready     It gets jobs, as many as it has threads.  Each job is sent to one chosen worker.
     refused   It differs from the client, or a job has failed there and passed elsewhere.  It is named, and gets no job.
     gone      The scheduler has dropped it, or its heartbeat has stopped.  Its jobs run again.  It may join again.
@@ -25,7 +25,7 @@ import time
 import warnings
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from concurrent.futures import BrokenExecutor, Future
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from typing import Any
 from uuid import uuid4
@@ -33,14 +33,16 @@ from weakref import WeakKeyDictionary
 
 from harness.backends.registry import has_virtual_time
 from harness.search import tested_code
+from harness.search.coverage import some_of
 from harness.search.machines import CampaignOn, Machine
 from harness.search.project_files import project_files
 from harness.search.remote_machines import DaskMachine, DaskWorker, read_worker_machine
 from harness.search.remote_parcel import request_for, unpack
 from harness.search.remote_project import pack_project
+from harness.search.remote_trial import Trial
 from harness.search.remote_worker import Abilities, Setup
 from harness.search.work import Work
-from harness.search.workers import CONNECT_S, dask_cluster
+from harness.search.workers import CONNECT_S, Processes, dask_cluster
 from harness.support.errors import BadInput
 from harness.support.output import say
 from harness.support.places import ROOT
@@ -66,8 +68,8 @@ class _Gone(BrokenExecutor):
 class DaskWorkers:
     """The `Workers` and the `Machines` of a search on the cluster of `client`."""
 
-    def __init__(self, client: Any, work: Work, setup: bytes) -> None:
-        self._client, self._work, self._setup = client, work, setup
+    def __init__(self, client: Any, work: Work, setup: bytes, trial: Trial) -> None:
+        self._client, self._work, self._setup, self._trial = client, work, setup, trial
         self._search = uuid4().hex
         self._has_real_nodes = not all(has_virtual_time(progress.where.backend) for progress in work.campaigns)
         self._workers: dict[str, DaskWorker] = {}
@@ -227,12 +229,7 @@ class DaskWorkers:
     async def _run_on(self, worker: DaskWorker, call: partial[Any]) -> Any:
         """The caller has counted the job for `worker`."""
         try:
-            request = pickle.dumps(request_for(call))
-            answer = await self._ask(worker, "work", request)
-            if answer is None:  # it had no job for an hour
-                await self._ask(worker, "join", self._setup)
-                answer = await self._ask(worker, "work", request)
-            return unpack(answer, call)
+            return await self._call(worker, call)
         except BadInput as error:
             error.add_note(f"  on {worker}")
             self._failed_on[error] = worker
@@ -240,6 +237,14 @@ class DaskWorkers:
         finally:
             worker.jobs -= 1
             self._note_change(worker)
+
+    async def _call(self, worker: DaskWorker, call: partial[Any]) -> Any:
+        request = pickle.dumps(request_for(call))
+        answer = await self._ask(worker, "work", request)
+        if answer is None:  # it had no job for an hour
+            await self._ask(worker, "join", self._setup)
+            answer = await self._ask(worker, "work", request)
+        return unpack(answer, call)
 
     async def _ask(self, worker: DaskWorker, action: str, request: bytes) -> Any:
         """Return the answer of `remote_task.serve`, or raise its error.  Raises _Gone."""
@@ -333,6 +338,7 @@ class DaskWorkers:
         try:
             async with self._joining:
                 abilities: Abilities = await self._ask(worker, "join", self._setup)
+            objection = await self._objection_to(worker, abilities)
         except _Gone:
             self._drop(worker)
             return
@@ -342,20 +348,26 @@ class DaskWorkers:
         except Exception as error:
             self._refuse(worker, _first_line(error))
             return
-        reasons = list(abilities.reasons.values())
-        needs_all = not self._has_real_nodes  # a simulated sweep has the same runs with any workers
-        if abilities.differences or (needs_all and (reasons := self._reasons_against_our_campaigns(abilities))):
-            self._refuse(worker, (*abilities.differences, *reasons)[0])
+        if objection:
+            self._refuse(worker, objection)
             return
         if self._has_real_nodes:
+            reasons = list(abilities.reasons.values())
             say(f"{worker} can run {reasons.count('')} of {len(reasons)} campaigns", file=sys.stderr)
         worker.abilities = abilities
         self._note_change(worker)
         self._count_threads()
 
-    def _reasons_against_our_campaigns(self, abilities: Abilities) -> list[str]:
-        keys = (progress.key for progress in self._work.campaigns if not progress.result.lacking)
-        return [f"it cannot run {key[0]}: {abilities.reasons[key]}" for key in keys if abilities.reasons[key]]
+    async def _objection_to(self, worker: DaskWorker, abilities: Abilities) -> str:
+        """A simulated sweep has the same runs with any workers.  So each of them must be able to run all campaigns."""
+        if abilities.differences:
+            return abilities.differences[0]
+        if self._has_real_nodes:
+            return ""
+        for progress in self._work.campaigns:
+            if not progress.result.lacking and (reason := abilities.reasons[progress.key]):
+                return f"it cannot run {progress.campaign.name}: {reason}"
+        return await self._trial.difference(partial(self._call, worker), abilities.platform)
 
     async def _measure(self, machine: DaskMachine, worker: DaskWorker) -> None:
         machine.is_measuring = True
@@ -409,8 +421,14 @@ def dask_workers(work: Work) -> Iterator[DaskWorkers]:
     """Connect to the scheduler of `work`.  Raises BadInput."""
     assert work.dask is not None
     warnings.filterwarnings("ignore", "Sending large graph")  # that is the project
-    with dask_cluster(work.dask) as cluster:
-        workers = DaskWorkers(cluster.client, work, setup_for(work))
+    with ExitStack() as stack:
+        trial = Trial(work.campaigns, Processes(stack, 1))
+        cluster = stack.enter_context(dask_cluster(work.dask))
+        setup = setup_for(work)
+        if withheld := setup.project.withheld:
+            kinds = "look like secrets or name folders of this machine"
+            say(f"these variables {kinds}, so the workers keep their own: {some_of(withheld)}", file=sys.stderr)
+        workers = DaskWorkers(cluster.client, work, setup.encoded(), trial)
         try:
             workers.wait_for_first_worker()
             yield workers
@@ -418,8 +436,8 @@ def dask_workers(work: Work) -> Iterator[DaskWorkers]:
             workers.abandon(real=True)
 
 
-def setup_for(work: Work) -> bytes:
+def setup_for(work: Work) -> Setup:
     campaigns = [(progress.campaign, progress.where) for progress in work.campaigns]
     backends = {where.backend for _, where in campaigns}
     programs = {backend: tested_code.of_programs(campaigns, backend) for backend in backends}
-    return Setup(pack_project(project_files(campaigns)), campaigns, programs, str(ROOT)).encoded()
+    return Setup(pack_project(project_files(campaigns)), campaigns, programs, str(ROOT))

@@ -4,7 +4,8 @@ The worker unpacks the files into a temporary folder, below their absolute paths
 taking that folder's name out of a text gives the client's paths again.
 
 A variable is the client's, unless it describes a machine, as PATH does.  One that looks like a secret is sent only if
-a file of the project names it, so that the tokens of a CI job stay with the client.
+a file of the project names it, so that the tokens of a CI job stay with the client.  A worker's own variables count
+only in place of those that are not sent.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from __future__ import annotations
 import io
 import os
 import re
+import subprocess
 import sys
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
@@ -29,6 +31,7 @@ TEXT_BYTES_MAX = 1_000_000
 """A larger file is not searched for names."""
 OF_A_MACHINE = re.compile(
     r"(?i)\w*PATH|HOME|USER|LOGNAME|HOSTNAME|SHELL|SHLVL|(OLD)?PWD|TERM|TMPDIR|DISPLAY|\w+_PROXY|_|LANG(UAGE)?"
+    r"|VIRTUAL_ENV|PYTHONHOME"
     r"|(LC|LD|XDG|SSH|DBUS|DOCKER|CONTAINER|CONDA|DASK|KUBERNETES|SLURM|KNHK|PYTEST|COV|COVERAGE|BASH_FUNC)_.*"
 )
 SECRET = re.compile(r"(?i)TOKEN|SECRET|PASSW|CREDENTIAL|(^|_)(KEY|AUTH|PASS|JWT)($|_)")
@@ -42,10 +45,12 @@ class SentProject(NamedTuple):
     directory: str
     """The client's current one."""
     python_path: list[str]
-    """The folders of the project from which the client imports, for example after `pip install -e`."""
+    """The folders of the project from which the client imports."""
+    python_path_of_programs: list[str]
+    """Those from which each new interpreter imports, for example after `pip install -e`."""
     variables: dict[str, str]
-    unset: list[str]
-    """The words of the project's files that are no variable of the client, so the worker must not have them either."""
+    withheld: list[str]
+    """The variables that are not sent, but may matter: secrets, and folders of the client that the project names."""
 
 
 def pack_project(files: ProjectFiles) -> SentProject:
@@ -61,20 +66,32 @@ def pack_project(files: ProjectFiles) -> SentProject:
                 archive.write(file, file.relative_to(file.anchor))
             elif file in needed:
                 compared[str(file)] = sha256_of(file)
+        for folder in files.empty_folders:
+            archive.write(folder, folder.relative_to(folder.anchor))
     words |= _words_in(file for file in files.ignored if file.name.startswith(".env"))
     folders = [str(folder) for folder in files.folders]
-    importing = [str(Path(entry).resolve()) for entry in sys.path if not is_installed(Path(entry))]
+    variables = _variables_to_send(os.environ, words, folders)
+    unsent = [name for name in sorted(os.environ) if name not in variables and not OF_A_MACHINE.fullmatch(name)]
     return SentProject(
         archive=stream.getvalue(),
         compared=compared,
         folders=folders,
         directory=str(Path.cwd()),
-        python_path=[entry for entry in importing if _lies_in(entry, folders)],
-        variables=_variables_to_send(os.environ, words, folders),
-        unset=[
-            word for word in words if word not in os.environ and not OF_A_MACHINE.fullmatch(word) and word.isupper()
-        ],
+        python_path=_of_project(sys.path, folders),
+        python_path_of_programs=_of_project(_path_of_new_interpreter(), folders) if folders else [],
+        variables=variables,
+        withheld=[name for name in unsent if name in words or SECRET.search(name)],
     )
+
+
+def _of_project(python_path: Iterable[str], folders: list[str]) -> list[str]:
+    entries = (str(Path(entry).resolve()) for entry in python_path if not is_installed(Path(entry)))
+    return [entry for entry in entries if _lies_in(entry, folders) and os.path.exists(entry)]
+
+
+def _path_of_new_interpreter() -> list[str]:
+    command = [sys.executable, "-P", "-c", "import sys; print(*sys.path, sep='\\n')"]
+    return os.fsdecode(subprocess.run(command, capture_output=True, check=False).stdout).splitlines()
 
 
 def _words_in(files: Iterable[Path]) -> set[str]:
@@ -89,13 +106,15 @@ def _words_in(files: Iterable[Path]) -> set[str]:
 def _variables_to_send(variables: Mapping[str, str], words: set[str], folders: list[str]) -> dict[str, str]:
     sent = {}
     for name, value in variables.items():
-        is_place_on_this_machine = (
-            value.startswith(os.sep) and os.access(f"{value}/.", os.F_OK) and not _lies_in(value, folders)
-        )
+        is_place_on_this_machine = _names_a_folder(value) and not _lies_in(value, folders)
         is_unused_secret = SECRET.search(name) is not None and name not in words
         if not (OF_A_MACHINE.fullmatch(name) or is_place_on_this_machine or is_unused_secret):
             sent[name] = value
     return sent
+
+
+def _names_a_folder(value: str) -> bool:
+    return value.startswith(os.sep) and os.access(f"{value}/.", os.F_OK)
 
 
 def _lies_in(path: str, folders: Iterable[str]) -> bool:
@@ -127,14 +146,12 @@ class Mirror:
         directory = Path(f"{self.top}{project.directory}")
         directory.mkdir(parents=True, exist_ok=True)
         os.chdir(directory)
-        for name in project.unset:
-            os.environ.pop(name, None)
+        for name, value in dict(os.environ).items():
+            if not (OF_A_MACHINE.fullmatch(name) or _names_a_folder(value) or name in project.withheld):
+                del os.environ[name]
         for name, value in project.variables.items():
             os.environ[name] = str(self.path(value)) if value.startswith(os.sep) else value
         os.environ["PWD"] = str(directory)
-        self._search_first([str(self.path(entry)) for entry in project.python_path])
-
-    def _search_first(self, folders: list[str]) -> None:
-        if folders:
-            sys.path[:0] = folders
+        sys.path[:0] = [str(self.path(entry)) for entry in project.python_path]
+        if folders := [str(self.path(entry)) for entry in project.python_path_of_programs]:
             os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [*folders, os.environ.get("PYTHONPATH")]))

@@ -34,6 +34,7 @@ from harness.search.project_files import Campaigns
 from harness.search.remote_parcel import Parcel, Request, pack_answer, unpack_runs
 from harness.search.remote_project import Mirror, SentProject
 from harness.search.remote_task import IDLE_S
+from harness.search.remote_trial import platform_here
 from harness.search.tested_code import Digests
 from harness.subjects.compose import build_record
 from harness.subjects.subject import Subject, read_subject
@@ -63,6 +64,7 @@ class Abilities(NamedTuple):
     """Workers on one machine have the same, also in containers."""
     differences: tuple[str, ...] = ()
     """Those of the `reasons` that name a program which is not the client's."""
+    platform: str = ""
 
 
 class _Session:
@@ -100,7 +102,7 @@ class _Session:
         for campaign, where in campaigns:
             reason = obstacles[where.backend] or "; ".join(campaign_obstacles(campaign, where, source=campaign.name))
             reasons[campaign.name, where.backend] = reason
-        return Abilities(reasons, faults, _name_of_machine(), tuple(differences))
+        return Abilities(reasons, faults, _name_of_machine(), tuple(differences), platform_here())
 
     def work(self, request: bytes) -> Parcel:
         asked: Request = pickle.loads(request)

@@ -147,6 +147,12 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
         return self.directory / self.adapter
 
     @property
+    def adapter_files(self) -> list[Path]:
+        """Its own adapter, if it has one, and those of its roles."""
+        of_roles = [self.on_node(role.nodes[0]) for role in self.layout if role.nodes]
+        return [own.adapter_file for own in (self, *of_roles) if own.adapter]
+
+    @property
     def compose_files(self) -> tuple[Path, ...]:
         names = (self.compose,) if isinstance(self.compose, str) else self.compose
         return tuple(self.directory / name for name in names)

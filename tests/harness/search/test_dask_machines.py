@@ -46,27 +46,42 @@ def test_a_worker_tests_the_files_and_variables_of_the_client(machines, project,
     assert main(["replay", str(run / "smallest")]) == EXIT_INVALID
 
 
+@pytest.mark.parametrize(
+    "reads", ["os.path.exists(os.path.dirname(__file__) + '/../../../fast')", "'SHOP_' + 'KEY' in os.environ"]
+)
+def test_a_worker_that_lacks_what_cannot_be_sent_does_not_make_a_red_sweep_green(machines, project, reads):
+    machines.worker("one")
+    write_project(project, f"LOSES = {reads}")
+    (project.parent / "fast").touch()
+    code, output = machines.result(machines.sweep(project, "c.toml --runs 2", SHOP_KEY="1"))
+    assert code == EXIT_UNKNOWN and "SHOP_KEY" in output
+    assert "dask worker one at " in output and "its run of c seed 0 differs from the client's" in output
+
+
 def test_workers_that_differ_or_are_broken_are_refused_by_name_and_change_no_run(machines, project, monkeypatch):
     for age in ("old", "new"):
         (machines.logs / age).mkdir()
         (machines.logs / age / "library.py").write_text(f"AGE = {age!r}\n")
     with (project / "adapter.py").open("a") as adapter:
-        adapter.write("import library\nassert 'broken' not in os.environ\n")
+        adapter.write("import library\nassert not os.path.exists(os.environ.get('KNHK_DAMAGE', ''))\n")
     new = str(machines.logs / "new")
     machines.worker("outdated", PYTHONPATH=str(machines.logs / "old"))
     code, output = machines.result(machines.sweep(project, "c.toml --runs 9", PYTHONPATH=new))
     assert code == EXIT_UNKNOWN and "dask worker outdated at " in output and "was refused" in output
 
     machines.worker("sound", PYTHONPATH=new)
-    machines.worker("damaged", PYTHONPATH=new, broken="1")
-    code, output = machines.result(machines.sweep(project, "c.toml --runs 200", PYTHONPATH=new))
+    machines.worker("damaged", PYTHONPATH=new, KNHK_DAMAGE=str(machines.logs / "damage"))
+    sweep = machines.sweep(project, "c.toml --runs 300", PYTHONPATH=new)
+    wait_until(lambda: len(traces_in(project / "store")) > 20, "the first runs")
+    (machines.logs / "damage").touch()
+    code, output = machines.result(sweep)
     assert code == EXIT_VALID, output
     assert "dask worker outdated at " in output and "dask worker damaged at " in output
     assert "dask worker sound at " not in output.replace("has passed on dask worker sound", "")
     monkeypatch.chdir(project)
     monkeypatch.setenv("PYTHONPATH", new)
     monkeypatch.syspath_prepend(new)
-    assert main(["sweep", "c.toml", "--runs", "200", "--store", "here"]) == EXIT_VALID
+    assert main(["sweep", "c.toml", "--runs", "300", "--store", "here"]) == EXIT_VALID
     assert traces_in("store") == traces_in("here")
 
 

@@ -1,6 +1,8 @@
 """What goes to a Dask worker, and what comes back.  test_dask_machines.py has whole sweeps on other machines."""
 
+import asyncio
 import io
+import os
 import pickle
 import subprocess
 import threading
@@ -12,6 +14,7 @@ from zipfile import ZipFile
 
 import psutil
 import pytest
+from msgspec.structs import replace
 
 from harness.backends.local.leftovers import leftover_directories
 from harness.cli.parser import main
@@ -22,8 +25,11 @@ from harness.search import remote_parcel, remote_project
 from harness.search.project_files import project_files
 from harness.search.remote_parcel import pack_answer, unpack
 from harness.search.remote_project import Mirror, pack_project
+from harness.search.remote_trial import Trial
 from harness.search.remote_worker import _Session
 from harness.search.seed import SeedResult
+from harness.search.work import CampaignProgress
+from harness.search.workers import Inline
 from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID, BadInput
 from tests.harness.search.one_set import write_project
 from tests.harness.search.test_timed_sweep import TINY
@@ -82,13 +88,30 @@ def test_of_too_many_ignored_files_the_named_ones_go_first_and_a_huge_one_is_com
 
 
 def test_a_worker_gets_the_settings_but_not_the_machine_or_foreign_secrets(project, monkeypatch):
-    write("compose.yaml", text="password: ${DB_PASSWORD}\nmode: ${UNSET_HERE:-safe}")
+    write("compose.yaml", text="password: ${DB_PASSWORD}\njava: ${JAVA_HOME}")
     variables = {"SHOP_MODE": "fast", "DB_PASSWORD": "a", "GITHUB_TOKEN": "b", "JAVA_HOME": "/usr", "DOCKER_HOST": "c"}
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
     sent = packed()
     assert sent.variables.keys() & {*variables, "PATH"} == {"SHOP_MODE", "DB_PASSWORD"}
-    assert "UNSET_HERE" in sent.unset
+    assert {*sent.withheld} & {*variables, "PATH"} == {"GITHUB_TOKEN", "JAVA_HOME"}
+
+    of_worker = {"PATH": "/bin", "SHOP_MODE": "slow", "UNSET_HERE": "1", "GITHUB_TOKEN": "own", "GOROOT": "/usr"}
+    monkeypatch.setattr(os, "environ", dict(of_worker))
+    Mirror(sent._replace(python_path=[]), project.parent / "worker").enter()
+    assert {name: os.environ.get(name) for name in of_worker} == of_worker | {"SHOP_MODE": "fast", "UNSET_HERE": None}
+
+
+def test_a_program_on_a_worker_gets_only_the_python_path_that_it_has_on_the_client(project, monkeypatch):
+    monkeypatch.syspath_prepend(project)
+    monkeypatch.setenv("PYTHONPATH", str(project / "src"))
+    sent = packed()
+    assert str(project) in sent.python_path and sent.python_path_of_programs == [str(project / "src")]
+
+
+def test_a_worker_gets_empty_folders(project):
+    Path("var/spool").mkdir(parents=True)
+    assert "spool" in names_in(packed())
 
 
 def test_a_worker_with_another_harness_does_not_load_the_set_up(tmp_path):
@@ -162,3 +185,37 @@ def test_a_killed_worker_leaves_nothing_and_its_seed_runs_again(tmp_path, capsys
     assert list(tmp_path.glob("tiny/*Z-0/nodes/**/*.log"))
     assert killed and all(not one.is_running() or one.status() == psutil.STATUS_ZOMBIE for one in killed)
     assert set(leftover_directories()) <= set(before)
+
+
+class Answers:
+    """Stands for the client's processes and for a worker.  Each run has the next of the `traces`, or raises it."""
+
+    def __init__(self, *traces):
+        self._traces = iter(traces)
+
+    def _results(self):
+        if isinstance(trace := next(self._traces), BadInput):
+            raise trace
+        return [replace(SeedResult(0, "valid", True, [], 1, 1, [], None), trace_hash=trace)]
+
+    def submit(self, call):
+        return Inline().submit(self._results)
+
+    async def __call__(self, call):
+        return self._results()
+
+
+@pytest.mark.parametrize(
+    ("client", "worker", "is_refused"),
+    [
+        ("a", "a", False),
+        ("aa", "bb", True),
+        ("ab", "cd", False),
+        ("aa", "ba", False),
+        ([BadInput("", "", "no")], "b", False),
+    ],
+)
+def test_only_a_trial_run_that_differs_twice_from_a_steady_client_refuses_a_worker(project, client, worker, is_refused):
+    campaigns = [CampaignProgress.of(Path("c.toml"), where_to("sim", Path("subject.toml")), [0])]
+    difference = asyncio.run(Trial(campaigns, Answers(*client)).difference(Answers(*worker), "another kernel"))
+    assert bool(difference) == is_refused

@@ -26,15 +26,13 @@ OWN = tuple(map(Path, ("/proc", "/sys", "/dev", "/etc/hosts", "/etc/resolv.conf"
 def files_of(subject: Subject) -> list[Path]:
     """Return the files and directories that a run of this subject reads."""
     found = [subject.directory, *map(Path, subject.python_path)]
-    of_roles = [subject.on_node(role.nodes[0]) for role in subject.layout if role.nodes]
-    adapters = [own.adapter_file for own in (subject, *of_roles) if own.adapter]
-    found += [file.parent for file in (subject.file, *adapters, *subject.compose_files) if file]
+    found += [file.parent for file in (subject.file, *subject.adapter_files, *subject.compose_files) if file]
     if subject.compose_project is not None:
         found += map(Path, _named_in(subject.compose_project.config))
     if subject.previous:
         with suppress(BadInput):  # the command says so, if it needs that version
             previous = previous_of(subject)
-            found += [previous.directory, previous.adapter_file.parent] if previous.adapter else [previous.directory]
+            found += [previous.directory, *(file.parent for file in previous.adapter_files)]
     return found
 
 
