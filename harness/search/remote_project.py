@@ -86,7 +86,7 @@ def pack_project(files: ProjectFiles) -> SentProject:
 
 def _of_project(python_path: Iterable[str], folders: list[str]) -> list[str]:
     entries = (str(Path(entry).resolve()) for entry in python_path if not is_installed(Path(entry)))
-    return [entry for entry in entries if _lies_in(entry, folders) and os.path.exists(entry)]
+    return [entry for entry in entries if _lies_in(entry, folders) and Path(entry).exists()]
 
 
 def _path_of_new_interpreter() -> list[str]:

@@ -40,7 +40,8 @@ def test_a_worker_tests_the_files_and_variables_of_the_client(machines, project,
     assert code == EXIT_INVALID and "smallest schedule that shows" in output
     run = project / "store" / "c" / "latest"
     assert read_verdict(run).validity == read_verdict(run / "smallest").validity == "invalid"
-    assert not any(b"/home/tmp/" in file.read_bytes() for file in run.rglob("*") if file.is_file())
+    of_worker = bytes(machines.hidden / "tmp")
+    assert not any(of_worker in file.read_bytes() for file in run.rglob("*") if file.is_file())
     monkeypatch.chdir(project)
     monkeypatch.setenv("SHOP_MODE", "fast")
     assert main(["replay", str(run / "smallest")]) == EXIT_INVALID

@@ -232,7 +232,7 @@ def test_a_failure_is_unknown_if_no_nearby_schedule_can_be_judged(project, monke
 def test_a_known_failure_without_a_turn_is_not_green(project, monkeypatch):
     project.keep("kill", "forgets")
     monkeypatch.setattr(known_failures, "OVERTIME_S", -60)
-    assert project.sweep() == EXIT_UNKNOWN
+    assert project.knhk("sweep", "--for", "0.2s", "--jobs", "1") == EXIT_UNKNOWN
     assert "left out for lack of time: kill-lost-write" in project.output
 
 
