@@ -14,6 +14,10 @@ the timeout is SILENT_ROUNDS, because every peer sends a hello once in HELLO_ROU
     probe_misses      m          an echo proves for P x m that its sender can be reached (`partition`)
     probe_sample                 how many peers a round of probes draws, beside the voters (`topology.probe_sample`)
 
+    checkpoint_bytes             the growth of the journal between two checkpoints (`checkpoints`)
+    cache_bytes                  the encoded bytes of old commits, votes and certificates that stay in memory
+    forget_after                 a discovered peer that was silent for this time is forgotten (`discovery.absence`)
+
 With a `probe_sample` of 0, as in stored plans of earlier releases, a node without a roster is always healthy.
 """
 
@@ -100,6 +104,9 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     probe_sample: int = 2
     stable_timeout_ns: int = 5_000 * MILLISECOND
     rebalance_interval_ns: int = 5_000 * MILLISECOND
+    checkpoint_bytes: int = 1 << 20
+    cache_bytes: int = 4 << 20
+    forget_after_ns: int = 3_600_000 * MILLISECOND
     observe: tuple[str, ...] = ()
     discovery: DiscoveryConfig | None = None
 
@@ -123,7 +130,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
         _require(self.frame_bytes_max >= FRAME_BYTES_MIN, "frame_bytes_max", f"is at least {FRAME_BYTES_MIN}")
         for field in ("dial_backoff_max_ns", "dials_per_round_max", "delta_frames_max", "pending_commits_max",
                       "pending_bytes_max", "requests_waiting_max", "stable_timeout_ns", "pull_heads_max",
-                      "rebalance_interval_ns"):  # fmt: skip
+                      "rebalance_interval_ns", "checkpoint_bytes", "cache_bytes", "forget_after_ns"):  # fmt: skip
             _require(getattr(self, field) >= 1, field, "is at least 1")
         _require(
             0.025 <= self.quota_share <= 1000,
@@ -175,6 +182,11 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
         if self.discovery is not None:
             return SILENT_ROUNDS * self.gossip_interval_ns
         return peer_timeout_rounds(len(self.peers) + 1, self.fanout) * self.gossip_interval_ns
+
+    @property
+    def absent_after_ns(self) -> int:
+        """The silence after which a discovered peer is only visited now and then: a minute, with the defaults."""
+        return max(self.forget_after_ns // 60, 2 * self.peer_timeout_ns)
 
 
 def peer_timeout_rounds(nodes: int, fanout: int) -> int:

@@ -88,6 +88,10 @@ class Convergence:
             self._returned = now
         self._away_after = now + self._peer_timeout_ns // 3
 
+    def forget_peer(self, peer: AgentId) -> None:
+        self._sessions.pop(peer, None)
+        self._newest_shown.pop(peer, None)
+
     def catch_up(self, now: int, request: int) -> Changes:
         """Begin a wait for all that the peers have now."""
         return self._begin(now, request, None)
@@ -170,7 +174,7 @@ class Convergence:
         """Whether this node has seeds, or knows of a member that has not left."""
         if self._registry.peer_count() > 0:
             return True
-        return self._discovery is not None and (self._discovery.has_seeds or bool(self._discovery.routes))
+        return self._discovery is not None and (self._discovery.has_seeds or self._discovery.has_routes)
 
     def _trusts_silence(self, now: int) -> bool:
         """Whether this node has heard peers for so long that a silent one is away, and not the node itself."""

@@ -14,7 +14,8 @@
     ├── BadCommit         a commit that is invalid on every node
     ├── BadCertificate    an invalid vote or certificate
     ├── StorageError      a journal that cannot be opened, read or written
-    │   └── WriteFailed   the disk did not take a write
+    │   ├── WriteFailed   the disk did not take a write
+    │   └── CheckpointDamaged
     ├── TransportError    an address that cannot be used (in `transport`)
     ├── PeerRejected      a peer that cannot be registered (in `peer_registry`)
     └── UnknownPeer       an agent id that was never registered (in `peer_registry`)
@@ -48,6 +49,10 @@ class StorageError(MeshError):
 
 class WriteFailed(StorageError):
     """The disk did not take a write, for example because it is full.  The files themselves may be sound."""
+
+
+class CheckpointDamaged(StorageError):
+    """A checkpoint that cannot be read, or contradicts itself.  A start rebuilds it from the journal."""
 
 
 class Refused(MeshError):

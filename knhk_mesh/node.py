@@ -8,6 +8,8 @@
     abandon(now, request)        the client no longer waits for the answer to a wait without a time limit
     leave(now)                   the node is about to go for good
 
+With an archive, the shell also calls `take_checkpoint` after `persisted`, and writes what it gets (`checkpoints`).
+
 An effect is released only when all records that it depends on are durable (`output_commit`).
 
 **The write gate.** Some writes are only for healthy nodes.  Such a write is refused while the node is not healthy.  The
@@ -17,13 +19,17 @@ node checks again before it releases the answer, because its state may have chan
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
+from knhk_mesh.checkpoints import KNOWN_RECORDS as KNOWN_RECORDS  # released under this module
+from knhk_mesh.checkpoints import Checkpoints
 from knhk_mesh.config import NodeConfig
 from knhk_mesh.convergence import Convergence
 from knhk_mesh.crdt import InvalidOperation
 from knhk_mesh.discovery.exchange import Discovery
+from knhk_mesh.discovery.former import Authors
 from knhk_mesh.effects import Changes, Effect, Event, Instant, RandomSource, Record, Reply, Send, SetTimer
 from knhk_mesh.errors import BadFrame, ConfigError, InvalidRequest, NoQuorum, Overloaded
 from knhk_mesh.formats.commits import Verify, check_name, open_commit
@@ -76,6 +82,7 @@ from knhk_mesh.requests import (
     Written,
 )
 from knhk_mesh.security.validator import ByzantineValidator
+from knhk_mesh.store.archive import Archive, Checkpoint
 from knhk_mesh.telemetry import PhaseTimes, TickSource, no_ticks
 from knhk_mesh.topology.manager import TopologyManager
 from knhk_mesh.topology.probe_sample import ProbeSample
@@ -87,12 +94,14 @@ TOLD_EVERY_ROUNDS = 10
 EFFECTS_A_CALL_MAX = 4096
 """The most effects that one call can add before the node notices that its disk has stalled."""
 HAS_LEFT = "this node has left the mesh; restart it to join again"
-KNOWN_RECORDS = ("incarnation", "commit", "enrolled", "vote", "certificate", "peer", "roster", "voters")
+REPORTED_AGAIN_RECORDS = 8192
+"""A start also reports the node's own commits in so many records before its checkpoint."""
 
 
 class Node:
     """One member of the mesh.  `records` is the content of its journal, in order.  A new or wiped disk has none.
 
+    A node with an `archive` reads its journal from there, and makes checkpoints.  Without one, all stays in memory.
     `Replica.recover` explains `records_are_intact` and `reports_again`.
     """
 
@@ -109,8 +118,8 @@ class Node:
         records: Iterable[Record] = (),
         records_are_intact: bool = False,
         reports_again: bool = True,
+        archive: Archive | None = None,
     ) -> None:
-        journal = _Journal(records)
         if config.roster is not None and signer.agent_id not in config.roster.members:
             raise ConfigError("roster: does not name this node")
         self.agent_id = signer.agent_id
@@ -122,9 +131,10 @@ class Node:
             dial_backoff_max_ns=config.dial_backoff_max_ns,
         )
         self._configured = frozenset(peer.agent_id for peer in config.peers)
-        members = {signer.agent_id, *self._configured}
-        self.replica = Replica(config, signer, random=random, opener=opener, members=members)
-        self._recovered = self.replica.recover(journal.read(), intact=records_are_intact, reports=reports_again)
+        self.checkpoints = Checkpoints(config, signer.agent_id, archive)
+        store = self.checkpoints.store
+        self._authors = Authors({signer.agent_id, *self._configured}, store)
+        self.replica = Replica(config, signer, random=random, opener=opener, members=self._authors, store=store)
         self.validator = ByzantineValidator(
             self.registry, frame_bytes_max=config.frame_bytes_max, quota_share=config.quota_share
         )
@@ -173,10 +183,13 @@ class Node:
             verify=verify,
             sample=self._sample,
         )
-        self.member.recover(journal.without_commits)
+        self._restored_operations = 0
+        self._recovered = self._replay(records, intact=records_are_intact, reports=reports_again)
+        summary = self.checkpoints.summary.records()
+        self.member.recover(summary)
         self.discovery: Discovery | None = None
         self._voter_lists: VoterLists | None = None
-        self._heard_lists = HeardLists(journal.without_commits)
+        self._heard_lists = HeardLists(summary)
         if config.roster is not None and not self.member.has_been_voter:
             self._heard_lists.check(config.roster)
         if config.discovery is not None:
@@ -188,12 +201,14 @@ class Node:
                 self.registry,
                 self.validator,
                 outbox,
-                authors=members,
+                authors=self._authors,
+                forget=self._forget_peer,
                 random=random,
                 verify=verify,
                 voters_tag=self._voter_lists.tag if self._voter_lists is not None else b"",
             )
-            self.discovery.recover(journal.without_commits)
+            self.discovery.recover(summary)
+            self.gossip.introduce = self.discovery.records_for
         self.convergence = Convergence(
             self.replica, self.registry, outbox, self.discovery, peer_timeout_ns=config.peer_timeout_ns
         )
@@ -206,8 +221,22 @@ class Node:
         self._random = random
         self._next_round = 0
         self._started = 0
-        self._read_bytes = journal.bytes
-        self._journal_bytes = 0
+        self._journal_bytes_at_start = self.checkpoints.journal_bytes
+
+    def _replay(self, records: Iterable[Record], *, intact: bool, reports: bool) -> list[Event]:
+        """Load the checkpoint and the records after it.  Returns the events that report own commits again."""
+        checkpoints, replica = self.checkpoints, self.replica
+        events: deque[Event] = deque(maxlen=2 * REPORTED_AGAIN_RECORDS)
+        if checkpoints.snapshot is not None:
+            replica.restore(checkpoints.snapshot.replica)
+            self._restored_operations = replica.state.folded
+            if reports:
+                events += replica.reports_of_own(checkpoints.records_before(REPORTED_AGAIN_RECORDS))
+        for first_place, batch in checkpoints.replay(records, replica):
+            events += replica.recover(batch, intact=intact, reports=reports, first_place=first_place)
+            self.member.recover_votes(batch)
+            self._authors.former.recover(batch)
+        return list(events)
 
     def start(self, now: Instant) -> list[Effect]:
         """Call this first.  Registers the peers, sets the first timers, and chooses an incarnation on a new disk."""
@@ -334,9 +363,9 @@ class Node:
         Rounds that were missed during a pause are skipped.
         """
         if timer == GOSSIP_TIMER:
-            out: Changes = []
+            out: Changes = [] if self.discovery is None else self.discovery.review_silent_peers(now.monotonic)
             if not self._stalled:
-                out = [*self.gossip.check_convergence(), *self.gossip.gossip_round(now)]
+                out += [*self.gossip.check_convergence(), *self.gossip.gossip_round(now)]
                 out += self._observations()
                 if len(self.convergence):
                     out += self.convergence.round(now.monotonic)
@@ -354,6 +383,14 @@ class Node:
             self._next_probe = _following(self._next_probe, self.config.probe_interval_ns, now)
             return self._release([*out, SetTimer(PROBE_TIMER, self._next_probe)])
         return []
+
+    def _forget_peer(self, peer: AgentId) -> None:
+        """Drop what each part has about a peer that the discovery has forgotten."""
+        self.registry.remove_peer(peer)
+        for part in (self.replica, self.validator, self.outbox, self.topology, self.gossip, self.convergence):
+            part.forget_peer(peer)
+        if self._voter_lists is not None:
+            self._voter_lists.forget_peer(peer)
 
     @property
     def _stalled(self) -> bool:
@@ -410,16 +447,21 @@ class Node:
         return {
             "frames_sent": outbox.sent.total(),
             "bytes_sent": outbox.sent_bytes,
-            "bytes_encoded": outbox.sent_bytes + self._journal_bytes,
-            "bytes_decoded": self.validator.decoded_bytes + self._read_bytes,
+            "bytes_encoded": outbox.sent_bytes + self.checkpoints.journal_bytes - self._journal_bytes_at_start,
+            "bytes_decoded": self.validator.decoded_bytes + self.checkpoints.replayed_bytes,
             "signatures_verified": replica.verified + records + (ballots.verified if ballots is not None else 0),
-            "operations_folded": replica.state.folded,
+            "operations_folded": replica.state.folded - self._restored_operations,
         }
 
     def persisted(self, now: Instant, token: int) -> list[Effect]:
         """Call this when all records up to `token` are durable.  Returns the effects that waited for them."""
         free = self._output.persisted(token)
         return [self._gate_again(now, one) for one in free] if self._gated else free
+
+    def take_checkpoint(self) -> Checkpoint | None:
+        """The checkpoint that the shell must write now, if any.  It then calls `checkpoints.saved`."""
+        written, durable = self._output.tokens
+        return self.checkpoints.take(self.replica, written=written, durable=durable)
 
     def _gate_again(self, now: Instant, effect: Effect) -> Effect:
         """`effect`, or an `Indefinite` answer instead of it.
@@ -559,8 +601,8 @@ class Node:
             effects = [one for one in effects if not isinstance(one, Send) or self.discovery.may_send(one)]
         if self.registry.changes:
             effects = [*self._standing(), *effects]
-        for record in records:
-            self._journal_bytes += len(record.data)
+        if records:
+            self.checkpoints.written(records)
         free = self._output.release(records, effects)
         for effect in free if self._gated else ():
             if isinstance(effect, Reply):  # the answer is already on its way and needs no second check
@@ -580,22 +622,3 @@ def _following(at: int, interval: int, now: Instant) -> int:
     """The next time of a timer that was due at `at`.  It stays in step with the interval and is after `now`."""
     missed = max(0, (now.monotonic - at) // interval)
     return at + (missed + 1) * interval
-
-
-class _Journal:
-    """Passes over a node's records once, so that the bytes of all commits are never in memory twice."""
-
-    _COMMIT = Record("commit", b"")
-
-    def __init__(self, records: Iterable[Record]) -> None:
-        self._records = records
-        self.bytes = 0
-        self.without_commits: list[Record] = []  # an empty record keeps each commit's place, which errors name
-
-    def read(self) -> Iterator[Record]:
-        for place, record in enumerate(self._records):
-            if record.kind not in KNOWN_RECORDS:
-                raise ConfigError(f'journal record {place} is of unknown kind "{record.kind}"')
-            self.bytes += len(record.data)
-            self.without_commits.append(self._COMMIT if record.kind == "commit" else record)
-            yield record

@@ -32,6 +32,11 @@ class OutputCommit:
         """The number of effects that wait for the disk."""
         return len(self._held_back)
 
+    @property
+    def tokens(self) -> tuple[int, int]:
+        """The token of the last Persist effect, and that of the last durable one."""
+        return self._token, self._durable
+
     def release(self, records: Sequence[Record], effects: list[Effect]) -> list[Effect]:
         """Returns the effects that may leave now, first a Persist effect for `records`.
 

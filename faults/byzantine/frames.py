@@ -16,7 +16,6 @@ lie-latency  sends echoes with guessed nonces to appear nearer, and delays half 
 from __future__ import annotations
 
 from collections import deque
-from itertools import islice
 
 from faults.byzantine.attacker import Attacker, Strategy
 from knhk_mesh.effects import Effect, Instant, Send
@@ -196,7 +195,7 @@ class Flood(Strategy):
         roster = self.attacker.node.config.roster
         if roster is None:
             return []
-        held = list(islice(reversed(self.attacker.node.replica.log.held.values()), FLOOD_COMMITS))
+        held = [*self.attacker.node.replica.log.held.values()][: -FLOOD_COMMITS - 1 : -1]
         signature = self.attacker.noise(64)
         return [Vote(statement_of(roster.network, roster.epoch, commit), signature) for commit in held]
 

@@ -26,6 +26,9 @@ MESH_CHOICES: dict[str, tuple[float, ...]] = {
     "pending_bytes_max": (8 << 20, 52_000),
     "requests_waiting_max": (1024, 2, 4, 16),
     "quota_share": (1.0, 0.1, 0.3),
+    "checkpoint_bytes": (1 << 20, 300, 3000, 20_000),
+    "cache_bytes": (4 << 20, 1, 2000, 30_000),
+    "forget_after_ns": (3_600_000 * MILLISECOND, 7000 * MILLISECOND, 12_000 * MILLISECOND),
 }
 """By their names in the mesh's `NodeConfig`.  The first choice is the usual one."""
 

@@ -4,18 +4,36 @@ The state of an object is the join of the deltas of all its operations in the ac
 data, (action, value), as in the body of a signed commit.  Its delta is a pure function of the operation and its stamp
 (`dot.py`), and is the same on every node.  The join is a least upper bound.  So nodes that accepted the same commits
 have equal states, in whatever order the commits arrived.
+
+**Compaction.**  A node applies each operation exactly once, and joins no states.  So at a checkpoint it drops what only
+a join or a duplicate would need: see `compact`.  Nodes compact at different times, so they compare `summary`, which
+compaction does not change, and not `encode`.
 """
 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import Any, ClassVar, Self, TypeAlias
+from typing import Any, ClassVar, Protocol, Self, TypeAlias
 
 from knhk_mesh.crdt.dot import Stamp
 from knhk_mesh.crdt.write_time import WriteTime
 
 Scope: TypeAlias = tuple[int | str, ...]
 """A part of an object, as a path: an element of a set, or a key of a map, the type under it and a part of that."""
+
+
+class Past(Protocol):
+    """What compaction needs of the node."""
+
+    def has_applied(self, commit_id: bytes) -> bool:
+        """Whether the operations of this commit are applied, and so never come again."""
+        ...
+
+    def put_aside(self, data: bytes) -> int:
+        """Move `data` out of memory.  Returns the number by which `fetch` finds it."""
+        ...
+
+    def fetch(self, number: int) -> bytes: ...
 
 
 class CrdtType(ABC):
@@ -78,6 +96,22 @@ class CrdtType(ABC):
     @abstractmethod
     def encode(self) -> bytes:
         """The canonical bytes of the state: equal states have equal bytes."""
+
+    def compact(self, past: Past) -> None:  # noqa: B027 (most types have nothing to drop)
+        """Drop what a state does not need if it gets each operation once.  It must not be joined afterwards."""
+
+    def summary(self) -> bytes:
+        """Canonical bytes that depend only on the applied operations, and not on compaction."""
+        return self.encode()
+
+    def snapshot(self) -> bytes:
+        """The bytes from which `restore` makes this state again.  They need not be canonical, which saves a sort."""
+        raise NotImplementedError
+
+    @classmethod
+    def restore(cls, snapshot: bytes, past: Past) -> Self:
+        """The state of a `snapshot`."""
+        raise NotImplementedError
 
     @classmethod
     def delta(cls, action: str, value: object, stamp: Stamp) -> Self:

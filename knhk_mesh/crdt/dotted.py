@@ -13,8 +13,9 @@ state can have two entries for one dot.  Then the greater encoding wins, so that
 
 Source: the dot stores of Almeida, Shoker and Baquero, "Delta state replicated data types" (J.  Parallel Distrib.
 Comput. 111, 2018).  They replace the removed dots by one version vector.  That is not possible here: an entry "all
-operations of this actor up to here" is ambiguous after the actor has signed two branches.  So all removed dots are
-kept.
+operations of this actor up to here" is ambiguous after the actor has signed two branches.  So a removed dot is kept
+until compaction finds that its operation has been applied, and so cannot come any more.  Before that it must stay: a
+Byzantine remove can name an add outside its past, which some nodes get earlier and others later.
 
 Encoding: msgpack `[present, removed]`, each a list of `[key, [[commit id, index, ...], ...]]`, where the entry follows
 the index.  Keys are in the order of `element.sorted_elements`, dots ascending, and no key has an empty list.
@@ -28,7 +29,7 @@ from typing import Any, Self, TypeAlias
 
 import msgspec
 
-from knhk_mesh.crdt.crdt_type import CrdtType, Scope
+from knhk_mesh.crdt.crdt_type import CrdtType, Past, Scope
 from knhk_mesh.crdt.dot import Dot, InvalidOperation, Stamp, check_dots, sorted_dots, unknown_action
 from knhk_mesh.crdt.element import Element, sorted_elements
 
@@ -38,6 +39,7 @@ DOTS_MAX = 768
 Entry: TypeAlias = tuple[Any, ...]
 
 _encode = msgspec.msgpack.Encoder().encode
+_decode = msgspec.msgpack.Decoder(tuple[dict[Element, dict[Dot, Entry]], dict[Element, set[Dot]]]).decode
 
 
 class Dotted(CrdtType):
@@ -97,10 +99,27 @@ class Dotted(CrdtType):
                 self._add(key, dot, entry)
 
     def encode(self) -> bytes:
-        present = [
-            (key, [(*dot, *entries[dot]) for dot in sorted(entries)]) for key, entries in _in_order(self._present)
-        ]
-        return _encode((present, [(key, sorted_dots(dots)) for key, dots in _in_order(self._removed)]))
+        removed = [(key, sorted_dots(dots)) for key, dots in _in_order(self._removed)]
+        return _encode((self._sorted_present(), removed))
+
+    def _sorted_present(self) -> list[tuple[Element, list[Entry]]]:
+        return [(key, [(*dot, *entries[dot]) for dot in sorted(entries)]) for key, entries in _in_order(self._present)]
+
+    def compact(self, past: Past) -> None:
+        awaited = {key: {dot for dot in dots if not past.has_applied(dot[0])} for key, dots in self._removed.items()}
+        self._removed = {key: dots for key, dots in awaited.items() if dots}
+
+    def summary(self) -> bytes:
+        return _encode(self._sorted_present())
+
+    def snapshot(self) -> bytes:
+        return _encode((self._present, self._removed))
+
+    @classmethod
+    def restore(cls, snapshot: bytes, past: Past) -> Self:
+        new = cls()
+        new._present, new._removed = _decode(snapshot)
+        return new
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}(present={self._present}, removed={self._removed})"

@@ -16,7 +16,7 @@ from typing import ClassVar, Self
 
 import msgspec
 
-from knhk_mesh.crdt.crdt_type import CrdtType
+from knhk_mesh.crdt.crdt_type import CrdtType, Past
 from knhk_mesh.crdt.dot import Stamp, unknown_action
 from knhk_mesh.crdt.element import Element, check_element, sorted_elements
 
@@ -49,6 +49,15 @@ class GSet(CrdtType):
 
     def encode(self) -> bytes:
         return _ENCODER.encode(self.value())
+
+    def snapshot(self) -> bytes:
+        return _ENCODER.encode(self._elements)
+
+    @classmethod
+    def restore(cls, snapshot: bytes, past: Past) -> Self:
+        new = cls()
+        new._elements = msgspec.msgpack.decode(snapshot, type=set[Element])
+        return new
 
 
 def _added(action: str, value: object) -> Element:

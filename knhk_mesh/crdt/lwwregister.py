@@ -17,7 +17,7 @@ from typing import Any, ClassVar, Self
 
 import msgspec
 
-from knhk_mesh.crdt.crdt_type import CrdtType
+from knhk_mesh.crdt.crdt_type import CrdtType, Past
 from knhk_mesh.crdt.dot import Stamp, unknown_action
 from knhk_mesh.crdt.element import Element, check_element
 from knhk_mesh.crdt.write_time import WriteTime, time_of_clock
@@ -26,6 +26,7 @@ _Write = tuple[WriteTime, Stamp, bool, Element]
 """The time, the stamp, whether the value is a string, and the value.  Python can compare writes in this form."""
 
 _ENCODER = msgspec.msgpack.Encoder()
+_DECODER: msgspec.msgpack.Decoder[_Write | None] = msgspec.msgpack.Decoder(_Write | None)
 
 
 class LWWRegister(CrdtType):
@@ -64,6 +65,15 @@ class LWWRegister(CrdtType):
         _, stamp, _, value = self._last
         fields = [stamp.clock, stamp.author, stamp.dot, value]
         return _ENCODER.encode([*fields, stamp.time] if stamp.time else fields)
+
+    def snapshot(self) -> bytes:
+        return _ENCODER.encode(self._last)
+
+    @classmethod
+    def restore(cls, snapshot: bytes, past: Past) -> Self:
+        new = cls()
+        new._last = _DECODER.decode(snapshot)
+        return new
 
     def _take(self, write: _Write) -> None:
         if self._last is None or write > self._last:

@@ -10,6 +10,10 @@ names are those of other updates of the map, because these have made the inner v
 The values under a key are computed when they are first needed, and each further update is applied to them.  Otherwise
 each update of a key would take longer than the one before.  After a remove they are computed again.
 
+No update of a present key can be dropped, not even an overwritten one: a concurrent remove may take away the later
+update and uncover it.  But only a remove needs the updates themselves.  So compaction keeps the values and the newest
+update of a key, and *puts the others aside*, on the disk.  A remove of the key brings them back.
+
 Definition: Almeida, Shoker and Baquero, "Delta state replicated data types" (J.  Parallel Distrib.  Comput. 111, 2018),
 section 7.4; the keys with types are those of Riak's map (Brown et al., "Riak DT map", PaPEC 2014).
 """
@@ -17,10 +21,12 @@ section 7.4; the keys with types are those of Riak's map (Brown et al., "Riak DT
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple, Self
+
+import msgspec
 
 from knhk_mesh import crdt  # the other types, which are registered only after this module
-from knhk_mesh.crdt.crdt_type import CrdtType, Scope
+from knhk_mesh.crdt.crdt_type import CrdtType, Past, Scope
 from knhk_mesh.crdt.dot import Dot, InvalidOperation, Stamp, sorted_dots
 from knhk_mesh.crdt.dotted import Dotted, Entry
 from knhk_mesh.crdt.element import Element, check_element
@@ -30,13 +36,33 @@ MAPS_MAX = 8
 """The greatest number of maps inside each other.  Without a limit, the stack would decide which commits are valid."""
 
 
+class _Aside(NamedTuple):
+    """So many `updates` of a key are put aside.  They are in a linked list of batches, which begins at `newest`."""
+
+    updates: int
+    newest: int
+
+
+class _Batch(NamedTuple):
+    older: int | None
+    entries: dict[Dot, Entry]
+
+
+class _Snapshot(NamedTuple):
+    """`values` has the snapshot of each type's object, for the keys in `aside`."""
+
+    dotted: bytes
+    aside: dict[Element, _Aside]
+    values: dict[Element, dict[str, bytes]]
+
+
 class ORMap(Dotted):
     """A map from keys to objects of any type.  An update wins over a concurrent remove.
 
     Its actions are `update`, with `[key, type, action, value]` as value, and `remove`, with the key as value.
     """
 
-    __slots__ = ("_computed",)
+    __slots__ = ("_aside", "_computed", "_past")
 
     ACTIONS: ClassVar[tuple[str, ...]] = ("update", "remove")
     NAMES_SEEN: ClassVar[tuple[str, ...]] = ACTIONS
@@ -44,6 +70,8 @@ class ORMap(Dotted):
     def __init__(self) -> None:
         super().__init__()
         self._computed: dict[Element, dict[str, CrdtType]] = {}
+        self._aside: dict[Element, _Aside] = {}
+        self._past: Past | None = None
 
     @classmethod
     def scope(cls, action: str, value: Any) -> Scope | None:
@@ -57,6 +85,7 @@ class ORMap(Dotted):
         """The value of the operation that a client requested.  It names the updates that it replaces or removes."""
         key = self._key(action, value)
         if action != "update":
+            self._bring_back(key)
             return super().prepare(action, value)
         _, name, inner, argument = value
         state = self._value_under(key, name)
@@ -81,6 +110,47 @@ class ORMap(Dotted):
         """The values by "key:type", ascending."""
         values = {f"{key}:{name}": one.value() for key in self._present for name, one in self._values(key).items()}
         return dict(sorted(values.items()))
+
+    def compact(self, past: Past) -> None:
+        super().compact(past)
+        self._past = past
+        for key in [key for key, entries in self._present.items() if len(entries) > 1]:
+            for value in self._values(key).values():
+                value.compact(past)
+            older = self._present[key]
+            self._present[key] = dict([older.popitem()])
+            updates, newest = self._aside.get(key, (0, None))
+            batch = msgspec.msgpack.encode(_Batch(newest, older))
+            self._aside[key] = _Aside(updates + len(older), past.put_aside(batch))
+
+    def _bring_back(self, key: Element) -> None:
+        """Load the updates of `key` that were put aside."""
+        aside = self._aside.pop(key, None)
+        number = None if aside is None else aside.newest
+        while number is not None:
+            assert self._past is not None
+            number, entries = msgspec.msgpack.decode(self._past.fetch(number), type=_Batch)
+            self._present[key].update(entries)
+
+    def summary(self) -> bytes:
+        keys = []
+        for key in sorted(self._present):
+            updates = len(self._present[key]) + (self._aside[key].updates if key in self._aside else 0)
+            keys.append((key, updates, sorted((name, value.summary()) for name, value in self._values(key).items())))
+        return msgspec.msgpack.encode(keys)
+
+    def snapshot(self) -> bytes:
+        values = {key: {name: value.snapshot() for name, value in self._values(key).items()} for key in self._aside}
+        return msgspec.msgpack.encode(_Snapshot(super().snapshot(), self._aside, values))
+
+    @classmethod
+    def restore(cls, snapshot: bytes, past: Past) -> Self:
+        dotted, aside, values = msgspec.msgpack.decode(snapshot, type=_Snapshot)
+        new = super().restore(dotted, past)
+        new._aside, new._past = aside, past
+        for key, by_type in values.items():
+            new._computed[key] = {name: crdt.TYPES[name].restore(data, past) for name, data in by_type.items()}
+        return new
 
     @classmethod
     def _key(cls, action: str, value: Any) -> Element:
@@ -115,6 +185,7 @@ class ORMap(Dotted):
             _apply_update(self._computed[key], dot, entry)
 
     def _remove(self, key: Element, dots: Collection[Dot]) -> None:
+        self._bring_back(key)
         super()._remove(key, dots)
         self._computed.pop(key, None)
 

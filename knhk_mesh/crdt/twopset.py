@@ -14,7 +14,7 @@ from typing import ClassVar, Self
 
 import msgspec
 
-from knhk_mesh.crdt.crdt_type import CrdtType
+from knhk_mesh.crdt.crdt_type import CrdtType, Past
 from knhk_mesh.crdt.dot import Stamp, unknown_action
 from knhk_mesh.crdt.element import Element, check_element, sorted_elements
 
@@ -52,6 +52,15 @@ class TwoPSet(CrdtType):
 
     def encode(self) -> bytes:
         return _ENCODER.encode((self.value(), sorted_elements(self._removed)))
+
+    def snapshot(self) -> bytes:
+        return _ENCODER.encode((self._present, self._removed))
+
+    @classmethod
+    def restore(cls, snapshot: bytes, past: Past) -> Self:
+        new = cls()
+        new._present, new._removed = msgspec.msgpack.decode(snapshot, type=tuple[set[Element], set[Element]])
+        return new
 
     def _join(self, present: set[Element], removed: set[Element]) -> None:
         self._removed |= removed

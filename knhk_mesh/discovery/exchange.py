@@ -6,10 +6,10 @@
     peers(the records that B lacks) ---------> stores the records, and greets each new peer
 
 A node greets its seeds and its stored peers at its start.  Afterwards it greets them in turn, each at least once in
-HELLO_ROUNDS gossip rounds.  Silent peers are greeted for ever, because a dead peer looks like a partitioned one.
+HELLO_ROUNDS gossip rounds.  A silent peer is greeted ever more rarely, and is then forgotten (`absence`).
 
 A record says where a member is, and not that the member is alive.  Only a frame from the member itself shows that.  So
-gossip cannot revive a dead node, and a Byzantine node cannot declare a correct one dead.  The price is n / HELLO_ROUNDS
+gossip cannot make a dead node live, nor a Byzantine node declare a correct one dead.  The price is n / HELLO_ROUNDS
 hellos per node and round.
 
 **A new authority**, as after a change of the shared secret, has admitted none of the stored peers.  Their commits are
@@ -21,18 +21,21 @@ sends them nothing else.  A peer that has got the new secret answers with a newe
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
+from itertools import chain, repeat
 
 import msgspec
 
 from knhk_mesh.admission import retire
-from knhk_mesh.config import HELLO_ROUNDS, NodeConfig
+from knhk_mesh.config import HELLO_ROUNDS, MILLISECOND, NodeConfig
+from knhk_mesh.discovery.absence import SILENCE_PER_GAP, Absence
+from knhk_mesh.discovery.former import Authors
 from knhk_mesh.discovery.table import PeerTable
 from knhk_mesh.effects import Changes, Instant, RandomSource, Record, Send
-from knhk_mesh.errors import BadFrame, ConfigError
+from knhk_mesh.errors import BadFrame
 from knhk_mesh.formats.commits import Verify
 from knhk_mesh.formats.frames import RECORDS_MAX, Hello, Known, Peers, decode_frame, is_hello
-from knhk_mesh.formats.peer_records import VERSION_MAX, PeerRecord, sign_record
+from knhk_mesh.formats.peer_records import VERSION_MAX, PeerRecord, decode_record, sign_record
 from knhk_mesh.gossip.outbox import Outbox
 from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
 from knhk_mesh.peer_registry.registry import PeerRegistry
@@ -40,6 +43,8 @@ from knhk_mesh.peer_registry.selection import PeerInfo
 from knhk_mesh.security.validator import ByzantineValidator
 
 HELLOS_MIN = 2
+LONG_SILENT_MS = 1 << 40
+"""The silence that is reported for a member which is absent or forgotten."""
 
 
 class Discovery:
@@ -47,6 +52,7 @@ class Discovery:
 
     `routes` has the address of each peer that the transport must dial.  `revision` grows when the routes change.
     Each hello carries `voters_tag`.  `unvouched` has the stored peers of a former authority that are not retired.
+    `forget` must drop what the node's other parts have about a peer.
     """
 
     def __init__(
@@ -57,7 +63,8 @@ class Discovery:
         validator: ByzantineValidator,
         outbox: Outbox,
         *,
-        authors: set[AgentId],
+        authors: Authors,
+        forget: Callable[[AgentId], None],
         random: RandomSource,
         verify: Verify,
         voters_tag: bytes = b"",
@@ -86,6 +93,12 @@ class Discovery:
         self._differing: dict[AgentId, None] = {}
         self._found_seeds: dict[str, AgentId] = {}  # by address
         self._outdated_since: dict[AgentId, int] = {}  # peer -> since when its hellos have had only older records
+        self.absence = Absence(config, registry, random)
+        self._former = authors.former
+        self._former.verify_with(self._vouched_former)
+        self._forget_elsewhere = forget
+        self._rounds = 0
+        self._next_former_visit = 0
 
     @property
     def has_seeds(self) -> bool:
@@ -93,39 +106,51 @@ class Discovery:
         own_addresses = {self._own.advertise, *self.own_seeds}
         return any(seed.agent_id != self._me and seed.addr not in own_addresses for seed in self._own.seeds)
 
-    def recover(self, records: Iterable[Record]) -> None:
-        """Load the peers from the journal, and retire those of a former authority.  Raises ConfigError."""
-        newest: dict[AgentId, PeerRecord] = {}
-        for place, entry in enumerate(records):
-            if entry.kind == "peer":
-                try:
-                    record = msgspec.msgpack.decode(entry.data, type=PeerRecord)
-                except (msgspec.DecodeError, UnicodeDecodeError) as error:
-                    raise ConfigError(f"journal record {place} is no peer record: {error}") from None
-                newest[record.agent] = record
-        for record in newest.values():
-            defect = self.table.defect(record)
-            if defect is None:
-                self._store(record)
-            elif defect == "unadmitted":
-                self._retire(record)
+    @property
+    def has_routes(self) -> bool:
+        """Whether this node greets a peer in turn.  A visit does not count."""
+        return any(peer not in self.absence.visits for peer in self.routes)
 
-    def _retire(self, record: PeerRecord) -> None:
-        """The journal keeps the former record, so each start retires it again, under the authority of that time."""
-        if self._own.authority is None:
-            if record.agent != self._me:
+    def recover(self, records: Iterable[Record]) -> None:
+        """Load the peers from the journal's summary, and retire those of a former authority."""
+        for entry in records:
+            if entry.kind == "peer":
+                self._recover(decode_record(entry.data))
+
+    def _recover(self, record: PeerRecord) -> None:
+        valid = self._vouched(record)
+        if valid is None:
+            if self._own.authority is None and record.agent != self._me and self.table.defect(record) == "unadmitted":
                 self.unvouched.add(record.agent)
             return
+        self._store(valid)
+        if valid is not record and record.agent != self._me and not record.left:
+            self._route(record.agent, record.address)
+
+    def _vouched(self, record: PeerRecord) -> PeerRecord | None:
+        """A stored record, or its retired form if a former authority had admitted it.  None if neither is valid.
+
+        The journal keeps the former record, so each start retires it again, under the authority of that time.
+        """
+        defect = self.table.defect(record)
+        if defect is None:
+            return record
+        if defect != "unadmitted" or self._own.authority is None:
+            return None
         retirement = retire(self._own.authority, self._own.admission.network, record.agent)
         retired = msgspec.structs.replace(record, admission=retirement)
-        if self.table.defect(retired) is not None:
-            return
-        self._store(retired)
-        if record.agent != self._me and not record.left:
-            self._route(record.agent, record.address)
+        return retired if self.table.defect(retired) is None else None
+
+    def _vouched_former(self, record: PeerRecord) -> PeerRecord | None:
+        valid = self._vouched(record)
+        if record.agent not in self.table.records:
+            self.table.remove(record.agent)  # the table remembers each retirement that it has verified
+        return valid
 
     def start(self, now: Instant) -> Changes:
         """Greet the seeds and the stored peers.  A configured address is used until the peer's record arrives."""
+        for agent in self.table.records.keys() - {self._me}:
+            self.absence.add_stored(agent, now.monotonic)
         for seed in (*self._config.peers, *self._own.seeds):
             if seed.addr and seed.agent_id not in (self._me, UNKNOWN_AGENT):
                 self._route(seed.agent_id, seed.addr)
@@ -201,12 +226,13 @@ class Discovery:
     def on_frame(self, now: Instant, peer: AgentId, frame: Hello | Known | Peers) -> Changes:
         """Process a frame that the validator has passed."""
         if isinstance(frame, Peers):
-            return self._merge(now, peer, frame.records)
+            return self._merge(now, peer, frame.records, frame.silent_ms)
         if isinstance(frame, Known):
             if not self._validator.may_pull(now.monotonic, peer):
                 return []
             records, outbox = self.table.missing_from(frame.fingerprints)[:RECORDS_MAX], self._outbox
-            return [outbox.send(peer, Peers(outbox.session, outbox.next(peer), records))] if records else []
+            silent_ms = [self._silent_ms(record.agent, now.monotonic) for record in records]
+            return [outbox.send(peer, Peers(outbox.session, outbox.next(peer), records, silent_ms))] if records else []
         out = self._merge(now, peer, [frame.record])
         if peer in self.routes:
             self._route(peer, self._address_of(now, peer, frame.record))
@@ -229,24 +255,151 @@ class Discovery:
         since = self._outdated_since.setdefault(peer, now.monotonic)
         return greeted_with.address if now.monotonic - since > self._config.peer_timeout_ns else newest.address
 
-    def _merge(self, now: Instant, source: AgentId, records: Iterable[PeerRecord]) -> Changes:
+    def _merge(
+        self, now: Instant, source: AgentId, records: Iterable[PeerRecord], silent_ms: Sequence[int] = ()
+    ) -> Changes:
         out: Changes = []
-        for record in filter(self.table.is_new, records):
-            if source in self.table.records and not self._validator.may_open(now.monotonic, source):
-                break
-            if defect := self.table.defect(record):
-                self._validator.charge_record(now, source, defect)
-                break
-            if not self.table.has_room(now.monotonic, record.agent):
-                self._validator.rejected["record-limit"] += 1
-            elif record.agent == self._me:  # signed before this node lost its disk
-                self.table.put(record)
-                out += self._announce(now)
-            else:
-                out.append(self._store(record))
-                if record.agent in self._admitted:
-                    out.append(self._hello(record.agent))
+        for record, silence_ms in zip(records, chain(silent_ms, repeat(0)), strict=False):
+            heard_at = now.monotonic - silence_ms * MILLISECOND
+            if self.table.is_new(record):
+                if source in self.table.records and not self._validator.may_open(now.monotonic, source):
+                    break
+                if defect := self.table.defect(record):
+                    self._validator.charge_record(now, source, defect)
+                    break
+                is_known = record.agent in self.table.records or record.agent == self._me
+                out += self._take(now, record) if is_known else self._take_unknown(now, source, record, heard_at)
+            if record.agent in self.table.records and record.agent != self._me:
+                self.absence.report(record.agent, heard_at)
+                self._settle(record.agent, now.monotonic)
         return out
+
+    def _take(self, now: Instant, record: PeerRecord) -> Changes:
+        """Put a valid, new record into the table, if the limits allow it."""
+        if not self.table.has_room(now.monotonic, record.agent):
+            self._validator.rejected["record-limit"] += 1
+            return []
+        if record.agent == self._me:  # signed before this node lost its disk
+            self.table.put(record)
+            return self._announce(now)
+        stored = self._store(record)
+        return [stored, self._hello(record.agent)] if record.agent in self._admitted else [stored]
+
+    def _take_unknown(self, now: Instant, source: AgentId, record: PeerRecord, heard_at: int) -> Changes:
+        """Take the valid record of a member that is new or forgotten."""
+        agent, absence = record.agent, self.absence
+        former = self._former.get(agent)
+        is_newer = former is None or _rank(record) > _rank(former)
+        if now.monotonic - heard_at >= absence.absent_after_ns and not self._is_always_dialled(agent):
+            self.table.remove(agent)
+            return [self._former.add(record)] if is_newer else []
+        if former is not None and _rank(former) > _rank(record):
+            record = self._vouched(former) or record
+        if former is not None and self.table.crowding and agent != source:
+            return []  # otherwise false reports could fill the table with the dead
+        out = self._take(now, record)
+        if agent in self.table.records:
+            # A forgotten peer gets no second hour, unless this node hears it.
+            silent_since = heard_at if former is None else now.monotonic - absence.forget_after_ns
+            absence.add(agent, silent_since=silent_since, reported=heard_at)
+        return out
+
+    # Silent peers
+
+    def records_for(self, peer: AgentId, agents: Iterable[AgentId]) -> list[Send]:
+        """The frames that give `peer` those records of `agents` which the comparison of tables leaves out."""
+        unshared = (agent for agent in dict.fromkeys(agents) if not self.table.is_shared(agent))
+        found = (self.table.records.get(agent) or self._former.get(agent) for agent in unshared)
+        records, outbox = [record for record in found if record is not None], self._outbox
+        parts = [records[at : at + RECORDS_MAX] for at in range(0, len(records), RECORDS_MAX)]
+        return [
+            outbox.send(peer, Peers(outbox.session, outbox.next(peer), part, [LONG_SILENT_MS] * len(part)))
+            for part in parts
+        ]
+
+    def _silent_ms(self, agent: AgentId, now: int) -> int:
+        return 0 if agent == self._me else -(-self.absence.reported_silence(agent, now) // MILLISECOND)
+
+    def _is_always_dialled(self, agent: AgentId) -> bool:
+        """Whether the agent is a voter or a seed."""
+        if any(peer.agent_id == agent for peer in self._config.peers):
+            return True
+        return any(agent in (seed.agent_id, self._found_seeds.get(seed.addr)) for seed in self._own.seeds)
+
+    def _settle(self, agent: AgentId, now: int) -> None:
+        """Make a peer of the table present or absent, as its silence says."""
+        absence = self.absence
+        is_reported = absence.reported_silence(agent, now) < absence.absent_after_ns
+        self.table.set_shared(agent, is_reported)
+        if is_reported or absence.silence(agent, now) < absence.absent_after_ns or self._is_always_dialled(agent):
+            if absence.absent.pop(agent, None) is not None:
+                absence.visits.pop(agent, None)
+                self._route(agent, self.table.records[agent].address if agent in self._admitted else None)
+            return
+        if agent not in absence.absent:
+            absence.plan_visit(agent, now)
+        if agent not in absence.visits:
+            self._route(agent, None)
+        self._registry.stop_dialling(agent)
+
+    def review_silent_peers(self, now: int) -> Changes:
+        """Settle all peers, forget the long silent ones, and begin and end visits.
+
+        Call it before each gossip round.  It walks over all peers, so it acts only once in HELLO_ROUNDS.
+        """
+        self._rounds += 1
+        if self._rounds % HELLO_ROUNDS:
+            return []
+        absence = self.absence
+        for agent in absence.end_visits(now):
+            if agent not in self.table.records and not self._is_always_dialled(agent):
+                self._route(agent, None)
+                self._forget_elsewhere(agent)
+        for agent in self.table.records:
+            if agent != self._me:
+                self._settle(agent, now)
+        overdue = [agent for agent in absence.absent if absence.silence(agent, now) >= absence.forget_after_ns]
+        # A node that hears nobody may be cut off itself.  If it forgot all peers, it would take itself for the mesh.
+        if overdue and not self._registry.heard_since(now - self._config.peer_timeout_ns):
+            overdue = [agent for agent in overdue if agent not in self._admitted]
+        out: Changes = [self._forget(agent) for agent in overdue]
+        if self.table.crowding:
+            out += self._make_room(now)
+        for agent in absence.due_visits(now):
+            self._visit(self.table.records[agent], now)
+        if now >= self._next_former_visit:
+            self._next_former_visit = now + absence.forget_after_ns // SILENCE_PER_GAP + self._config.peer_timeout_ns
+            former = self._former.draw(self._random)
+            if former is not None and former.agent not in self.table.records and former.agent not in self.routes:
+                self._visit(former, now)
+        return out
+
+    def _visit(self, record: PeerRecord, now: int) -> None:
+        if not record.left:
+            self.absence.begin_visit(record.agent, now)
+            self._route(record.agent, record.address)
+
+    def _make_room(self, now: int) -> Changes:
+        """Forget the longest silent peers early, so that a crowded table has room for new members."""
+        absence = self.absence
+        peers = [agent for agent in self.table.records if agent != self._me and not self._is_always_dialled(agent)]
+        silent = [agent for agent in peers if absence.silence(agent, now) >= absence.absent_after_ns]
+        silent.sort(key=lambda agent: -absence.silence(agent, now))
+        return [self._forget(agent) for agent in silent[: self.table.crowding]]
+
+    def _forget(self, agent: AgentId) -> Record:
+        record = self.table.records[agent]
+        self._route(agent, None)
+        self.table.remove(agent)
+        self.absence.remove(agent)
+        self.absence.visits.pop(agent, None)
+        for agents in (self._admitted, self._same_table, self._authors.present):
+            agents.discard(agent)
+        self._outdated_since.pop(agent, None)
+        self._differing.pop(agent, None)
+        self._found_seeds = {address: found for address, found in self._found_seeds.items() if found != agent}
+        self._forget_elsewhere(agent)
+        return self._former.add(record)
 
     def _announce(self, now: Instant) -> Changes:
         """Sign a new record and send it to all peers.  The wall clock lets versions grow after the disk was lost."""
@@ -261,7 +414,7 @@ class Discovery:
     def _store(self, record: PeerRecord) -> Record:
         agent = record.agent
         self.table.put(record)
-        self._authors.add(agent)
+        self._authors.present.add(agent)
         if agent != self._me:
             self._register(record)
         return Record("peer", msgspec.msgpack.encode(record))
@@ -269,6 +422,7 @@ class Discovery:
     def _register(self, record: PeerRecord) -> None:
         agent = record.agent
         self._admitted.discard(agent)
+        self.absence.visits.pop(agent, None)
         if self.table.is_retired(agent):
             if self._registry.get_peer(agent) is not None:
                 self._registry.set_left(agent, True)
@@ -298,3 +452,7 @@ class Discovery:
         digest = self.table.digest() + self._voters_tag
         hello = Hello(outbox.session, outbox.next(peer, free=True), self.table.records[self._me], digest)
         return outbox.send(peer, hello, free=True)
+
+
+def _rank(record: PeerRecord) -> tuple[int, bytes]:
+    return record.version, record.signature

@@ -3,6 +3,8 @@
 A record replaces only an older record of the same member, so replayed gossip changes nothing.  The record of a member
 that has left stays as a tombstone.  The tombstone refuses older records, and shows that the member's commits are valid.
 So does the record of a member of a former authority, which has a retirement in place of its admission.
+
+Nodes compare and exchange only the *shared* records, those of members that were heard lately (`absence`).
 """
 
 from __future__ import annotations
@@ -68,6 +70,11 @@ class PeerTable:
         self._retirements[record.agent] = record.admission
         return True
 
+    @property
+    def crowding(self) -> int:
+        """How many records the table has beyond nine tenths of its limit."""
+        return max(0, len(self.records) - MEMBERS_MAX * 9 // 10)
+
     def has_room(self, now: int, agent: AgentId) -> bool:
         """Whether the limits allow another record of `agent` now.  A true answer uses the agent's quota."""
         if agent not in self.records:
@@ -81,8 +88,27 @@ class PeerTable:
         self._fingerprints[record.agent] = record.fingerprint()
         self._digest = None
 
+    def is_shared(self, agent: AgentId) -> bool:
+        return agent in self._fingerprints
+
+    def set_shared(self, agent: AgentId, shared: bool) -> None:
+        """`put` makes a record shared."""
+        if shared == self.is_shared(agent):
+            return
+        if shared:
+            self.put(self.records[agent])
+        else:
+            del self._fingerprints[agent]
+            self._digest = None
+
+    def remove(self, agent: AgentId) -> None:
+        """Drop all that the table has about `agent`, if anything."""
+        self.set_shared(agent, False)
+        for by_agent in (self.records, self._quotas, self._retirements):
+            by_agent.pop(agent, None)
+
     def fingerprints(self) -> bytes:
-        """The fingerprints of all records, sorted and joined."""
+        """The fingerprints of the shared records, sorted and joined."""
         return b"".join(sorted(self._fingerprints.values()))
 
     def digest(self) -> bytes:
@@ -92,6 +118,6 @@ class PeerTable:
         return self._digest
 
     def missing_from(self, fingerprints: bytes) -> list[PeerRecord]:
-        """The records that a table with these fingerprints does not have."""
+        """The shared records that a table with these fingerprints does not have."""
         held = {fingerprints[at : at + FINGERPRINT_BYTES] for at in range(0, len(fingerprints), FINGERPRINT_BYTES)}
         return [self.records[agent] for agent, fingerprint in self._fingerprints.items() if fingerprint not in held]

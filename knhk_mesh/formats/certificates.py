@@ -144,6 +144,11 @@ def read_statement(network: bytes, data: bytes) -> Statement:
     return Statement(epoch, author, incarnation, seq, commit)
 
 
+def epoch_of(statement: bytes) -> int:
+    """The epoch in the bytes of a statement, without any check."""
+    return int.from_bytes(statement[48:56], "big")
+
+
 def check_vote(roster: Roster, voter: AgentId, vote: Vote, verify: Verify = verify) -> Statement:
     """Check a vote, and return the statement that `voter` has signed.
 

@@ -18,7 +18,7 @@ A frame is one msgpack array.  Its first element names the kind:
     ["hello", session, sequence, record, digest]             my peer record; a hash of my peer table, and after it
                                                              perhaps a tag of my voters (`quorum/voter_lists.py`)
     ["known", session, sequence, fingerprints]               my peer table: send me the records that I lack
-    ["peers", session, sequence, records]                    peer records
+    ["peers", session, sequence, records, silent_ms]         peer records, and for how long each peer has been silent
 
 Only nodes with discovery send the last three.
 
@@ -214,11 +214,15 @@ class Known(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="kn
 
 
 class Peers(msgspec.Struct, array_like=True, forbid_unknown_fields=True, tag="peers", frozen=True):
-    """Peer records that the receiver probably lacks."""
+    """Peer records that the receiver probably lacks.
+
+    `silent_ms` has for each record how long ago any node has heard its member.  A missing time counts as 0.
+    """
 
     session: Counter64
     sequence: Counter64
     records: Annotated[list[PeerRecord], msgspec.Meta(max_length=RECORDS_MAX)]
+    silent_ms: Annotated[list[Counter64], msgspec.Meta(max_length=RECORDS_MAX)] = []
 
 
 Frame = Push | Pull | Delta | Probe | Echo | Ask | Frontier | Propose | Votes | Certificates | Hello | Known | Peers

@@ -46,6 +46,11 @@ class PeerRecord(msgspec.Struct, array_like=True, forbid_unknown_fields=True, fr
         return blake2b(self.signature, digest_size=FINGERPRINT_BYTES, person=b"knhk.peer").digest()
 
 
+def decode_record(data: bytes) -> PeerRecord:
+    """The record in the data of a journal record.  Raises ValueError."""
+    return msgspec.msgpack.decode(data, type=PeerRecord)
+
+
 def sign_record(
     signer: Signer, admission: Admission, *, version: int, address: str, region: str = "", left: bool = False
 ) -> PeerRecord:

@@ -7,8 +7,8 @@
     pull(A's heads, answer) ----------> only if A lacks something too
                 <---------------------- delta(what A lacks)
 
-A round pushes to `fanout` peers that the topology manager selects.  It also pushes to a few silent peers, without end,
-so that the nodes find each other again after a partition (docs/specification 11).  An error of one peer is counted
+A round pushes to `fanout` peers that the topology manager selects.  It also pushes to a few silent peers, so that the
+nodes find each other again after a partition (docs/specification 11).  An error of one peer is counted
 against that peer, and does not stop the round (32).  No node waits for a frame, so a lost frame only costs one round.
 
 A node reports that it has the same root as all peers of its last round.  Only an observer can see that the whole mesh
@@ -17,7 +17,7 @@ has converged (33).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 
 from knhk_mesh.config import NodeConfig
@@ -45,7 +45,7 @@ class GossipCoordinator:
     """Exchanges commits between this node and its peers, until all have the same.
 
     `select` chooses the peers of a gossip round.  `round_trip` returns the mean round trip to a peer in ns, 0 if
-    unknown.
+    unknown.  `introduce` returns the frames that a peer needs before it accepts commits of these authors.
     """
 
     def __init__(
@@ -76,6 +76,11 @@ class GossipCoordinator:
         self._in_flight = InFlight(patience_ns=config.gossip_interval_ns // 2)
         self._entries_max = min(config.pull_heads_max, entries_that_fit(config.frame_bytes_max))
         self.rounds = 0
+        self.introduce: Callable[[AgentId, Iterable[AgentId]], list[Send]] = lambda peer, authors: []
+
+    def forget_peer(self, peer: AgentId) -> None:
+        self._peer_roots.pop(peer, None)
+        self._in_flight.forget_peer(peer)
 
     def gossip_round(self, now: Instant) -> list[Send]:
         """Push to selected peers, and to some silent ones: send the root, a hash of the accepted commits.
@@ -140,9 +145,11 @@ class GossipCoordinator:
         ):
             if sum(wire.size for wire in batch) > room:
                 break
+            ids = [commit_id(wire.header) for wire in batch]
+            frames += self.introduce(peer, self._agents_first_named(ids))
             delta = self._outbox.send(peer, Delta(self._outbox.session, self._outbox.next(peer), batch))
             self._validator.answered(now.monotonic, peer, len(delta.frame))
-            self._in_flight.was_sent(now.monotonic, peer, [commit_id(wire.header) for wire in batch])
+            self._in_flight.was_sent(now.monotonic, peer, ids)
             room -= len(delta.frame)
             frames.append(delta)
         if not frame.answer and table.lacks_any(comparison):
@@ -153,6 +160,14 @@ class GossipCoordinator:
             frames += [self._pull(peer, row, forks=forks, answer=True) for row in differing or rows[:1]]
         self._phases.pull(self._phases.now() - start)
         return frames
+
+    def _agents_first_named(self, ids: Sequence[bytes]) -> Iterator[AgentId]:
+        """The agents that the receiver of these commits may not know: authors of new chains, and accused ones."""
+        for commit in map(self._replica.log.held.__getitem__, ids):
+            if not commit.seq:
+                yield commit.author
+            if commit.accused is not None:
+                yield commit.accused
 
     def merge_state(self, now: Instant, commits: Sequence[WireCommit], *, source: AgentId) -> Changes:
         """Merge commits from `source` into the replica.  A peer that sent an invalid commit loses reputation."""

@@ -39,6 +39,9 @@ class InFlight:
             if commit.id not in sent or commit.id in wants:
                 yield commit
 
+    def forget_peer(self, peer: AgentId) -> None:
+        self._sent.pop(peer, None)
+
     def was_sent(self, now: int, peer: AgentId, ids: Iterable[bytes]) -> None:
         """Remember that these commits were sent to `peer` at the time `now`."""
         sent = self._sent.get(peer)

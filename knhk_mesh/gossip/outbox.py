@@ -18,7 +18,7 @@ SESSION_BITS = 64
 class Outbox:
     """Numbers and encodes the frames that a node sends.  `sent` counts frames by kind, `sent_bytes` their bytes."""
 
-    __slots__ = ("_free", "_sequences", "sent", "sent_bytes", "session")
+    __slots__ = ("_before_first", "_free", "_sequences", "sent", "sent_bytes", "session")
 
     def __init__(self, random: RandomSource) -> None:
         self.session = random.getrandbits(SESSION_BITS)
@@ -26,6 +26,11 @@ class Outbox:
         self.sent_bytes = 0
         self._sequences: dict[AgentId, int] = {}
         self._free: dict[AgentId, int] = {}
+        self._before_first = -1
+
+    def forget_peer(self, peer: AgentId) -> None:
+        """Drop the numbers of `peer`.  It may still remember them, so from now on each new peer begins above them."""
+        self._before_first = max(self._before_first, self._sequences.pop(peer, -1), self._free.pop(peer, -1))
 
     def next(self, peer: AgentId, *, free: bool = False) -> int:
         """The next sequence number for `peer`.  The caller must send a frame with it.
@@ -33,7 +38,7 @@ class Outbox:
         Free frames have their own numbers, because they can overtake frames that wait for the disk.
         """
         numbers = self._free if free else self._sequences
-        sequence = numbers[peer] = numbers.get(peer, -1) + 1
+        sequence = numbers[peer] = numbers.get(peer, self._before_first) + 1
         return sequence
 
     def send(self, peer: AgentId, frame: Frame, *, free: bool = False) -> Send:

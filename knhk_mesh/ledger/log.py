@@ -17,21 +17,34 @@ proofs.  Proofs are sent inside commits.  Every commit of X that a correct node 
 unproven author's commit, and that one reaches all nodes.
 
 Whether a commit is valid depends only on the commit and its past, and never on this node.
+
+All that grows with each commit is a table or a list of the `store`, so an old commit is found like a new one.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, MutableMapping
+from operator import attrgetter
+from typing import NamedTuple
 
-from knhk_mesh.errors import BadCommit
-from knhk_mesh.formats.commits import NO_COMMIT, Commit, Proof, Slot, make_proof
+import msgspec
+
+from knhk_mesh.errors import BadCommit, CheckpointDamaged
+from knhk_mesh.formats.commits import NO_COMMIT, Commit, Proof, Slot, commit_id, decode_wire, make_proof, reopen_commit
 from knhk_mesh.identity import AgentId
 from knhk_mesh.ledger.merkle import MerkleSet
+from knhk_mesh.store.lists import GrowingList, Lists
+from knhk_mesh.store.tables import RecordFormat, Store
 
 CLOCK_ALLOWANCE_MS = 600_000
 """The most that a commit's clock may be ahead of the greatest clock in its past."""
 
 _NOBODY: frozenset[AgentId] = frozenset()
+_COMMITS = RecordFormat(
+    "commit",
+    key_of=lambda data: commit_id(decode_wire(data).header),
+    decode=lambda data: reopen_commit(decode_wire(data)),
+)
 
 
 class Chain:
@@ -42,9 +55,27 @@ class Chain:
 
     __slots__ = ("commits", "forked")
 
-    def __init__(self) -> None:
-        self.commits: list[Commit] = []
-        self.forked = False
+    def __init__(self, commits: GrowingList[Commit] | None = None, *, forked: bool = False) -> None:
+        self.commits: GrowingList[Commit] = [] if commits is None else commits
+        self.forked = forked
+
+
+class _ChainSnapshot(NamedTuple):
+    author: AgentId
+    incarnation: bytes
+    length: int
+    forked: bool
+
+
+class LogSnapshot(msgspec.Struct, frozen=True):
+    """The part of a log that is in no table.  Commits are given by their ids."""
+
+    proofs: dict[AgentId, Proof]
+    frontier: list[bytes]
+    heads: list[bytes]
+    chains: list[_ChainSnapshot]
+    rivals: list[bytes]
+    accusations: int
 
 
 class CommitLog:
@@ -53,24 +84,62 @@ class CommitLog:
     `network_start_ms` is the clock before the first commit, in milliseconds since 1970.
     """
 
-    def __init__(self, *, network_start_ms: int) -> None:
+    def __init__(self, *, network_start_ms: int, store: Store | None = None) -> None:
+        self.store = store = store or Store()
         self._start_clock = network_start_ms << 16
-        self.held: dict[bytes, Commit] = {}
-        self.accepted: dict[bytes, int] = {}  # id -> position in the order of acceptance; a commit comes after its past
+        self.held = store.records(b"h", _COMMITS, sets_once=True)
+        # id -> position in the order of acceptance; a commit comes after its past
+        self.accepted: MutableMapping[bytes, int] = store.table(b"a", bytes, int, sets_once=True)
         self.proofs: dict[AgentId, Proof] = {}
         self.frontier: dict[bytes, None] = {}  # accepted commits that are in no accepted commit's past
         # branch heads: accepted commits that are not the `prev` of an accepted commit
         self.heads: dict[bytes, Commit] = {}
         self.chains: dict[tuple[AgentId, bytes], Chain] = {}
         self.rivals: dict[bytes, None] = {}  # held commits that share their slot with another
-        self._slots: dict[Slot, Commit] = {}
-        self._accused_in_past: dict[bytes, frozenset[AgentId]] = {}  # only for commits whose set is not empty
+        self._branches = Lists(store, b"b", bytes, pack=attrgetter("id"), unpack=self._held_commit)
+        # slot -> id, for the held commits that did not go onto the main branch of their chain
+        self._other_slots: MutableMapping[Slot, bytes] = store.table(b"s", Slot, bytes)
+        # only for commits whose set is not empty
+        self._accused_in_past: MutableMapping[bytes, frozenset[AgentId]] = store.table(
+            b"p", bytes, frozenset[AgentId], sets_once=True
+        )
         self._accusations = 0  # number of held commits with a proof; while it is 0, no past has to be searched
         self._root = MerkleSet()
 
     def root(self) -> bytes:
         """The Merkle root over the branch heads (32 bytes).  Equal roots mean equal accepted sets."""
         return self._root.root()
+
+    def snapshot(self) -> LogSnapshot:
+        chains = [_ChainSnapshot(*key, len(chain.commits), chain.forked) for key, chain in self.chains.items()]
+        return LogSnapshot(self.proofs, [*self.frontier], [*self.heads], chains, [*self.rivals], self._accusations)
+
+    def restore(self, snapshot: LogSnapshot) -> None:
+        """Load a checkpoint into this empty log, whose store has the checkpoint's tables."""
+        self.proofs.update(snapshot.proofs)
+        self.frontier.update(dict.fromkeys(snapshot.frontier))
+        self.rivals.update(dict.fromkeys(snapshot.rivals))
+        self._accusations = snapshot.accusations
+        for head in snapshot.heads:
+            self.heads[head] = self._held_commit(head)
+            self._root.add(head)
+        for author, incarnation, length, forked in snapshot.chains:
+            self.chains[author, incarnation] = Chain(self._branches.open(author + incarnation, length), forked=forked)
+
+    def _held_commit(self, identity: bytes) -> Commit:
+        try:
+            return self.held[identity]
+        except KeyError:
+            raise CheckpointDamaged("it lacks a commit of a chain") from None
+
+    def commit_in(self, slot: Slot) -> Commit | None:
+        """A held commit of this slot, however old, or None."""
+        author, incarnation, seq = slot
+        chain = self.chains.get((author, incarnation))
+        if chain is not None and seq < len(chain.commits):
+            return chain.commits[seq]
+        other = self._other_slots.get(slot)
+        return None if other is None else self._held_commit(other)
 
     def missing_past(self, commit: Commit) -> list[bytes]:
         """The direct parents of `commit` that are not held yet."""
@@ -103,7 +172,7 @@ class CommitLog:
     def new_proofs(self, commit: Commit) -> list[Proof]:
         """The new proofs that `commit` brings: from a fork that it completes, or in its body.  Call `check` before."""
         proofs = []
-        rival = self._slots.get(commit.slot)
+        rival = self.commit_in(commit.slot)
         if rival is not None and rival.id != commit.id and commit.author not in self.proofs:
             proofs.append(make_proof(rival, commit))
         if commit.proof is not None and commit.accused not in self.proofs:
@@ -124,16 +193,17 @@ class CommitLog:
 
         There are none if the author is proven Byzantine.  Call `check` before, and `learn` for each new proof.
         """
-        assert commit.id not in self.held
+        rival = self.commit_in(commit.slot)
+        if rival is not None:
+            assert rival.id != commit.id
+            self.rivals[rival.id] = self.rivals[commit.id] = None
         self.held[commit.id] = commit
-        first = self._slots.setdefault(commit.slot, commit)
-        if first is not commit:
-            self.rivals[first.id] = self.rivals[commit.id] = None
         accused = self.accused_before(commit)
         if accused:
             self._accused_in_past[commit.id] = accused
         self._accusations += commit.accused is not None
         if commit.author in self.proofs:
+            self._other_slots.setdefault(commit.slot, commit.id)
             return []
         if all(map(self.accepted.__contains__, commit.parents)):
             newly = [commit]
@@ -188,9 +258,10 @@ class CommitLog:
         key = (commit.author, commit.incarnation)
         chain = self.chains.get(key)
         if chain is None:
-            chain = self.chains[key] = Chain()
+            chain = self.chains[key] = Chain(self._branches.open(commit.author + commit.incarnation))
         follows = not chain.commits if commit.seq == 0 else chain.commits[-1].id == commit.prev
         if follows:
             chain.commits.append(commit)
         else:
             chain.forked = True
+            self._other_slots.setdefault(commit.slot, commit.id)

@@ -23,6 +23,7 @@ from typing import NamedTuple
 from knhk_mesh.formats.commits import Commit, WireCommit
 from knhk_mesh.formats.frames import HEAD_BYTES, TAG_BYTES, chain_tag, pack_head, split_heads, unpack_head
 from knhk_mesh.ledger.log import Chain, CommitLog
+from knhk_mesh.store.lists import GrowingList, Lists
 
 _ID = TAG_BYTES + 8
 """The position of the commit's id in an entry."""
@@ -49,7 +50,9 @@ class HeadTable:
     Compares them with a peer's heads, to find the commits that the peer lacks.
     """
 
-    __slots__ = ("_all_bytes", "_bytes", "_chains", "_entries", "_entry_of", "_log", "_shared", "_tags", "_whole_row")
+    __slots__ = (
+        "_all_bytes", "_bytes", "_chains", "_entries", "_entry_of", "_log", "_shared", "_sizes", "_tags", "_whole_row",
+    )  # fmt: skip
 
     def __init__(self, log: CommitLog) -> None:
         self._log = log
@@ -59,31 +62,49 @@ class HeadTable:
         self._chains: dict[bytes, Chain] = {}
         self._shared: set[bytes] = set()  # the tags of more than one chain
         # tag -> for each commit of the chain, the total bytes of the chain up to it
-        self._bytes: dict[bytes, list[int]] = {}
+        self._bytes: dict[bytes, GrowingList[int]] = {}
+        self._sizes: Lists[int] = Lists(log.store, b"z", int)
         self._all_bytes = 0  # total bytes of the commits in `_bytes`
         self._whole_row: bytes | None = None  # None if a commit was accepted since it was computed
+
+    def snapshot(self) -> tuple[int, dict[bytes, int]]:
+        """What does not follow from the log: the total bytes, and the length of each list of sizes."""
+        return self._all_bytes, {tag: len(sizes) for tag, sizes in self._bytes.items()}
+
+    def restore(self, snapshot: tuple[int, dict[bytes, int]]) -> None:
+        """Fill this empty table after the log has loaded a checkpoint."""
+        self._all_bytes, lengths = snapshot
+        for key in self._log.chains:
+            self._add_chain(key, lengths[chain_tag(*key)])
+        for head in self._log.heads.values():
+            self._add_entry(head)
+
+    def _add_chain(self, key: tuple[bytes, bytes], length: int = 0) -> bytes:
+        tag = self._tags[key] = chain_tag(*key)
+        if tag in self._chains:
+            self._shared.add(tag)
+        self._chains[tag] = self._log.chains[key]
+        self._bytes[tag] = self._sizes.open(b"".join(key), length)
+        return tag
+
+    def _add_entry(self, head: Commit) -> None:
+        key = (head.author, head.incarnation)
+        entry = self._entry_of[head.id] = pack_head(self._tags[key], head)
+        self._entries[entry] = self._log.chains[key]
+        self._whole_row = None
 
     def accepted(self, commit: Commit) -> None:
         """Update the entries after the log has accepted `commit`."""
         key = (commit.author, commit.incarnation)
-        tag = self._tags.get(key)
-        if tag is None:
-            tag = self._tags[key] = chain_tag(*key)
-            if tag in self._chains:
-                self._shared.add(tag)
-            self._chains[tag] = self._log.chains[key]
-            self._bytes[tag] = []
+        tag = self._tags.get(key) or self._add_chain(key)
         sizes, commits = self._bytes[tag], self._chains[tag].commits
         if len(sizes) < len(commits) and commits[len(sizes)] is commit:  # the commit is on the main branch
             sizes.append((sizes[-1] if sizes else 0) + commit.wire.size)
             self._all_bytes += commit.wire.size
-        entry = pack_head(tag, commit)
         old = self._entry_of.pop(commit.prev, None)
         if old is not None:
             del self._entries[old]
-        self._entry_of[commit.id] = entry
-        self._entries[entry] = self._log.chains[key]
-        self._whole_row = None
+        self._add_entry(commit)
 
     def start_at(self, draw: float) -> bytes:
         """The chain tag of a random entry, at which a `row` may start.
@@ -242,7 +263,7 @@ class HeadTable:
                 start = max(start, seq + 1)
             elif not chain.forked:
                 start = len(chain.commits)
-        branch = chain.commits[start:] if start else chain.commits
+        branch = chain.commits[start:]
         if not chain.forked:
             return start, [branch]
         known = {commit for _, commit in claims}

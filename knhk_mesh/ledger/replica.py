@@ -43,12 +43,13 @@ from knhk_mesh.formats.commits import (
     reopen_commit,
 )
 from knhk_mesh.identity import AgentId, Signer
-from knhk_mesh.ledger.log import CLOCK_ALLOWANCE_MS, CommitLog
+from knhk_mesh.ledger.log import CLOCK_ALLOWANCE_MS, CommitLog, LogSnapshot
 from knhk_mesh.ledger.named_dots import operations_of
 from knhk_mesh.ledger.pending import PendingCommits
 from knhk_mesh.ledger.reconcile import HeadTable
-from knhk_mesh.ledger.state import VersionedState
+from knhk_mesh.ledger.state import StateSnapshot, VersionedState
 from knhk_mesh.security.quotas import TokenBucket
+from knhk_mesh.store.tables import Store
 
 OpenCommit = Callable[[bytes, WireCommit], Commit]
 
@@ -66,6 +67,18 @@ DISK_BYTES = 8
 """The names of all chains that were written with one disk end with so many equal bytes."""
 
 
+class ReplicaSnapshot(msgspec.Struct, frozen=True):
+    """The part of a replica that is in a checkpoint, and in no table."""
+
+    log: LogSnapshot
+    state: StateSnapshot
+    heads: tuple[int, dict[bytes, int]]
+    incarnation: bytes | None
+    last_own: bytes | None
+    last_own_follows_all: bool
+    disks: set[tuple[AgentId, bytes]]
+
+
 class Replica:
     """The commits that one node holds, the state that follows from them, and the node's own chain of commits.
 
@@ -80,9 +93,10 @@ class Replica:
         random: RandomSource,
         opener: OpenCommit = open_commit,
         members: Container[AgentId] | None = None,
+        store: Store | None = None,
     ) -> None:
         self.network = network_id(config.network)
-        self.log = CommitLog(network_start_ms=config.network_start_ms)
+        self.log = CommitLog(network_start_ms=config.network_start_ms, store=store)
         self.state = VersionedState(self.log)
         self.heads = HeadTable(self.log)
         self.pending = PendingCommits(commits_max=config.pending_commits_max, bytes_max=config.pending_bytes_max)
@@ -101,7 +115,39 @@ class Replica:
         self._disks: set[tuple[AgentId, bytes]] = set()
         self.verified = 0
 
-    def recover(self, records: Iterable[Record], *, intact: bool = False, reports: bool = True) -> list[Event]:
+    def snapshot(self) -> ReplicaSnapshot:
+        return ReplicaSnapshot(
+            log=self.log.snapshot(),
+            state=self.state.snapshot(),
+            heads=self.heads.snapshot(),
+            incarnation=self.incarnation,
+            last_own=None if self.last_own is None else self.last_own.id,
+            last_own_follows_all=self.last_own_follows_all,
+            disks=self._disks,
+        )
+
+    def restore(self, snapshot: ReplicaSnapshot) -> None:
+        """Load a checkpoint into this empty replica.  `recover` then takes the later records."""
+        self.log.restore(snapshot.log)
+        self.state.restore(snapshot.state)
+        self.heads.restore(snapshot.heads)
+        self.incarnation = snapshot.incarnation
+        self.last_own = None if snapshot.last_own is None else self.log.held[snapshot.last_own]
+        self.last_own_follows_all = snapshot.last_own_follows_all
+        self._disks = snapshot.disks
+
+    def reports_of_own(self, records: Iterable[Record]) -> list[Event]:
+        """The events that report this node's own commits among `records`, which a checkpoint covers."""
+        commits = (reopen_commit(decode_wire(record.data)) for record in records if record.kind == "commit")
+        own = (commit for commit in commits if commit.author == self._signer.agent_id)
+        return [event for commit in own for event in self._reports_of(commit)]
+
+    def forget_peer(self, peer: AgentId) -> None:
+        self._beginnings.pop(peer, None)
+
+    def recover(
+        self, records: Iterable[Record], *, intact: bool = False, reports: bool = True, first_place: int = 0
+    ) -> list[Event]:
         """Load the records of this node's journal, in order.  Raises ConfigError if this node cannot have written them.
 
         The commits were verified before the records were written.  If checksums show the records to be `intact`,
@@ -109,7 +155,7 @@ class Replica:
         events from before a crash may be lost.
         """
         events: list[Event] = []
-        for place, record in enumerate(records):
+        for place, record in enumerate(records, first_place):
             if record.kind == "incarnation":
                 self.incarnation = record.data
             elif record.kind == "commit":

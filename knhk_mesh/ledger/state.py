@@ -12,6 +12,8 @@ from __future__ import annotations
 
 from hashlib import blake2b
 
+import msgspec
+
 from knhk_mesh.crdt import TYPES, CrdtType, Stamp, type_called
 from knhk_mesh.formats.commits import Commit
 from knhk_mesh.ledger.log import CommitLog
@@ -21,15 +23,23 @@ ObjectKey = tuple[str, str]
 """(type, object name).  Two objects of different types may have the same name."""
 
 
-class VersionedState:
-    """The objects after all operations of the commits that `log` has accepted."""
+class StateSnapshot(msgspec.Struct, frozen=True):
+    objects: dict[ObjectKey, bytes]
+    folded: int
+    put_aside: int
 
-    __slots__ = ("_log", "data", "folded")
+
+class VersionedState:
+    """The objects after all operations of the commits that `log` has accepted.  It is their `Past` in a compaction."""
+
+    __slots__ = ("_aside", "_log", "_put_aside", "data", "folded")
 
     def __init__(self, log: CommitLog) -> None:
         self._log = log
         self.data: dict[ObjectKey, CrdtType] = {}
         self.folded = 0
+        self._aside = log.store.pages(b"m", int, bytes)
+        self._put_aside = 0
 
     @property
     def version(self) -> list[bytes]:
@@ -65,14 +75,40 @@ class VersionedState:
         found = self.data.get((kind, name))
         return found if found is not None else type_called(kind)()
 
+    def compact(self) -> None:
+        """Let each object drop what it no longer needs.  No value changes, and neither does the digest."""
+        for one in self.data.values():
+            one.compact(self)
+
+    def has_applied(self, commit_id: bytes) -> bool:
+        return commit_id in self._log.accepted
+
+    def put_aside(self, data: bytes) -> int:
+        self._put_aside += 1
+        self._aside[self._put_aside] = data
+        return self._put_aside
+
+    def fetch(self, number: int) -> bytes:
+        data: bytes = self._aside[number]
+        return data
+
+    def snapshot(self) -> StateSnapshot:
+        return StateSnapshot({key: one.snapshot() for key, one in self.data.items()}, self.folded, self._put_aside)
+
+    def restore(self, snapshot: StateSnapshot) -> None:
+        """Load a checkpoint's objects into this empty state."""
+        self.folded, self._put_aside = snapshot.folded, snapshot.put_aside
+        for (kind, name), data in snapshot.objects.items():
+            self.data[kind, name] = TYPES[kind].restore(data, self)
+
     def digest(self) -> bytes:
         """A hash of the states of all objects (32 bytes): equal states have equal digests.  O(state), never cached."""
         hasher = blake2b(digest_size=32, person=b"knhk.values")
         empty: dict[str, bytes] = {}
         for kind, name in sorted(self.data):
-            encoded = self.data[kind, name].encode()
+            encoded = self.data[kind, name].summary()
             if kind not in empty:
-                empty[kind] = TYPES[kind]().encode()
+                empty[kind] = TYPES[kind]().summary()
             if encoded == empty[kind]:
                 continue  # an object without operations must not change the digest
             for part in (kind.encode(), name.encode(), encoded):

@@ -1,8 +1,9 @@
 """Decides in which gossip rounds a node also pushes to silent peers (docs/specification 11).
 
-The node never stops, because after a partition nodes find each other only if they keep trying.  The wait for a peer
-doubles after each push.  It has a limit, so that the nodes find each other soon.  The heap gives every peer its turn.
-Connections are opened by `transport/dialler`, which has its own waits.
+After a partition, nodes find each other only if they keep trying.  The wait for a peer doubles after each push.  It has
+a limit, so that the nodes find each other soon.  The heap gives every peer its turn.  The pushes to a configured peer
+never stop; `discovery/absence` ends those to a discovered one.  Connections are opened by `transport/dialler`, which
+has its own waits.
 """
 
 from __future__ import annotations
@@ -46,6 +47,11 @@ class DialQueue:
     def discard(self, peer: AgentId) -> None:
         """Remove `peer`, so that `due` no longer returns it.  If it is added again, its wait is short again."""
         self._waits.pop(peer, None)
+
+    def suspend(self, peer: AgentId) -> None:
+        """Keep `peer` in the queue, if it is there, but let `due` return it no more."""
+        if peer in self._waits:
+            self._waits[peer] = _NO_TICKET
 
     def due(self, now: int, limit: int, *, wanted: Callable[[AgentId], bool] | None = None) -> list[AgentId]:
         """At most `limit` silent peers to dial now, longest due first.  Each then waits for its next turn.

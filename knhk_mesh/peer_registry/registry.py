@@ -4,8 +4,8 @@ Three independent facts decide about a peer:
 
     reputation     a local score in thousandths that recovers with time, and proofs, which are permanent. Only the
                    reputation decides whether the node accepts the peer's frames (24, 25).
-    reachability   a peer that was silent for too long is *dormant*. It is not selected, but dialled for ever with
-                   limited backoff. Its first frame wakes it (11).
+    reachability   a peer that was silent for too long is *dormant*. It is not selected, but dialled with limited
+                   backoff. Its first frame wakes it (11).
     latency        orders the peers, and excludes none.
 
 A peer is selectable if its reputation is good and it is not dormant, whatever the strategy (23).  The quorum does not
@@ -139,6 +139,21 @@ class PeerRegistry:
         (self._left.add if left else self._left.discard)(agent_id)
         self._settle(peer)
 
+    def remove_peer(self, agent_id: AgentId) -> None:
+        """Drop all that the registry has about a peer, if anything.  Only a proof against it stays."""
+        if agent_id not in self._peers:
+            return
+        self.set_left(agent_id, True)  # takes it out of the selection lists
+        del self._peers[agent_id], self._lots[agent_id]
+        self._left.discard(agent_id)
+        self._suspected.discard(agent_id)
+        self._penalised.pop(agent_id, None)
+        self._unwatched = [peer for peer in self._unwatched if peer.agent_id != agent_id]
+        if agent_id in self._dormant:
+            self._dormant.discard(agent_id)
+        else:
+            self._watched = sorted(entry for entry in self._watched if entry[1] != agent_id)  # a sorted list is a heap
+
     def get_peer(self, agent_id: AgentId) -> PeerInfo | None:
         """The record of a peer, or None if it is not registered."""
         return self._peers.get(agent_id)
@@ -263,6 +278,10 @@ class PeerRegistry:
             self._settle(peer)
             pruned += 1
         return pruned
+
+    def stop_dialling(self, agent_id: AgentId) -> None:
+        """Dial a dormant peer no more.  Its next frame still wakes it."""
+        self._dormant.suspend(agent_id)
 
     def due_for_dialling(self, now: int, limit: int) -> list[PeerInfo]:
         """At most `limit` dormant (silent) peers to push to now, longest due first.  Each then waits for its next turn.

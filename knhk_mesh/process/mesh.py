@@ -179,7 +179,9 @@ class Mesh:
         """All that would block the event loop: the imports of large libraries, and the replay of the journal."""
         self._exporter = make_exporter(self._settings)
         tally = self._exporter.tally if self._exporter is not None else Tally(time.perf_counter_ns)
-        return make_transport(self._settings), tally, load_node(self._settings, tally)
+        transport = make_transport(self._settings)
+        # A Byzantine wrapper searches all commits of its node, so they must be in memory.
+        return transport, tally, load_node(self._settings, tally, checkpoints=self._wrap is None)
 
     async def stop(self) -> None:
         """Finish the open requests, hand the last writes over to the peers, and close everything.

@@ -1,7 +1,7 @@
 """The asyncio shell of a node: calls the node with the present time, and carries out its effects.
 
-Everything runs on one event loop, except the journal's thread.  An exception inside the node is a bug.  It ends the
-node, because a node with an uncertain state must not answer.
+Everything runs on one event loop, except the threads that write the journal and the checkpoints.  An exception inside
+the node is a bug.  It ends the node, because a node with an uncertain state must not answer.
 """
 
 from __future__ import annotations
@@ -9,19 +9,20 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AsyncExitStack
 from functools import partial
 from random import Random
 from typing import Any, Protocol
 
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Reply, Send, SetTimer
-from knhk_mesh.errors import NotRunning
+from knhk_mesh.errors import CheckpointDamaged, NotRunning, StorageError
 from knhk_mesh.formats.frames import is_pull
 from knhk_mesh.identity import UNKNOWN_AGENT, AgentId, Signer
 from knhk_mesh.node import HAS_LEFT, Node
 from knhk_mesh.process.admission_log import AdmissionLog
 from knhk_mesh.process.clock import Clock
-from knhk_mesh.process.events import EventLog
+from knhk_mesh.process.events import EVENTS_MAX, EventLog
 from knhk_mesh.process.hand_over import LastWrites
 from knhk_mesh.process.journal import JournalWriter
 from knhk_mesh.process.loading import Loaded, load_node
@@ -29,6 +30,7 @@ from knhk_mesh.process.partition_log import LOGGER, PartitionLog, node_name
 from knhk_mesh.process.voter_log import log_voters
 from knhk_mesh.requests import Command, Indefinite, Refusal, Result, Status, StatusReport, Wait, Write
 from knhk_mesh.settings import Settings
+from knhk_mesh.store.archive import Checkpoint
 from knhk_mesh.telemetry.readings import Reader, Readings
 from knhk_mesh.telemetry.tally import Tally
 from knhk_mesh.transport import LinkReport, Transport
@@ -80,15 +82,19 @@ class NodeServer:
         loaded: Loaded | None = None,
     ) -> None:
         self.settings = settings
-        self.events = EventLog()
+        self.events = EventLog(EVENTS_MAX if settings.control else 0)  # only the control API reads them
         self._clock = Clock(settings.clock_file, monotonic=time.monotonic_ns, wall=time.time_ns)
         self.draining = False
         self.finished: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._loop = asyncio.get_running_loop()
         self._transport = transport
         self._tally = tally or Tally(time.perf_counter_ns)
-        self.node, storage, signer, random = loaded or load_node(settings, self._tally)
-        self._reader = Reader(self.node, self._tally)
+        loaded = loaded or load_node(settings, self._tally, checkpoints=wrap is None)
+        self.node, storage, signer, random, self._archive = loaded
+        self._storage = storage
+        self._checkpoint_thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="checkpoint")
+        self._saving: Future[None] | None = None
+        self._reader = Reader(self.node, self._tally, disk_use=self._disk_use)
         self._calls: Calls = self.node if wrap is None else wrap(self.node, signer, random)
         self._partition_log = PartitionLog(signer.agent_id, settings.config)
         self._changed = asyncio.Event()
@@ -236,6 +242,9 @@ class NodeServer:
         """The present value of every metric."""
         return self._reader.read(time.monotonic_ns())
 
+    def _disk_use(self) -> dict[str, int]:
+        return {"journal": self._storage.size(), "checkpoint": self._archive.size() if self._archive else 0}
+
     def transport_counters(self) -> dict[str, int]:
         """The transport's counters.  `knhk_mesh.transport` explains them."""
         return dict(self._transport.counters) if self._transport is not None else {}
@@ -274,7 +283,13 @@ class NodeServer:
         self._journal.finish()
         try:
             await self._journal_ended.wait()
+            if self._saving is not None:
+                await asyncio.wait([asyncio.wrap_future(self._saving)])
         finally:
+            self._end(None)  # so that the node reads no closed file
+            self._checkpoint_thread.shutdown()
+            if self._archive is not None:
+                self._archive.close()
             self._journal.close()
 
     def _receive(self, peer: AgentId, frame: bytes) -> None:
@@ -286,7 +301,28 @@ class NodeServer:
         self._call(self._calls.receive, peer, frame)
 
     def _from_journal(self, token: int) -> None:
-        self._thread_safe(self._call, self._calls.persisted, token)
+        self._thread_safe(self._call, self._persisted, token)
+
+    def _persisted(self, now: Instant, token: int) -> list[Effect]:
+        effects = self._calls.persisted(now, token)
+        self._loop.call_soon(self._call, self._begin_checkpoint)  # after the answers, which need not wait for it
+        return effects
+
+    def _begin_checkpoint(self, now: Instant) -> list[Effect]:
+        checkpoint = None if self.draining else self.node.take_checkpoint()
+        if checkpoint is not None:
+            self._saving = self._checkpoint_thread.submit(self._save, checkpoint)
+        return []
+
+    def _save(self, checkpoint: Checkpoint) -> None:
+        """This runs in the checkpoints' thread."""
+        assert self._archive is not None
+        try:
+            self._archive.save(checkpoint)
+        except Exception as error:
+            self._thread_safe(self._end, error)
+        else:
+            self._thread_safe(self.node.checkpoints.saved)
 
     def _journal_failed(self, error: Exception) -> None:
         self._thread_safe(self._end, error)
@@ -318,6 +354,9 @@ class NodeServer:
     def _end(self, error: Exception | None) -> None:
         if self.finished.done():
             return
+        if isinstance(error, CheckpointDamaged) and self._archive is not None:
+            self._archive.is_damaged = True
+            error = StorageError(f"{self._archive.path}: is damaged ({error}); the next start rebuilds it")
         if error is None:
             self.finished.set_result(None)
         else:

@@ -8,7 +8,11 @@ Each record has a checksum, which SQLite lacks, so a start need not verify all s
 Schema 1, until 0.5.0, has none.  Its first append adds them, after the node has verified the records.
 
 The first append also raises the schema's number, because earlier releases would misread the new records.  Schema 2 may
-have commits with dots ahead (`ledger/named_dots.py`).  Schema 3 may have commits with a time, and rosters.
+have commits with dots ahead (`ledger/named_dots.py`).  Schema 3 may have commits with a time, rosters and
+forgotten members.
+
+A start checks the structure of a small journal, and of any journal that it reads from the beginning.  Of a large one
+with a checkpoint, each record is checked when it is read.
 
 After a crash, the newest records are only in the WAL, a file beside the database.  SQLite cannot tell that this file is
 lost.  So the database has a mark from the first append until `close`.  A mark without a WAL is reported, not refused:
@@ -27,12 +31,14 @@ from pathlib import Path
 
 from knhk_mesh.effects import Record
 from knhk_mesh.errors import StorageError, WriteFailed, one_line
+from knhk_mesh.process.databases import connect, insert_all, is_disk_failure
 
 DATABASE = "journal.sqlite"
 SCHEMA_VERSION = 3
 SCHEMA_WITHOUT_CHECKSUMS = 1
 APPLICATION_ID = 0x6B6E686B  # "knhk"
 HEADER_BYTES = 100  # of every SQLite database; SQLite treats a shorter file as a new one
+CHECKED_AT_START_BYTES = 32 << 20
 
 _SCHEMA = """
 CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;
@@ -43,7 +49,7 @@ CREATE TABLE records (place INTEGER PRIMARY KEY, kind TEXT NOT NULL, data BLOB N
 class Storage:
     """The journal of one agent in `directory`.  It is created if absent.  Raises StorageError.
 
-    After the constructor, only one thread at a time may call it.
+    After the constructor, only one thread at a time may call it.  Another thread may call `record` meanwhile.
     """
 
     def __init__(self, directory: Path, *, agent: bytes, network: str) -> None:
@@ -55,17 +61,20 @@ class Storage:
         was_empty = self.path.exists() and not self._size()
         had_wal = bool(self._size("-wal"))
         self._has_marked = False
+        self._is_checked = False
+        self._reader: sqlite3.Connection | None = None
         self._make_private()
         try:
             self._database = self._open(agent, network.encode())
         except sqlite3.OperationalError as error:
-            if getattr(error, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_IOERR, sqlite3.SQLITE_FULL):
+            if is_disk_failure(error):
                 raise WriteFailed(f"{self.path}: cannot be written: {error}") from None
             why = "another node or another process has it open" if "locked" in str(error) else str(error)
             raise StorageError(f"{self.path}: cannot be opened: {why}") from None
         # SQLite's message may quote bytes that are no text
         except (sqlite3.DatabaseError, UnicodeDecodeError) as error:
             raise StorageError(f"{self.path}: is damaged ({one_line(str(error))}); it is kept as it is") from None
+        self._had_checksums = self.has_checksums
         self.suspicion: str | None = None
         """Why the journal may lack records that it once had."""
         if was_empty:
@@ -112,14 +121,15 @@ class Storage:
 
     def _open(self, agent: bytes, network: bytes) -> sqlite3.Connection:
         self._look(agent, network)
-        database = sqlite3.connect(self.path, timeout=0.2, isolation_level=None, check_same_thread=False)
+        database = connect(self.path)
         try:
-            database.execute("PRAGMA locking_mode=EXCLUSIVE")
             tables = self._check(database, agent, network)
             database.execute("PRAGMA journal_mode=WAL")
             database.execute("PRAGMA synchronous=FULL")
             database.execute("PRAGMA fullfsync=ON")  # on macOS, `fsync` leaves the data in the cache of the drive
-            # Lock before anything is written: a locked file, or a schema that exists already, must fail here.
+            database.execute("PRAGMA user_version").fetchall()  # opens the WAL, in the mode that allows a reader
+            # Lock before anything is written: a journal that another node of this process has open must fail here.
+            database.execute("PRAGMA locking_mode=EXCLUSIVE")
             database.execute("BEGIN IMMEDIATE")
             if not tables:
                 for statement in _SCHEMA.strip().splitlines():
@@ -128,6 +138,7 @@ class Storage:
                 database.execute(f"PRAGMA application_id={APPLICATION_ID}")
                 database.executemany("INSERT INTO meta VALUES (?, ?)", [("agent", agent), ("network", network)])
             database.execute("COMMIT")
+            database.execute("PRAGMA locking_mode=NORMAL")  # the next read releases the lock for `_reader`
             self._was_marked = bool(database.execute("SELECT 1 FROM meta WHERE name = 'open'").fetchall())
             self._schema: int = database.execute("PRAGMA user_version").fetchone()[0]
         except BaseException:
@@ -149,10 +160,8 @@ class Storage:
             raise StorageError(f"{self.path}: is not a journal of this program; it is kept as it is")
         if not SCHEMA_WITHOUT_CHECKSUMS <= version <= SCHEMA_VERSION:
             raise StorageError(f"{self.path}: has schema {version}, this program knows {SCHEMA_VERSION}")
-        found = [row[0] for row in database.execute("PRAGMA quick_check(3)")]
-        if found != ["ok"]:
-            said = one_line("; ".join(map(str, found)))[:200]
-            raise StorageError(f"{self.path}: is damaged ({said}); it is kept as it is")
+        if self._size() <= CHECKED_AT_START_BYTES:
+            self._check_structure(database)
         meta = dict(database.execute("SELECT name, value FROM meta"))
         if meta.get("agent") != agent:
             raise StorageError(f"{self.path}: belongs to agent {bytes(meta.get('agent', b'')).hex()}, not to this one")
@@ -160,6 +169,18 @@ class Storage:
             said = bytes(meta.get("network", b"")).decode(errors="replace")
             raise StorageError(f'{self.path}: belongs to the network "{said}", not to this one')
         return True
+
+    def _check_structure(self, database: sqlite3.Connection) -> None:
+        """This reads the whole file."""
+        found = [row[0] for row in database.execute("PRAGMA quick_check(3)")]
+        if found != ["ok"]:
+            said = one_line("; ".join(map(str, found)))[:200]
+            raise StorageError(f"{self.path}: is damaged ({said}); it is kept as it is")
+        self._is_checked = True
+
+    def size(self) -> int:
+        """The bytes of the journal's files."""
+        return self._size() + self._size("-wal")
 
     @property
     def has_checksums(self) -> bool:
@@ -169,18 +190,40 @@ class Storage:
         """All records, in order.  Raises StorageError."""
         return list(self.each_record())
 
-    def each_record(self) -> Iterator[Record]:
-        """Like `records`, but reads each one when it is needed."""
-        column = "checksum" if self.has_checksums else "NULL"
+    def each_record(self, first: int = 0) -> Iterator[Record]:
+        """Like `records`, but reads each one when it is needed.  `first` counts from 0."""
         try:
-            rows = self._database.execute(f"SELECT kind, data, {column} FROM records ORDER BY place")
-            for place, (kind, data, checksum) in enumerate(rows):
-                if self.has_checksums and checksum != _checksum(kind, data):
-                    damage = f"journal record {place} has a wrong checksum"
-                    raise StorageError(f"{self.path}: is damaged ({damage}); it is kept as it is")
-                yield Record(kind, data)
+            if not first and not self._is_checked:
+                self._check_structure(self._database)
+            rows = self._database.execute(f"{self._select} WHERE place > ? ORDER BY place", (first,))
+            for place, row in enumerate(rows, first):
+                yield self._checked(place, *row)
         except sqlite3.DatabaseError as error:
             raise StorageError(f"{self.path}: cannot be read: {error}") from None
+
+    def record(self, place: int) -> Record | None:
+        """The record at `place`, which counts from 0, or None if there is none.  Raises StorageError."""
+        try:
+            if self._reader is None:
+                self._reader = connect(self.path)
+            rows = self._reader.execute(f"{self._select} WHERE place = ?", (place + 1,)).fetchall()
+        except sqlite3.DatabaseError as error:
+            raise StorageError(f"{self.path}: cannot be read: {error}") from None
+        return self._checked(place, *rows[0]) if rows else None
+
+    @property
+    def _select(self) -> str:
+        return f"SELECT place, kind, data, {'checksum' if self.has_checksums else 'NULL'} FROM records"
+
+    def _checked(self, place: int, row: int, kind: str, data: bytes, checksum: int | None) -> Record:
+        """SQLite numbers its rows from 1.  A row that was selected before the first append may lack its checksum."""
+        if row != place + 1:
+            damage = "is missing"
+        elif (checksum is not None or self._had_checksums) and checksum != _checksum(kind, data):
+            damage = "has a wrong checksum"
+        else:
+            return Record(kind, data)
+        raise StorageError(f"{self.path}: is damaged (journal record {place} {damage}); it is kept as it is")
 
     def append(self, records: Iterable[Record]) -> None:
         """Append `records` in one transaction.  They are durable when this returns.  Raises StorageError."""
@@ -193,7 +236,7 @@ class Storage:
                 self._database.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
             if not self._has_marked:
                 self._database.execute("INSERT OR REPLACE INTO meta VALUES ('open', x'')")
-            self._database.executemany("INSERT INTO records (kind, data, checksum) VALUES (?, ?, ?)", rows)
+            insert_all(self._database, "INSERT INTO records (kind, data, checksum)", rows)
             self._database.execute("COMMIT")
             if not self._has_marked:
                 self._database.execute("PRAGMA wal_checkpoint").fetchall()  # moves the mark out of the WAL
@@ -211,6 +254,8 @@ class Storage:
 
     def close(self) -> None:
         """Close the file and release its lock."""
+        if self._reader is not None:
+            self._reader.close()
         if self._has_marked or self._was_marked:
             with suppress(sqlite3.Error):  # a disk that has failed; the next start then only warns
                 self._database.execute("DELETE FROM meta WHERE name = 'open'")

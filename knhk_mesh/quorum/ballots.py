@@ -21,7 +21,7 @@ node detects a partition: the commit exists and may still be certified.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, MutableMapping, Sequence
 from typing import Any
 
 import msgspec
@@ -38,14 +38,16 @@ from knhk_mesh.formats.certificates import (
     read_statement,
     statement_of,
 )
-from knhk_mesh.formats.commits import Commit, Slot, Verify
+from knhk_mesh.formats.commits import ID_BYTES, Commit, Slot, Verify
 from knhk_mesh.identity import AgentId, Signer, verify
 from knhk_mesh.ledger.log import CommitLog
 from knhk_mesh.quorum.enrolment import Enrolment
+from knhk_mesh.store.tables import RecordFormat, Store
 
 ASKED_A_PEER_MAX = 256
 _encode: Any = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Certificate).decode
+_CERTIFICATES = RecordFormat("certificate", key_of=lambda data: _decode(data).statement[-ID_BYTES:], decode=_decode)
 
 
 Counted = tuple[list[Certificate], Changes]
@@ -72,7 +74,8 @@ class Voter:
         self._signer = signer
         self._log = log
         self._enrolment = enrolment
-        self._given: dict[Slot, bytes] = {}  # slot -> the commit that this member has voted for
+        # slot -> the commit that this member has voted for
+        self._given: MutableMapping[Slot, bytes] = log.store.table(b"v", Slot, bytes)
         self._asked: dict[AgentId, dict[bytes, None]] = {}  # author -> its proposals that cannot get a vote yet
 
     def recover(self, data: bytes) -> None:
@@ -150,13 +153,14 @@ class Voter:
 class Ballots:
     """The stable writes of this node that wait for certificates, and all known certificates."""
 
-    def __init__(self, roster: Roster, *, verify: Verify = verify) -> None:
+    def __init__(self, roster: Roster, *, verify: Verify = verify, store: Store | None = None) -> None:
+        store = store or Store()
         self._roster = roster
         self._signed = verify
         self.verified = 0
         self._open: dict[bytes, Ballot] = {}
-        self.certificates: dict[bytes, Certificate] = {}
-        self._certified: dict[Slot, bytes] = {}
+        self.certificates: MutableMapping[bytes, Certificate] = store.records(b"c", _CERTIFICATES)
+        self._certified: MutableMapping[Slot, bytes] = store.table(b"d", Slot, bytes)
 
     def __len__(self) -> int:
         return len(self._open)

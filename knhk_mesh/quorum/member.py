@@ -137,7 +137,7 @@ class Member:
         if roster is not None:
             self.others = OtherVoters(roster)
             self._rosters = RosterHistory(roster, self._me)
-            self.ballots = Ballots(roster, verify=verify)
+            self.ballots = Ballots(roster, verify=verify, store=replica.log.store)
             self.voter = Voter(roster, signer, replica.log, self.enrolment)
         self._recovering = False
         self._began = False
@@ -145,15 +145,19 @@ class Member:
         self._round_trip = round_trip
         self._pulled: dict[AgentId, int] = {}
 
-    def recover(self, records: Sequence[Record]) -> None:
-        """Load the enrolments, votes, certificates and rosters from the journal's `records`.  Raises ConfigError."""
+    def recover_votes(self, records: Sequence[Record]) -> None:
+        """Load the votes and certificates among the journal's next `records`.  Raises ConfigError."""
         for record in records:
-            if record.kind == "enrolled":
-                self.enrolment.recover(record.data)
-            elif record.kind == "vote" and self.voter is not None:
+            if record.kind == "vote" and self.voter is not None:
                 self.voter.recover(record.data)
             elif record.kind == "certificate" and self.ballots is not None:
                 self.ballots.recover(record.data)
+
+    def recover(self, records: Sequence[Record]) -> None:
+        """Load the enrolments and rosters from the `records` of the journal's summary.  Raises ConfigError."""
+        for record in records:
+            if record.kind == "enrolled":
+                self.enrolment.recover(record.data)
         if self._rosters is not None and (roster := self._config.roster) is not None:
             self._rosters.recover(records)
             self._change = EpochChange(

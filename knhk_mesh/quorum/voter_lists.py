@@ -60,6 +60,9 @@ class VoterLists:
         self._differing[peer] = int.from_bytes(tag[:COUNT_BYTES], "big")
         return [Event("voters-differ", {"agent": peer.hex(), "reason": self._reason(peer)})] if is_news else []
 
+    def forget_peer(self, peer: AgentId) -> None:
+        self._differing.pop(peer, None)
+
     def refusal(self, live: Collection[AgentId], reachable: int) -> Refusal | None:
         """Why this node serves no stable write or quorum read now, or None.  It reaches `reachable` of its voters."""
         differing = [peer for peer in self._differing if peer in live]

@@ -83,6 +83,10 @@ class Quota:
         missing = max(0, full_at - self._earned)
         return (self._burst - missing) // SECOND
 
+    def forget(self, peer: bytes) -> None:
+        """Drop the bucket of a peer that has been silent for long."""
+        self._full_at.pop(peer, None)
+
     def give(self, peer: bytes, amount: int) -> None:
         """Put `amount` tokens into the bucket of `peer`, up to `burst`."""
         if peer in self._full_at:

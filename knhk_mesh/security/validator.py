@@ -171,6 +171,12 @@ class ByzantineValidator:
             raise BadFrame("replay")
         return frame
 
+    def forget_peer(self, peer: AgentId) -> None:
+        for by_peer in (self._windows, self._free_windows, self._shown):
+            by_peer.pop(peer, None)
+        for quota in (self._frames, self._bytes, self._commits, self._pulls, self._pushes, self._votes, self._answers):
+            quota.forget(peer)
+
     def may_open(self, now: int, peer: AgentId) -> bool:
         """Whether one more commit or peer record from `peer` may be checked now.  If not, gossip sends it again."""
         if self._commits.take(now, peer):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
@@ -47,9 +47,10 @@ def metric(name: str) -> Metric:
 
 
 class Reader:
-    """Reads the metrics of `node`.  Call it in the node's thread."""
+    """Reads the metrics of `node`.  Call it in the node's thread.  `disk_use` returns the bytes of each file."""
 
-    def __init__(self, node: Node, tally: Tally) -> None:
+    def __init__(self, node: Node, tally: Tally, *, disk_use: Callable[[], dict[str, int]] = dict) -> None:
+        self._disk_use = disk_use
         self._node = node
         self._tally = tally
         self._last = (0, 0)  # time of the last reading, and the number of received frames then
@@ -85,6 +86,8 @@ class Reader:
             "mesh.bandwidth.received": tally.bytes_received,
             "mesh.throughput.messages_per_sec": self._throughput(now),
             "mesh.queue.size": len(node.replica.pending),
+            "mesh.journal.records": node.checkpoints.records,
+            "mesh.journal.checkpoints": node.checkpoints.count,
         }
 
     def _with_attributes(self) -> Readings:
@@ -107,6 +110,7 @@ class Reader:
             "mesh.message.rejected": [
                 ({"rejection.reason": reason}, count) for reason, count in node.validator.rejected.items()
             ],
+            "mesh.journal.size": [({"journal.file": file}, size) for file, size in self._disk_use().items()],
             "mesh.byzantine.detected": [(fork, len(node.replica.log.proofs))],
         }
 

@@ -97,6 +97,11 @@ class TopologyManager:
             found = self._round_trips[peer] = RoundTrips()
         found.add(round_trip_ns)
 
+    def forget_peer(self, peer: AgentId) -> None:
+        self._round_trips.pop(peer, None)
+        if peer in self._near:
+            self._near.remove(peer)
+
     def round_trip(self, peer: AgentId) -> int:
         """The mean round trip to `peer` in ns, or 0 if none was measured."""
         found = self._round_trips.get(peer)

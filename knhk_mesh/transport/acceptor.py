@@ -162,6 +162,11 @@ class Acceptor:
         if other.id != self._own.instance:
             self.observer.copies(self._me, Instance(self._own.instance, self._own.address), other)
 
+    def forget_peer(self, peer: AgentId) -> None:
+        """Drop what is remembered of the earlier connections of a peer that this node no longer dials."""
+        self.ever_accepted.discard(peer)
+        self._copies.forget(peer)
+
     def is_connected(self, peer: AgentId) -> bool:
         return peer in self._peers
 

@@ -226,6 +226,8 @@ class BaseTransport(ABC):
         for agent, dialler in list(self._diallers.items()):
             if addresses.get(agent) != dialler.address:
                 self._diallers.pop(agent).end()
+            if agent not in addresses:
+                self._acceptor.forget_peer(agent)
         for agent, address in addresses.items():
             if agent in self._diallers:
                 continue

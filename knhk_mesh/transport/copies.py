@@ -44,6 +44,9 @@ class CopyDetector:
             del seen[next(iter(seen))]
         return copies
 
+    def forget(self, agent: AgentId) -> None:
+        self._seen.pop(agent, None)
+
 
 def _ran_after(later: _Sightings, earlier: _Sightings) -> bool:
     return later.last_greeted_at > earlier.first_proven_at

@@ -11,7 +11,7 @@ def plant():
 
     def short_branches(self, commit):
         length, earlier = 0, commit
-        while earlier is not None and self._slots.get(earlier.slot, earlier).id != earlier.id:
+        while earlier is not None and (self.commit_in(earlier.slot) or earlier).id != earlier.id:
             length, earlier = length + 1, self.held.get(earlier.prev)
         if length > 3:
             raise BadCommit("slot", "taken")

@@ -11,7 +11,7 @@ def plant():
     check = CommitLog.check
 
     def one_a_slot(self, commit):
-        if self._slots.get(commit.slot, commit).id != commit.id:
+        if (self.commit_in(commit.slot) or commit).id != commit.id:
             raise BadCommit("slot", "taken")
         check(self, commit)
 

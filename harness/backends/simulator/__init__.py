@@ -12,6 +12,7 @@ Equal plans give equal histories and equal trace hashes, in any process.
     listing_order.py   the order in which a simulated machine lists a directory
 
     reference_mesh.py, python_mesh.py   run the reference mesh, and a user's class without I/O
+    mesh_host.py, memory_archive.py     the checkpoints of the reference mesh's nodes
     audit/                              checks rules inside the nodes of the reference mesh
     aio/                                runs unmodified asyncio programs
     lockstep/                           runs unmodified programs in any language

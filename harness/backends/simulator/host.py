@@ -183,11 +183,14 @@ class Host:
         random: Random = stream(self._seed, "node", self.number, self._boots)
         records = self.disk.read()
         try:
-            self.node = self._make_node(random, records)
+            self.node = self._new_node(random, records)
         except Exception as error:
             self._crashed(error)
             return
         self._carry_out(self._ask(self.node.start))
+
+    def _new_node(self, random: Random, records: list[Record]) -> SansIO:
+        return self._make_node(random, records)
 
     def clone(self, transmit: Transmit) -> Host:
         """Return a host with a copy of the disk, whose next start draws the same randomness as this host's.
@@ -443,6 +446,11 @@ class Host:
             return
         self.disk.synced(mark)
         self._carry_out(self._ask(self.node.persisted, token))
+        if boot == self._boots:
+            self._after_sync(mark)
+
+    def _after_sync(self, mark: int) -> None:
+        """Is called when the running node has learnt that the first `mark` records are durable."""
 
     def _report_failures(self, boot: int) -> None:
         """Make the optional call `persist_failed` for each failed write.  A node without that call ends."""

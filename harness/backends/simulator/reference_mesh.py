@@ -16,6 +16,7 @@ from harness.backends.simulator.audit.followed import Parts
 from harness.backends.simulator.audit.run_audit import RunAudit
 from harness.backends.simulator.host import Host, MakeNode, Mesh
 from harness.backends.simulator.loop import Loop
+from harness.backends.simulator.mesh_host import MeshHost
 from harness.backends.simulator.signatures import Signatures, SimulatedSigner
 from harness.plan.bounds import EPOCH
 from harness.plan.plan import Plan, PlannedCluster, strategy_seats
@@ -47,6 +48,7 @@ from knhk_mesh.requests import (
     Write,
     Written,
 )
+from knhk_mesh.store.archive import Archive
 
 NETWORK = "simulated"
 FOREIGN_NETWORK = "another"
@@ -75,7 +77,7 @@ class ReferenceMesh(Mesh):
         self._audit = RunAudit(plan, self._signers, self._tell)
 
     def make_host(self, number: int, make_node: MakeNode, **machine: Any) -> Host:
-        host = Host(number, make_node, **machine)
+        host = MeshHost(number, make_node, **machine)
         self._hosts.setdefault(number, host)  # a stranger's host comes later
         return host
 
@@ -96,14 +98,17 @@ class ReferenceMesh(Mesh):
         running = [number for number, host in self._hosts.items() if host.node is not None]
         self._audit.finish(running, self._hosts[0].instant())
 
-    def make_node(self, number: int, random: Random, records: list[Record]) -> Node | Liar:
+    def make_node(
+        self, number: int, random: Random, records: list[Record], archive: Archive | None = None
+    ) -> Node | Liar:
         """Return node `number`, made from the records on its disk.  If the plan says so, it is a Byzantine node."""
         signer = self._signers[number]
         admission = admit(self._authority, network_id(NETWORK), signer.agent_id) if self._cluster.seeds else None
         config = replace(node_config(self._cluster, self.agents, number, self._roster, admission), **self._settings)
         parts = Parts(config, signer, self._opener, self._verify, self._make_signer)
-        node = self._audit.make_node(number, parts, random, records)
-        return Liar(node, signer, random=random) if number in self._liars else node
+        if number in self._liars:  # it searches all commits of its node, so they must be in memory
+            return Liar(self._audit.make_node(number, parts, random, records), signer, random=random)
+        return self._audit.make_node(number, parts, random, records, archive)
 
     def stranger(self, number: int) -> tuple[bytes, MakeNode]:
         """Links authenticate the sender, so members see the stranger's own id."""
@@ -112,7 +117,7 @@ class ReferenceMesh(Mesh):
         alone = replace(self._cluster, seeds=(), gate_local_writes=False)
         config = replace(node_config(alone, self.agents, number), network=FOREIGN_NETWORK)
         make = partial(Node, config, signer, opener=memoised_opener(signatures.verify), verify=signatures.verify)
-        return signer.agent_id, lambda random, records: make(random=random, records=records)
+        return signer.agent_id, lambda random, records, archive=None: make(random=random, records=records)
 
     @staticmethod
     def to_request(ask: Op) -> Command:

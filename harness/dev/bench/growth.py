@@ -1,6 +1,6 @@
 """Measures the memory, the disk and the start of an embedded node after many writes, beside SQLite reading its journal.
 
-Each start is a new process, so that its peak of memory is its own.  Also, the harness must not import the mesh.
+Each measurement is a new process, so that its peak of memory is its own.  Also, the harness must not import the mesh.
 """
 
 from __future__ import annotations
@@ -13,9 +13,10 @@ from tempfile import TemporaryDirectory
 import msgspec
 
 MODULE = "knhk_mesh.process.growth"
-WRITES = (0, 25_000, 100_000)
+LOADS = ("registers", "counters", "set", "map")
+WRITES = (100_000, 1_000_000)
 STARTS = 3
-GIVE_UP_S = 600
+GIVE_UP_S = 1200
 
 
 class Start(msgspec.Struct, frozen=True):
@@ -26,25 +27,59 @@ class Start(msgspec.Struct, frozen=True):
     sqlite_s: float
 
 
-def bench(writes: Sequence[int] = WRITES, starts: int = STARTS) -> Iterator[str]:
-    """Yield one line for each number of writes, with the start that took the median time."""
-    with TemporaryDirectory(prefix="knhk-growth-") as data:
-        written = 0
-        for count in writes:
-            _run(data, "write", str(count - written))
-            written = count
-            measured = [msgspec.json.decode(_run(data, "start"), type=Start) for _ in range(starts)]
-            measured.sort(key=lambda start: start.start_s)
-            median = measured[len(measured) // 2]
-            yield (
-                f"{count:,} writes: {median.memory_bytes / 1e6:.0f} MB of memory, "
-                f"{median.disk_bytes / 1e6:.0f} MB of disk; "
-                f"a start takes {median.start_s:.2f} s ({measured[0].start_s:.2f} to {measured[-1].start_s:.2f}), "
-                f"and blocks the event loop for at most {max(start.pause_s for start in measured) * 1000:.0f} ms; "
-                f"SQLite alone reads the journal in {median.sqlite_s:.2f} s"
-            )
+class Work(msgspec.Struct, frozen=True):
+    memory_bytes: int
+    seconds: float = 0.0
+
+
+def bench(writes: Sequence[int] = WRITES, starts: int = STARTS, loads: Sequence[str] = LOADS) -> Iterator[str]:
+    """Yield one line for each load and number of writes.  A new node catches up with the first of them."""
+    for load in loads:
+        with TemporaryDirectory(prefix="knhk-growth-") as data:
+            written = 0
+            for count in writes:
+                work = msgspec.json.decode(_run(data, "write", str(count - written), load, str(written)), type=Work)
+                yield (
+                    f"{load}, {count:,} writes: {work.memory_bytes / 1e6:.0f} MB of memory, "
+                    f"{(count - written) / work.seconds:,.0f} writes a second; {_starts(data, starts)}"
+                )
+                if load == loads[0] and not written:
+                    yield f"{load}, {count:,} writes: {_catch_up(data)}"
+                written = count
+
+
+def _starts(data: str, starts: int) -> str:
+    """Describe the start that took the median time."""
+    measured = [msgspec.json.decode(_run(data, "start"), type=Start) for _ in range(starts)]
+    measured.sort(key=lambda start: start.start_s)
+    median = measured[len(measured) // 2]
+    return (
+        f"{median.disk_bytes / 1e6:.0f} MB of disk; "
+        f"a start takes {median.start_s:.2f} s ({measured[0].start_s:.2f} to {measured[-1].start_s:.2f}) "
+        f"and {median.memory_bytes / 1e6:.0f} MB, "
+        f"and blocks the event loop for at most {max(start.pause_s for start in measured) * 1000:.0f} ms; "
+        f"SQLite alone reads the journal in {median.sqlite_s:.2f} s"
+    )
+
+
+def _catch_up(data: str) -> str:
+    with (
+        TemporaryDirectory(prefix="knhk-growth-") as empty,
+        subprocess.Popen(_command(data, "serve"), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as seed,
+    ):
+        assert seed.stdout is not None
+        address = seed.stdout.readline().decode().strip()
+        new = msgspec.json.decode(_run(empty, "join", address), type=Work)
+        old = msgspec.json.decode(seed.communicate(timeout=GIVE_UP_S)[0], type=Work)
+    return (
+        f"a new node catches up in {new.seconds:.1f} s, with {new.memory_bytes / 1e6:.0f} MB of memory; "
+        f"its seed has {old.memory_bytes / 1e6:.0f} MB"
+    )
+
+
+def _command(*arguments: str) -> list[str]:
+    return [sys.executable, "-P", "-m", MODULE, *arguments]
 
 
 def _run(*arguments: str) -> bytes:
-    command = [sys.executable, "-P", "-m", MODULE, *arguments]
-    return subprocess.run(command, stdout=subprocess.PIPE, timeout=GIVE_UP_S, check=True).stdout
+    return subprocess.run(_command(*arguments), stdout=subprocess.PIPE, timeout=GIVE_UP_S, check=True).stdout

@@ -18,12 +18,19 @@ THROTTLES = ("quota_share", "pull_heads_max", "delta_frames_max", "pending_commi
 UNDER_PRESSURE_SHARE = 0.6
 THROTTLED_DEADLINE_NS = 20 * SECOND
 """The computed deadline assumes that these limits hold nothing back."""
+COMPACTION = ("checkpoint_bytes", "cache_bytes")
+COMPACTION_SHARE = 0.5
+FORGETTING = "forget_after_ns"
+FORGETTING_SHARE = 0.7
 
 
 def with_drawn_settings(plan: Plan, campaign: Campaign, draw: Draw) -> Plan:
     """The opening and the budgets for latency are evidence for the system as it is run, with each first choice."""
     if draw.is_simulated_mesh:
-        return _with_mesh_settings(plan, draw) if campaign.is_bundled and campaign.is_swarm else plan
+        if not campaign.is_bundled:
+            return plan
+        plan = _with_mesh_settings(plan, draw) if campaign.is_swarm else plan
+        return _with_a_short_memory(plan, draw)
     for path, choices in draw.subject.option_choices:
         is_usual = campaign.fit.opening or plan.punctual
         value = choices[0] if is_usual else draw.random(".".join(path)).choice(choices)
@@ -37,6 +44,8 @@ def _with_mesh_settings(plan: Plan, draw: Draw) -> Plan:
     if demands_answers or not (is_about_limits or draw.random("settings").random() < MESH_SHARE):
         return plan
     for name, (usual, *others) in MESH_CHOICES.items():
+        if name in (*COMPACTION, FORGETTING):
+            continue
         random = draw.random(name)
         if random.random() >= (UNDER_PRESSURE_SHARE if is_about_limits and name in THROTTLES else EACH_SHARE):
             continue
@@ -47,6 +56,22 @@ def _with_mesh_settings(plan: Plan, draw: Draw) -> Plan:
         plan = with_setting(plan, Setting((name,), random.choice(others), usual))
         if name in THROTTLES:
             plan = replace(plan, cluster=replace(plan.cluster, deadline_ns=THROTTLED_DEADLINE_NS))
+    return plan
+
+
+def _with_a_short_memory(plan: Plan, draw: Draw) -> Plan:
+    """Let the nodes make checkpoints, evict their caches and forget peers within seconds.
+
+    No client or peer can notice the first two, so any campaign may draw them.
+    """
+    names: list[str] = []
+    if draw.random("compaction").random() < COMPACTION_SHARE:
+        names += COMPACTION
+    if plan.cluster.seeds and draw.random("forgetting").random() < FORGETTING_SHARE:
+        names.append(FORGETTING)
+    for name in names:
+        usual, *others = MESH_CHOICES[name]
+        plan = with_setting(plan, Setting((name,), draw.random(name).choice(others), usual))
     return plan
 
 

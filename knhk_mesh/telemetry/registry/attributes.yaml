@@ -76,3 +76,8 @@ groups:
         stability: development
         brief: By what the node knows.
         examples: ["proof"]
+      - id: journal.file
+        type: string
+        stability: development
+        brief: A database in the node's data folder.
+        examples: ["journal", "checkpoint"]

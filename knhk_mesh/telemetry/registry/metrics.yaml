@@ -247,3 +247,29 @@ groups:
     unit: "{commit}"
     metric_requirement_level: required
     brief: "Commits that wait for their past."
+  - id: metric.mesh.journal.size
+    type: metric
+    metric_name: mesh.journal.size
+    stability: development
+    instrument: gauge
+    unit: "By"
+    metric_requirement_level: recommended
+    brief: "Bytes of the journal and of the checkpoints on the disk."
+    attributes:
+      - ref: journal.file
+  - id: metric.mesh.journal.records
+    type: metric
+    metric_name: mesh.journal.records
+    stability: development
+    instrument: gauge
+    unit: "{record}"
+    metric_requirement_level: recommended
+    brief: "Records in the journal."
+  - id: metric.mesh.journal.checkpoints
+    type: metric
+    metric_name: mesh.journal.checkpoints
+    stability: development
+    instrument: counter
+    unit: "{checkpoint}"
+    metric_requirement_level: recommended
+    brief: "Checkpoints since the start."

@@ -20,8 +20,9 @@ def test_forming_a_mesh_costs_each_node_at_least_one_record_per_peer():
 
 
 def test_the_bench_of_growth_starts_a_node_with_its_writes():
-    (line,) = growth.bench(writes=[3000], starts=1)
-    assert line.startswith("3,000 writes: ") and " 1 MB of disk" in line
+    written, caught_up = growth.bench(writes=[3000], starts=1, loads=["map"])
+    assert written.startswith("map, 3,000 writes: ") and " 2 MB of disk" in written
+    assert "a new node catches up in" in caught_up
 
 
 def test_the_bench_of_large_clusters_measures_a_whole_valid_run():

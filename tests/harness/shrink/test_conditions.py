@@ -79,4 +79,4 @@ def test_only_the_condition_that_the_bug_needs_is_left(tmp_path, step, named):
 @pytest.mark.parametrize(("campaign", "is_slow"), [("distant-pair", True), ("halves", False)])
 def test_a_schedule_without_a_run_names_a_slow_network_too(campaign, is_slow):
     plan = plan_for(read_campaign(bundled()[campaign]), 0, SIMULATOR, source=campaign)
-    assert ("also after the heal: 300 ms latency" in schedule_lines(plan)[0]) == is_slow
+    assert any("also after the heal: 300 ms latency" in line for line in schedule_lines(plan)) == is_slow

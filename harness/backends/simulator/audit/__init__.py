@@ -10,6 +10,7 @@ node with the contracts of its own modules instead.  `checkers/service/audit.py`
     rules/         one module for each family of rules about steps
     indexes.py     an index equals its recomputation.  heads.py does that for the comparison of heads
     restart.py     a restart forgets nothing
+    compaction.py  a node with checkpoints equals one without
     drills/        inputs that a run seldom has, for a copy of a node
 
 **The audit only observes.**  It draws none of a node's random numbers, and a broken rule does not stop the node.  So a

@@ -19,6 +19,7 @@ from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.ledger.replica import DISK_BYTES, OpenCommit
 from knhk_mesh.node import GOSSIP_TIMER, Node
 from knhk_mesh.requests import Command
+from knhk_mesh.store.archive import Archive
 
 Hooks = list[tuple[Finding, Callable[[Step], None]]]
 
@@ -47,7 +48,7 @@ class Follower:
         self._node = node
         self._rejected: dict[str, int] = {}
         self._validated = self._rounds = 0
-        rules = list(rules)
+        self.rules = rules = list(rules)
         each = _hooks(rules, "after_step")
         self.of_any = each
         self.of_start = each + _hooks(rules, "after_start")
@@ -125,6 +126,7 @@ class FollowedNode(Node):
         *,
         reporter: Reporter,
         peers: Mapping[AgentId, Node],
+        archive: Archive | None = None,
     ) -> None:
         follower: Follower | None = None
 
@@ -136,7 +138,8 @@ class FollowedNode(Node):
             follower.note_opened(follower.step, commit)
             return commit
 
-        super().__init__(parts.config, parts.signer, random=random, opener=opener, verify=parts.verify, records=records)
+        config, signer, _, verify, _ = parts
+        super().__init__(config, signer, random=random, opener=opener, verify=verify, records=records, archive=archive)
         self.follower = follower = Follower(self, rules_for(self, peers), reporter, records)
 
     def start(self, now: Instant) -> list[Effect]:
@@ -172,6 +175,11 @@ class FollowedNode(Node):
         step = follower.begin(now)
         step.request, step.command = request, what
         return follower.end(step, follower.of_request, super().submit(now, request, what))
+
+    def _forget_peer(self, peer: AgentId) -> None:
+        super()._forget_peer(peer)
+        for rule in self.follower.rules:
+            rule.forget(peer)
 
     def _release(self, out: Sequence[Record | Effect]) -> list[Effect]:
         if out:

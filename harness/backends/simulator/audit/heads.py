@@ -37,7 +37,7 @@ def check_heads(replica: Replica, random: Random) -> None:
     log = replica.log
     if len({tag_of(*key) for key in log.chains}) < len(log.chains):  # two chains with one tag get extra commits
         return
-    accepted = [log.held[commit] for commit in log.accepted]
+    accepted = [log.held[commit] for commit in sorted(log.accepted, key=log.accepted.__getitem__)]
     _check_rows(replica, random)
     _check_prefix(replica, accepted, random.randint(0, len(accepted)))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from hashlib import blake2b
+from operator import itemgetter
 
 from harness.backends.simulator.audit.broken import at_most, expect, require
 from knhk_mesh.discovery.exchange import Discovery
@@ -39,8 +40,9 @@ def check_buffers(node: Node) -> None:
 
 
 def _check_log(log: CommitLog) -> None:
-    places = log.accepted
-    accepted = [log.held[commit] for commit in places]
+    held, places = dict(log.held), dict(sorted(log.accepted.items(), key=itemgetter(1)))
+    expect((len(log.held), len(log.accepted)), (len(held), len(places)), "the log counts its commits")
+    accepted = [held[commit] for commit in places]
     expect(list(places.values()), list(range(len(places))), "the accepted commits are numbered in their order")
     parents: set[bytes] = set()
     for commit in accepted:
@@ -52,11 +54,11 @@ def _check_log(log: CommitLog) -> None:
     heads = places.keys() - {commit.prev for commit in accepted}
     expect(log.heads.keys(), heads, "the heads are the accepted commits without a successor")
     expect(log.root(), _merkle_root(heads), "the root is the Merkle root of the heads")
-    only_held = {log.held[commit].author for commit in log.held.keys() - places.keys()}
+    only_held = {held[commit].author for commit in held.keys() - places.keys()}
     require(only_held <= log.proofs.keys(), "each held commit of an unproven author is accepted")
 
-    slots = Counter(commit.slot for commit in log.held.values())
-    rivals = {commit.id for commit in log.held.values() if slots[commit.slot] > 1} if log.proofs else set()
+    slots = Counter(commit.slot for commit in held.values())
+    rivals = {commit.id for commit in held.values() if slots[commit.slot] > 1} if log.proofs else set()
     expect(log.rivals.keys(), rivals, "the rivals are the commits that share a slot")
     require({slot[0] for slot, count in slots.items() if count > 1} <= log.proofs.keys(), "each fork has its proof")
 
@@ -130,7 +132,8 @@ def _check_shuffled(peers: ShuffledPeers) -> None:
 
 def _check_discovery(node: Node, discovery: Discovery) -> None:
     table = discovery.table
-    fingerprints = b"".join(sorted(record.fingerprint() for record in table.records.values()))
+    shared = [record for agent, record in table.records.items() if table.is_shared(agent)]
+    fingerprints = b"".join(sorted(record.fingerprint() for record in shared))
     expect(table.fingerprints(), fingerprints, "the fingerprints are those of the peer records")
     digest = blake2b(fingerprints, digest_size=len(table.digest()), person=b"knhk.peers").digest()
     expect(table.digest(), digest, "the digest is that of the peer records")
@@ -139,5 +142,7 @@ def _check_discovery(node: Node, discovery: Discovery) -> None:
     members = {agent for agent, record in peers.items() if not record.left and not table.is_retired(agent)}
     expect(discovery._admitted, members, "the admitted peers are those with a record that have not left")
     expect(node.registry.peer_count(), len(members), "the registry counts the admitted peers")
-    require(members <= discovery.routes.keys(), "each admitted peer has a route")
-    require(table.records.keys() <= discovery._authors, "each member with a record may write commits")
+    present = members - discovery.absence.absent.keys()
+    require(present <= discovery.routes.keys(), "each admitted peer has a route, unless it is absent")
+    authors = {author for author, _ in node.replica.log.chains}
+    require(all(agent in node._authors for agent in (*table.records, *authors)), "each member may write commits")

@@ -10,6 +10,7 @@ from typing import Any
 from checkers.service.audit import Finding
 from faults.streams import stream
 from harness.backends.simulator.audit.broken import Reporter
+from harness.backends.simulator.audit.compaction import check_compaction
 from harness.backends.simulator.audit.drills import drills_of, run_drills
 from harness.backends.simulator.audit.followed import FollowedNode, Parts
 from harness.backends.simulator.audit.heads import check_heads
@@ -20,6 +21,7 @@ from knhk_mesh.effects import Instant, Record
 from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.node import Node
 from knhk_mesh.requests import CatchUpWithPeers, HandOver, Wait
+from knhk_mesh.store.archive import Archive
 
 FOLLOWED_SHARE = 5
 FOLLOWED_MAX = 3
@@ -44,15 +46,17 @@ class RunAudit:
         self._newest: dict[AgentId, Node] = {}  # the newest process of each correct node
         self._parts: dict[int, Parts] = {}
 
-    def make_node(self, number: int, parts: Parts, random: Random, records: list[Record]) -> Node:
+    def make_node(
+        self, number: int, parts: Parts, random: Random, records: list[Record], archive: Archive | None = None
+    ) -> Node:
         reporter = self._reporters.get(number)
         node: Node
         if reporter is not None and number in self._followed:
-            node = FollowedNode(parts, random, records, reporter=reporter, peers=self._newest)
+            node = FollowedNode(parts, random, records, reporter=reporter, peers=self._newest, archive=archive)
             self._parts[number] = parts
         else:
             config, signer, opener, verify, _ = parts
-            node = Node(config, signer, random=random, opener=opener, verify=verify, records=records)
+            node = Node(config, signer, random=random, opener=opener, verify=verify, records=records, archive=archive)
         if reporter is None:
             return node
         before = self._newest.get(node.agent_id)
@@ -75,8 +79,9 @@ class RunAudit:
                 reporter.check(Finding.INDEX, check_indexes, self._node(number))
         followed = [number for number in self._followed if number in running]
         for number in followed:
-            replica = self._node(number).replica
-            self._reporters[number].check(Finding.INDEX, check_heads, replica, self._stream("heads", number))
+            node, reporter = self._node(number), self._reporters[number]
+            reporter.check(Finding.INDEX, check_heads, node.replica, self._stream("heads", number))
+            reporter.check(Finding.RESTART, check_compaction, node, self._parts[number])
         for number in followed[:1]:
             node = self._node(number)
             if isinstance(node, FollowedNode) and not self._reporters[number].has_failed:

@@ -88,6 +88,9 @@ class Rule:
         self.node = node
         self.config = node.config
 
+    def forget(self, peer: AgentId) -> None:
+        """Is called in the middle of a step, when the node has dropped all that it knew of `peer`."""
+
     def after_step(self, step: Step) -> None: ...
 
     def after_start(self, step: Step) -> None: ...

@@ -16,6 +16,7 @@ from harness.backends.simulator.audit.rules.quotas import Quotas
 from harness.backends.simulator.audit.rules.reachability import Reachability
 from harness.backends.simulator.audit.rules.release import Release
 from harness.backends.simulator.audit.rules.selection import Selection
+from harness.backends.simulator.audit.rules.silent_peers import SilentPeers
 from harness.backends.simulator.audit.rules.standing import Standing
 from harness.backends.simulator.audit.rules.votes import Voting
 from harness.backends.simulator.audit.rules.waits import Waits
@@ -30,5 +31,5 @@ def rules_for(node: Node, peers: Mapping[AgentId, Node]) -> list[Rule]:
     if node.config.roster is not None:
         kinds.append(Voting)
     if node.discovery is not None:
-        kinds.append(Greetings)
+        kinds += [Greetings, SilentPeers]
     return [*(kind(node) for kind in kinds), Waits(node, peers)]

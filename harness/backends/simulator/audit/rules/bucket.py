@@ -28,6 +28,9 @@ class Buckets:
     def give(self, now: int, peer: AgentId, tokens: int) -> None:
         self._levels[peer] = self._level(now, peer) + tokens * SECOND, now
 
+    def forget(self, peer: AgentId) -> None:
+        self._levels.pop(peer, None)
+
     def _level(self, now: int, peer: AgentId) -> int:
         level, at = self._levels.get(peer) or (self._full, now)
         return min(self._full, level + (now - at) * self._rate)

@@ -27,6 +27,9 @@ class Greetings(Rule):
         self._greeted: dict[AgentId, int] = {}  # the round of the last hello
         self._differing: set[AgentId] = set()
 
+    def forget(self, peer: AgentId) -> None:
+        self._differing.discard(peer)
+
     def after_start(self, step: Step) -> None:
         self._check_announcement(step, has_left=False)
 
@@ -72,12 +75,13 @@ class Greetings(Rule):
     def _check_answer(self, step: Step, frame: Known) -> None:
         data = frame.fingerprints
         known = {data[at : at + FINGERPRINT_BYTES] for at in range(0, len(data), FINGERPRINT_BYTES)}
-        lacked = [agent for agent, record in self._table.records.items() if record.fingerprint() not in known]
+        records = self._table.records
+        lacked = [agent for agent in self._table._fingerprints if records[agent].fingerprint() not in known]
         expected = [] if step.refused or not lacked else [lacked[:RECORDS_MAX]]
         found = [[record.agent for record in answer.records] for _, answer in step.frames(Peers)]
         expect(found, expected, "a peer gets the records that it lacks")
 
     def _check_kept(self, step: Step, records: list[PeerRecord]) -> None:
         for record in records if not step.refused else ():
-            kept = self._table.records.get(record.agent)
+            kept = self._table.records.get(record.agent) or self.node._authors.former.get(record.agent)
             require(kept is not None and kept.version >= record.version, "a node keeps the newest valid record")

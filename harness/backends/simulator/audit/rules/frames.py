@@ -45,9 +45,15 @@ class Frames(Rule):
     def __init__(self, node: Node) -> None:
         super().__init__(node)
         self._numbers: dict[Stream, int] = {}
+        self._first_number = 0  # a forgotten peer may return, and still remember the numbers that it has got
         self._windows: dict[Stream, _Window] = {}
         self._sent: Counter[str] = Counter()
         self._sent_bytes = 0
+
+    def forget(self, peer: AgentId) -> None:
+        for stream in ((peer, False), (peer, True)):
+            self._windows.pop(stream, None)
+            self._first_number = max(self._first_number, self._numbers.pop(stream, 0))
 
     def after_step(self, step: Step) -> None:
         for effect, frame in step.sent:
@@ -55,7 +61,7 @@ class Frames(Rule):
                 raise Broken("a node sends only valid frames within the size limit", f"{len(effect.frame)} bytes")
             is_free = type(frame) in FREE_FRAMES
             stream = effect.peer, is_free
-            number = self._numbers.get(stream, 0)
+            number = self._numbers.get(stream, self._first_number)
             self._numbers[stream] = number + 1
             self._sent[FRAME_NAMES[type(frame)]] += 1
             self._sent_bytes += len(effect.frame)

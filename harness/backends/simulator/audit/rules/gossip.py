@@ -44,6 +44,11 @@ class Gossip(Rule):
         self._last_round: list[AgentId] = []
         self._was_converged = False
 
+    def forget(self, peer: AgentId) -> None:
+        self._answers.forget(peer)
+        for by_peer in (self._shown, self._under_way, self._roots):
+            by_peer.pop(peer, None)
+
     def after_gossip_timer(self, step: Step) -> None:
         if step.is_round:
             is_converged = {self._roots.get(peer) for peer in self._last_round} == {self._log.root()}

@@ -33,6 +33,10 @@ class Quotas(Rule):
         self._chains = Buckets(RESTARTS_PER_INCARNATION, INCARNATIONS_BURST * NEW_DISK_TOKENS)
         self._partly_seen: set[AgentId] = set()  # the peers whose quota of chains may be lower than the model's
 
+    def forget(self, peer: AgentId) -> None:
+        for buckets in (self._frames, self._bytes, self._pushes, self._pulls, self._commits, self._votes, self._chains):
+            buckets.forget(peer)
+
     def after_frame(self, step: Step) -> None:
         if step.refused and not NOT_METERED.isdisjoint(step.refused):
             return

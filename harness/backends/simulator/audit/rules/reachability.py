@@ -34,6 +34,9 @@ class Reachability(Rule):
         self._started = self._rounds = self._returns = 0
         self._is_partitioned = False
 
+    def forget(self, peer: AgentId) -> None:
+        self._round_trips.pop(peer, None)
+
     def after_start(self, step: Step) -> None:
         self._started = step.now
         discovery = self.node.discovery

@@ -26,6 +26,9 @@ class Selection(Rule):
         self._clusters: list[set[AgentId]] = []
         self._next_rebalance = 0
 
+    def forget(self, peer: AgentId) -> None:
+        self._near.discard(peer)
+
     def after_gossip_timer(self, step: Step) -> None:
         if not step.is_round:
             return

@@ -43,8 +43,12 @@ class Standing(Rule):
         self._heard: dict[AgentId, int] = {}
         self._found: dict[AgentId, int] = {}  # the start, or the first round with this peer
         self._scores: dict[AgentId, _Score | None] = {}  # after the last charge; None until the next round if unknown
-        self._dials: dict[AgentId, _Dial | None] = {}  # of dormant peers; None if a bad score has delayed the dials
+        self._dials: dict[AgentId, _Dial | None] = {}  # of dormant peers; None after a bad score or an absence
         self._had_waiting_commits = False
+
+    def forget(self, peer: AgentId) -> None:
+        for by_peer in (self._heard, self._found, self._scores, self._dials):
+            by_peer.pop(peer, None)
 
     def after_start(self, step: Step) -> None:
         self._found = {peer.agent_id: step.now for peer in self.node.registry.get_all_peers()}
@@ -126,7 +130,8 @@ class Standing(Rule):
         self._check_dials(step)
 
     def _note_dormant(self, now: int, agent: AgentId, is_admitted: bool) -> None:
-        if not is_admitted:
+        is_absent = self.node.discovery is not None and agent in self.node.discovery.absence.absent
+        if is_absent or not is_admitted:
             self._dials[agent] = None
         elif agent not in self._dials:
             self._dials[agent] = self._dial(now, DIAL_BACKOFF_MIN_NS)
