@@ -174,7 +174,7 @@ class Convergence:
         """Whether this node has seeds, or knows of a member that has not left."""
         if self._registry.peer_count() > 0:
             return True
-        return self._discovery is not None and (self._discovery.has_seeds or self._discovery.has_routes)
+        return self._discovery is not None and (self._discovery.has_seeds or self._discovery.looks_for_peers)
 
     def _trusts_silence(self, now: int) -> bool:
         """Whether this node has heard peers for so long that a silent one is away, and not the node itself."""

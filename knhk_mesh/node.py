@@ -363,7 +363,7 @@ class Node:
         Rounds that were missed during a pause are skipped.
         """
         if timer == GOSSIP_TIMER:
-            out: Changes = [] if self.discovery is None else self.discovery.review_silent_peers(now.monotonic)
+            out: Changes = [] if self.discovery is None else self.discovery.absence.review(now.monotonic)
             if not self._stalled:
                 out += [*self.gossip.check_convergence(), *self.gossip.gossip_round(now)]
                 out += self._observations()

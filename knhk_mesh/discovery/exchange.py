@@ -28,7 +28,7 @@ import msgspec
 
 from knhk_mesh.admission import retire
 from knhk_mesh.config import HELLO_ROUNDS, MILLISECOND, NodeConfig
-from knhk_mesh.discovery.absence import SILENCE_PER_GAP, Absence
+from knhk_mesh.discovery.absence import Absence, Hooks
 from knhk_mesh.discovery.former import Authors
 from knhk_mesh.discovery.table import PeerTable
 from knhk_mesh.effects import Changes, Instant, RandomSource, Record, Send
@@ -93,12 +93,11 @@ class Discovery:
         self._differing: dict[AgentId, None] = {}
         self._found_seeds: dict[str, AgentId] = {}  # by address
         self._outdated_since: dict[AgentId, int] = {}  # peer -> since when its hellos have had only older records
-        self.absence = Absence(config, registry, random)
         self._former = authors.former
         self._former.verify_with(self._vouched_former)
         self._forget_elsewhere = forget
-        self._rounds = 0
-        self._next_former_visit = 0
+        hooks = Hooks(self._route, self._is_always_dialled, self._admitted.__contains__, self._forget, forget)
+        self.absence = Absence(config, signer.agent_id, registry, self.table, self._former, hooks, random)
 
     @property
     def has_seeds(self) -> bool:
@@ -107,9 +106,11 @@ class Discovery:
         return any(seed.agent_id != self._me and seed.addr not in own_addresses for seed in self._own.seeds)
 
     @property
-    def has_routes(self) -> bool:
-        """Whether this node greets a peer in turn.  A visit does not count."""
-        return any(peer not in self.absence.visits for peer in self.routes)
+    def looks_for_peers(self) -> bool:
+        """Whether this node greets or visits a peer.  A visit to a forgotten one does not count."""
+        if any(peer not in self.absence.visits for peer in self.routes):
+            return True
+        return any(not self.table.records[peer].left for peer in self.absence.absent)
 
     def recover(self, records: Iterable[Record]) -> None:
         """Load the peers from the journal's summary, and retire those of a former authority."""
@@ -271,7 +272,7 @@ class Discovery:
                 out += self._take(now, record) if is_known else self._take_unknown(now, source, record, heard_at)
             if record.agent in self.table.records and record.agent != self._me:
                 self.absence.report(record.agent, heard_at)
-                self._settle(record.agent, now.monotonic)
+                self.absence.settle(record.agent, now.monotonic)
         return out
 
     def _take(self, now: Instant, record: PeerRecord) -> Changes:
@@ -326,73 +327,11 @@ class Discovery:
             return True
         return any(agent in (seed.agent_id, self._found_seeds.get(seed.addr)) for seed in self._own.seeds)
 
-    def _settle(self, agent: AgentId, now: int) -> None:
-        """Make a peer of the table present or absent, as its silence says."""
-        absence = self.absence
-        is_reported = absence.reported_silence(agent, now) < absence.absent_after_ns
-        self.table.set_shared(agent, is_reported)
-        if is_reported or absence.silence(agent, now) < absence.absent_after_ns or self._is_always_dialled(agent):
-            if absence.absent.pop(agent, None) is not None:
-                absence.visits.pop(agent, None)
-                self._route(agent, self.table.records[agent].address if agent in self._admitted else None)
-            return
-        if agent not in absence.absent:
-            absence.plan_visit(agent, now)
-        if agent not in absence.visits:
-            self._route(agent, None)
-        self._registry.stop_dialling(agent)
-
-    def review_silent_peers(self, now: int) -> Changes:
-        """Settle all peers, forget the long silent ones, and begin and end visits.
-
-        Call it before each gossip round.  It walks over all peers, so it acts only once in HELLO_ROUNDS.
-        """
-        self._rounds += 1
-        if self._rounds % HELLO_ROUNDS:
-            return []
-        absence = self.absence
-        for agent in absence.end_visits(now):
-            if agent not in self.table.records and not self._is_always_dialled(agent):
-                self._route(agent, None)
-                self._forget_elsewhere(agent)
-        for agent in self.table.records:
-            if agent != self._me:
-                self._settle(agent, now)
-        overdue = [agent for agent in absence.absent if absence.silence(agent, now) >= absence.forget_after_ns]
-        # A node that hears nobody may be cut off itself.  If it forgot all peers, it would take itself for the mesh.
-        if overdue and not self._registry.heard_since(now - self._config.peer_timeout_ns):
-            overdue = [agent for agent in overdue if agent not in self._admitted]
-        out: Changes = [self._forget(agent) for agent in overdue]
-        if self.table.crowding:
-            out += self._make_room(now)
-        for agent in absence.due_visits(now):
-            self._visit(self.table.records[agent], now)
-        if now >= self._next_former_visit:
-            self._next_former_visit = now + absence.forget_after_ns // SILENCE_PER_GAP + self._config.peer_timeout_ns
-            former = self._former.draw(self._random)
-            if former is not None and former.agent not in self.table.records and former.agent not in self.routes:
-                self._visit(former, now)
-        return out
-
-    def _visit(self, record: PeerRecord, now: int) -> None:
-        if not record.left:
-            self.absence.begin_visit(record.agent, now)
-            self._route(record.agent, record.address)
-
-    def _make_room(self, now: int) -> Changes:
-        """Forget the longest silent peers early, so that a crowded table has room for new members."""
-        absence = self.absence
-        peers = [agent for agent in self.table.records if agent != self._me and not self._is_always_dialled(agent)]
-        silent = [agent for agent in peers if absence.silence(agent, now) >= absence.absent_after_ns]
-        silent.sort(key=lambda agent: -absence.silence(agent, now))
-        return [self._forget(agent) for agent in silent[: self.table.crowding]]
-
     def _forget(self, agent: AgentId) -> Record:
         record = self.table.records[agent]
         self._route(agent, None)
         self.table.remove(agent)
         self.absence.remove(agent)
-        self.absence.visits.pop(agent, None)
         for agents in (self._admitted, self._same_table, self._authors.present):
             agents.discard(agent)
         self._outdated_since.pop(agent, None)

@@ -263,7 +263,7 @@ class HeadTable:
                 start = max(start, seq + 1)
             elif not chain.forked:
                 start = len(chain.commits)
-        branch = chain.commits[start:]
+        branch = chain.commits[start:]  # this reads no commit yet
         if not chain.forked:
             return start, [branch]
         known = {commit for _, commit in claims}

@@ -7,6 +7,9 @@ take the last checkpoints, but always whole ones.  The file is made with the fir
 Each value ends with a checksum of its key and itself.  A damaged key makes its row, or a row near it, look absent, and
 the node might then apply a commit twice.  But such a search always ends next to the damaged key.  So "absent" is
 believed only if the rows on both sides are sound.
+
+A start checks a small file whole.  Damage in a large one is found when it is read.  The node then ends, and its next
+start rebuilds the file.
 """
 
 from __future__ import annotations
@@ -30,6 +33,7 @@ SUFFIXES = ("", "-wal", "-shm", "-journal")
 CHECKSUM_BYTES = 4
 SNAPSHOT = b""
 """The key of the snapshot among the pages."""
+CHECKED_AT_START_BYTES = 4 << 20
 WAL_BYTES_MAX = 16 << 20
 
 _SCHEMA = (
@@ -53,10 +57,15 @@ class DiskArchive:
             return None
         if not self._query("SELECT 1 FROM sqlite_schema"):  # the process was killed before its first checkpoint
             return None
-        snapshot = self.page(SNAPSHOT)
-        if snapshot is None:
-            raise self._damaged("it has no snapshot")
-        return snapshot
+        if self.size() <= CHECKED_AT_START_BYTES:
+            self._check_all()
+        return self.page(SNAPSHOT)
+
+    def _check_all(self) -> None:
+        if self._query("PRAGMA integrity_check(1)") != [("ok",)]:
+            raise self._damaged("SQLite's check has failed")
+        for key, value in self._query("SELECT key, value FROM rows UNION ALL SELECT key, value FROM pages"):
+            self._checked(key, value)
 
     def row(self, key: bytes) -> bytes | None:
         for found, value in self._query("SELECT key, value FROM rows WHERE key >= ? ORDER BY key LIMIT 1", key):
@@ -67,9 +76,11 @@ class DiskArchive:
             self._checked(found, value)
         return None
 
-    def page(self, key: bytes) -> bytes | None:
+    def page(self, key: bytes) -> bytes:
         rows = self._query("SELECT value FROM pages WHERE key = ?", key)
-        return self._checked(key, rows[0][0]) if rows else None
+        if not rows:
+            raise self._damaged("it lacks a page")
+        return self._checked(key, rows[0][0])
 
     def row_keys(self, prefix: bytes) -> Iterator[bytes]:
         rows = self._query("SELECT key FROM rows") if self.path.exists() else []

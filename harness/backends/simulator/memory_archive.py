@@ -37,7 +37,8 @@ class MemoryArchive:
     def row(self, key: bytes) -> bytes | None:
         return self._entries.get(key)
 
-    page = row
+    def page(self, key: bytes) -> bytes:
+        return self._entries[key]
 
     def row_keys(self, prefix: bytes) -> Iterator[bytes]:
         return (key for key in self._entries if key.startswith(prefix))
