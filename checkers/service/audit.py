@@ -1,6 +1,6 @@
 """Audit: each correct node of the simulated reference mesh keeps the rules of its own modules.
 
-    `forgotten-at-restart`  a node that is made from the journal lacks something that the running node knew
+    `forgotten-at-restart`  a restart, a checkpoint or compaction has lost something that the node knew
     `wrong-index`           an index, a sum or a hash differs from its recomputation, or a buffer is over its limit
     `wrong-frame`           a frame has a wrong number or content, or a replayed frame was taken
     `wrong-release`         an effect left before its records were durable, or never, or a timer is out of step
@@ -10,7 +10,7 @@
     `wrong-selection`       a gossip round has too few near peers, or the near peers are the wrong ones
     `wrong-reachability`    the round trips or the partition state do not follow from the echoes
     `wrong-vote`            a node voted without enrolment, or left out a proposal, a vote or a certificate
-    `wrong-discovery`       a node left out a hello or a peer record
+    `wrong-discovery`       a node left out a hello or a peer record, or dialled or forgot a silent peer wrongly
     `wrong-answer`          a request was wrongly taken, refused or answered
     `wait-ends-early`       a wait for the peers ended before they had the writes, or before this node had theirs
     `wait-never-ends`       a wait for the peers did not end on a working network

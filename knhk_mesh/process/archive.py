@@ -34,6 +34,7 @@ CHECKSUM_BYTES = 4
 SNAPSHOT = b""
 """The key of the snapshot among the pages."""
 CHECKED_AT_START_BYTES = 4 << 20
+LOGGED_EVERY_RECORDS = 100_000
 WAL_BYTES_MAX = 16 << 20
 
 _SCHEMA = (
@@ -94,7 +95,10 @@ class DiskArchive:
             raise
 
     def records_from(self, place: int) -> Iterator[Record]:
-        return self._journal.each_record(place)
+        for count, record in enumerate(self._journal.each_record(place), 1):
+            if count % LOGGED_EVERY_RECORDS == 0:
+                LOGGER.info("%s: the start has read %d records", self._journal.path, place + count)
+            yield record
 
     def _query(self, statement: str, *arguments: bytes) -> list[Any]:
         try:

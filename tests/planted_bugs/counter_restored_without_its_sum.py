@@ -1,6 +1,7 @@
 """A start from a checkpoint loses the increments that compaction had summed up."""
 
-SHOWS = "campaign restarts.toml"
+SHOWS = "campaign opening-partition.toml"
+FINDS = "audit/forgotten-at-restart"
 
 
 def plant():

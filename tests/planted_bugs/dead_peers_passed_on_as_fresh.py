@@ -1,6 +1,7 @@
 """A node passes a record on without its peer's silence, so new nodes keep the dead for ever."""
 
 SHOWS = "campaign long-partition.toml"
+SEED = 1
 FINDS = "audit/wrong-discovery"
 
 

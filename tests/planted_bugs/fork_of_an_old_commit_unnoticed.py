@@ -1,6 +1,8 @@
 """A node looks for the rival of a commit only in memory, so it cannot prove the fork of an archived one."""
 
-SHOWS = "campaign equivocators.toml"
+SHOWS = "campaign swarm-twins.toml"
+FINDS = "audit/wrong-index"
+SEED = 2
 
 
 def plant():

@@ -10,12 +10,14 @@ from harness.fit.fit import SIMULATOR, plan_for
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec, read_campaign
 from harness.plan.compiler import compile_campaign
+from harness.plan.settings import Setting
 from harness.run.execution import execute
 from harness.shrink.smallest import find_smallest
 from knhk_mesh.convergence import Convergence
 from knhk_mesh.ledger.reconcile import HeadTable
 from knhk_mesh.quorum.enrolment import Enrolment
 from knhk_mesh.security.validator import ByzantineValidator
+from tests.further_cases import nightly
 
 
 def short_plan(**cluster):
@@ -44,6 +46,14 @@ def test_the_correct_mesh_passes_each_drill_and_runs_as_without_the_audit(cluste
     assert audited.verdict.validity == "valid"
     monkeypatch.setattr(run_audit, "FOLLOWED_MAX", 0)
     assert execute(short_plan(**cluster)).trace_hash == audited.trace_hash
+
+
+@pytest.mark.parametrize("campaign", ["opening-power-loss", *nightly("restarted-voters", "all-types", "equivocators")])
+def test_checkpoints_change_no_frame_and_no_journal_write(campaign):
+    plan = replace(plan_for(read_campaign(bundled_file(campaign)), 0, SIMULATOR, source=campaign), settings=())
+    tiny = (Setting(("checkpoint_bytes",), 300, 1 << 20), Setting(("cache_bytes",), 1, 4 << 20))
+    compacted = execute(replace(plan, settings=tiny))
+    assert compacted.verdict.validity == "valid" and compacted.trace_hash == execute(plan).trace_hash
 
 
 def test_a_broken_rule_is_named_shrunk_and_replayed(monkeypatch):

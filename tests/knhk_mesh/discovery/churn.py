@@ -126,5 +126,7 @@ def churn(world, nodes, *, apart_s, samples=10, writes=False):
 
 
 if __name__ == "__main__":
-    for sample in churn(World(), int(sys.argv[1]), apart_s=2, writes=len(sys.argv) > 2):
+    # The records of 5,000 nodes would not fill the usual cache, which would then look like growth.
+    small_cache = World(cache_bytes=256 << 10, checkpoint_bytes=128 << 10)
+    for sample in churn(small_cache, int(sys.argv[1]), apart_s=2, writes=len(sys.argv) > 2):
         print(sample, flush=True)
