@@ -7,6 +7,7 @@ from harness.backends.simulator.audit.broken import at_most, require
 from harness.backends.simulator.audit.step import Rule, Step
 from knhk_mesh.config import HELLO_ROUNDS, MILLISECOND
 from knhk_mesh.discovery.absence import VISITS_MAX
+from knhk_mesh.discovery.exchange import LONG_SILENT_MS
 from knhk_mesh.formats.frames import Hello, Peers
 from knhk_mesh.identity import AgentId
 from knhk_mesh.node import Node
@@ -61,8 +62,10 @@ class SilentPeers(Rule):
         for _, frame in step.frames(Peers) if step.sent else ():
             for record, silent_ms in zip(frame.records, frame.silent_ms, strict=True):
                 if record.agent != self.node.agent_id:
-                    silence = step.now - self._last_news.get(record.agent, step.now)
-                    at_most(silence // MILLISECOND, silent_ms, "a record is passed on with its peer's whole silence")
+                    known_ms = (step.now - self._last_news.get(record.agent, step.now)) // MILLISECOND
+                    at_most(
+                        min(known_ms, LONG_SILENT_MS), silent_ms, "a record is passed on with its peer's whole silence"
+                    )
 
     def after_gossip_timer(self, step: Step) -> None:
         for peer in self._forgotten:
