@@ -394,6 +394,8 @@ def _record(commit: Commit) -> Record:
 
 def _plain(value: Any) -> Any:
     """`value` with all byte strings in hex, so that every output format can show it."""
+    if isinstance(value, (int, str)):
+        return value
     if isinstance(value, bytes):
         return value.hex()
     if isinstance(value, dict):
@@ -401,6 +403,12 @@ def _plain(value: Any) -> Any:
     if isinstance(value, (list, tuple)):
         return [_plain(item) for item in value]
     return value
+
+
+def _plain_operation(operation: Operation) -> dict[str, Any]:
+    plain = msgspec.structs.asdict(operation)
+    plain["value"] = _plain(operation.value)
+    return plain
 
 
 def _proven(agent: AgentId, proof: Proof) -> Event:
@@ -417,7 +425,7 @@ def committed(commit: Commit, held: Mapping[bytes, Commit] = {}) -> Event:
         "prev": commit.prev.hex() if commit.seq else None,
         "deps": [dep.hex() for dep in commit.deps],
         "clock": commit.clock,
-        "operations": [_plain(msgspec.structs.asdict(operation)) for operation in operations_of(commit, held)],
+        "operations": [_plain_operation(operation) for operation in operations_of(commit, held)],
         "accuses": commit.accused.hex() if commit.accused else None,
     }
     if commit.time:

@@ -18,6 +18,7 @@ import os
 import sqlite3
 from collections.abc import Iterator
 from contextlib import suppress
+from operator import itemgetter
 from typing import Any
 from zlib import crc32
 
@@ -124,8 +125,8 @@ class DiskArchive:
 
     def save(self, checkpoint: Checkpoint) -> None:
         """Raises WriteFailed, or CheckpointDamaged."""
-        # In the order of their keys, the rows of one page of SQLite are written together.
-        rows = [(key, _with_checksum(key, value)) for key, value in sorted(dict(checkpoint.rows).items())]
+        rows = [(key, _with_checksum(key, value)) for key, value in checkpoint.rows]
+        rows.sort(key=itemgetter(0))  # so the rows of one page of SQLite are written together; the last of a key wins
         pages = [
             (key, _with_checksum(key, value)) for key, value in (*checkpoint.pages, (SNAPSHOT, checkpoint.snapshot))
         ]

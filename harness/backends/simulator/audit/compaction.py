@@ -36,7 +36,7 @@ def check_compaction(node: FollowedNode, parts: Parts) -> None:
 def _check_cache(node: Node) -> None:
     store = node.checkpoints.store
     at_most(store.cached_bytes, node.config.cache_bytes, "the cache stays within its limit")
-    cached = {(table.name, key) for table, key, _ in store._cached}
+    cached = {(table.name, key) for table, keys, _ in store._cached for key in keys}
     for name, table in store._tables.items():
         others = table._in_memory.keys() - table._unsaved.keys() - table._saving.keys()
         require(all((name, key) in cached for key in others), "a saved entry is in memory only while it is cached")
