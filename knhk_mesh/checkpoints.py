@@ -10,7 +10,7 @@ replays only the later records.
     4. `saved`    lets its entries leave the memory
 
 The journal stays whole, and is the only source of truth.  So the power may fail at any step, and a checkpoint may be
-lost or damaged: the next start then replays more.  No peer can tell whether a node has made a checkpoint.
+lost or damaged: the next start then replays more.  A checkpoint changes no frame that the node sends.
 
 A checkpoint is due when the journal has grown by `checkpoint_bytes`, or by the size of the last snapshot if that is
 more.  So the cost for each write does not grow with the objects.

@@ -283,9 +283,15 @@ class Node:
 
         An invalid frame is counted and dropped.  The peer loses reputation if it is responsible.
         """
+        store = self.checkpoints.store
+        lookups = store.lookups
         if self.discovery is not None and (introduced := self.discovery.introduce(now, peer, frame)):
-            return [*self._release(introduced), *self._receive(now, peer, frame)]
-        return self._receive(now, peer, frame)
+            effects = [*self._release(introduced), *self._receive(now, peer, frame)]
+        else:
+            effects = self._receive(now, peer, frame)
+        if store.lookups != lookups and self.registry.admits(peer):
+            self.validator.charge_lookups(now.monotonic, peer, store.lookups - lookups)
+        return effects
 
     def _receive(self, now: Instant, peer: AgentId, frame: bytes) -> list[Effect]:
         start = self.phases.now()

@@ -83,6 +83,13 @@ class Quota:
         missing = max(0, full_at - self._earned)
         return (self._burst - missing) // SECOND
 
+    def charge(self, now: int, peer: bytes, amount: int) -> None:
+        """Take tokens for work that is done already.  The bucket may then be in debt."""
+        self._full_at[peer] = max(self._full_at.get(peer, 0), now * self._rate) + amount * SECOND
+
+    def is_in_debt(self, now: int, peer: bytes) -> bool:
+        return self._full_at.get(peer, 0) - now * self._rate > self._burst
+
     def forget(self, peer: bytes) -> None:
         """Drop the bucket of a peer that has been silent for long."""
         self._full_at.pop(peer, None)

@@ -22,7 +22,7 @@ import msgspec
 
 from knhk_mesh.effects import Instant
 from knhk_mesh.errors import BadFrame
-from knhk_mesh.formats.frames import FREE_FRAMES, Frame, decode_frame
+from knhk_mesh.formats.frames import FREE_FRAMES, Frame, decode_frame, is_free
 from knhk_mesh.identity import AgentId
 from knhk_mesh.peer_registry.registry import PeerRegistry
 from knhk_mesh.security.quotas import Quota
@@ -43,6 +43,11 @@ VOTES_A_SECOND, VOTES_BURST = 1000, 4000
 """Each vote costs a signature.  A peer that proposes a commit again gets the vote again."""
 ANSWERS_A_SECOND, ANSWERS_BURST = 512 * 1024, 2 * 1024 * 1024
 """The bytes of commits that a peer gets in answer to its pulls."""
+LOOKUPS_A_SECOND, LOOKUPS_BURST = 10_000, 100_000
+"""The lookups on the disk that a peer's frames cause.  One frame can name a thousand old or invented commits.
+
+`quota_share` does not change this limit, because a peer cannot know what its frame will cost.
+"""
 EARNED_TIMES = 2
 """When a peer first shows that it has received a commit, it may get this many times the commit's bytes in new answers.
 
@@ -135,6 +140,7 @@ class ByzantineValidator:
         self._pushes = quota(PUSHES_A_SECOND, PUSHES_BURST)
         self._votes = quota(VOTES_A_SECOND, VOTES_BURST)
         self._answers = quota(ANSWERS_A_SECOND, ANSWERS_BURST)
+        self._lookups = Quota(rate=LOOKUPS_A_SECOND, burst=LOOKUPS_BURST)
         self._shown: dict[AgentId, _Shown] = {}
         self.validated = 0
         self.decoded_bytes = 0
@@ -143,8 +149,8 @@ class ByzantineValidator:
     def validate_message(self, now: Instant, peer: AgentId, data: bytes) -> Frame:
         """The decoded frame in `data`.  The connection has authenticated `peer`.
 
-        Raises BadFrame: stranger (not a member), shunned (score too low), throttled, oversized, garbage, layout,
-        replay.
+        Raises BadFrame: stranger (not a member), shunned (score too low), throttled, lookup-throttled, oversized,
+        garbage, layout, replay.
         """
         try:
             frame = self._open(now.monotonic, peer, data)
@@ -161,6 +167,8 @@ class ByzantineValidator:
             raise BadFrame("stranger" if self._registry.get_peer(peer) is None else "shunned")
         if not (self._frames.take(now, peer) and self._bytes.take(now, peer, len(data))):
             raise BadFrame("throttled")
+        if self._lookups.is_in_debt(now, peer) and not is_free(data):
+            raise BadFrame("lookup-throttled")
         self.decoded_bytes += len(data)
         frame = decode_frame(data, bytes_max=self._frame_bytes_max)
         windows = self._free_windows if type(frame) in FREE_FRAMES else self._windows
@@ -176,6 +184,11 @@ class ByzantineValidator:
             by_peer.pop(peer, None)
         for quota in (self._frames, self._bytes, self._commits, self._pulls, self._pushes, self._votes, self._answers):
             quota.forget(peer)
+        self._lookups.forget(peer)
+
+    def charge_lookups(self, now: int, peer: AgentId, count: int) -> None:
+        """Count the lookups on the disk that a frame of `peer` has caused."""
+        self._lookups.charge(now, peer, count)
 
     def may_open(self, now: int, peer: AgentId) -> bool:
         """Whether one more commit or peer record from `peer` may be checked now.  If not, gossip sends it again."""

@@ -10,6 +10,7 @@ from knhk_mesh.formats.commits import Operation, make_commit
 from knhk_mesh.formats.frames import Delta, Propose, Votes, decode_frame, encode_frame
 from knhk_mesh.node import Node
 from knhk_mesh.requests import CertificateOf, ClientOperation, Write
+from knhk_mesh.security import validator
 from tests.commit_graphs import signer
 from tests.mesh_shell import Shell
 
@@ -144,6 +145,24 @@ def test_an_old_commit_counts_once_and_its_rival_is_a_proof():
     assert shell.read(1, "pncounter") == 52 and not shell.told(1, "proven")
     shell.frame_from(0, 1, Delta, rival_of(old, "n0"))
     assert [proof["agent"] for proof in shell.told(1, "proven")] == [shell.ids[0].hex()]
+
+
+def test_a_peer_that_keeps_sending_old_commits_is_throttled_for_a_while(monkeypatch):
+    monkeypatch.setattr(validator, "LOOKUPS_BURST", 200)
+    shell = Compacting(2)
+    shell.increment(0, 1)
+    old = shell.nodes[0].replica.last_own
+    shell.increment(0, 20)
+    shell.round()
+    shell.now += 10**9
+    store = shell.nodes[1].checkpoints.store
+    before = store.lookups
+    for _ in range(500):
+        shell.frame_from(0, 1, Delta, old)
+    assert store.lookups - before == 201 and shell.nodes[1].validator.rejected["lookup-throttled"] == 299
+    shell.increment(0, 1)
+    shell.round()
+    assert shell.read(1, "pncounter") == 22
 
 
 def test_an_old_vote_still_excludes_a_rival():
