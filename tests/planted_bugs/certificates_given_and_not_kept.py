@@ -11,7 +11,7 @@ def plant():
     def drops(self, commit, voter, signature):
         complete, out = count(self, commit, voter, signature)
         if complete:
-            del self.certificates[commit]
+            self.certificates = {one: kept for one, kept in self.certificates.items() if one != commit}
         return complete, out
 
     Ballots._count = drops

@@ -9,8 +9,8 @@ def plant():
 
     merge = Discovery._merge
 
-    def credulous(self, now, source, records):
-        out = merge(self, now, source, records)
+    def credulous(self, now, source, *records):
+        out = merge(self, now, source, *records)
         for peer in self._registry.get_all_peers():
             if peer.last_seen < 0:
                 self._registry.touch_peer(peer.agent_id, now.monotonic)

@@ -1,6 +1,7 @@
 """A peer that was heard once stays a live member."""
 
 SHOWS = "campaign discovery.toml"
+SEED = 4
 
 
 def plant():

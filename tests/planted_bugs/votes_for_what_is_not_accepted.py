@@ -16,6 +16,7 @@ def plant():
 
         def __init__(self, log):
             self.held = self.accepted = log.held
+            self.store = log.store
 
     def careless(self, roster, signer, log, *rest, **options):
         make(self, roster, signer, Held(log), *rest, **options)

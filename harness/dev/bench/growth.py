@@ -5,6 +5,7 @@ Each measurement is a new process, so that its peak of memory is its own.  Also,
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -63,14 +64,14 @@ def _starts(data: str, starts: int) -> str:
 
 
 def _catch_up(data: str) -> str:
-    with (
-        TemporaryDirectory(prefix="knhk-growth-") as empty,
-        subprocess.Popen(_command(data, "serve"), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as seed,
-    ):
-        assert seed.stdout is not None
-        address = seed.stdout.readline().decode().strip()
-        new = msgspec.json.decode(_run(empty, "join", address), type=Work)
-        old = msgspec.json.decode(seed.communicate(timeout=GIVE_UP_S)[0], type=Work)
+    """The seed runs on a copy.  Otherwise the later measurements would have the new node as a dead peer."""
+    with TemporaryDirectory(prefix="knhk-growth-") as folder:
+        copy = shutil.copytree(data, f"{folder}/seed")
+        with subprocess.Popen(_command(copy, "serve"), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as seed:
+            assert seed.stdout is not None
+            address = seed.stdout.readline().decode().strip()
+            new = msgspec.json.decode(_run(f"{folder}/new", "join", address), type=Work)
+            old = msgspec.json.decode(seed.communicate(timeout=GIVE_UP_S)[0], type=Work)
     return (
         f"a new node catches up in {new.seconds:.1f} s, with {new.memory_bytes / 1e6:.0f} MB of memory; "
         f"its seed has {old.memory_bytes / 1e6:.0f} MB"
