@@ -1,6 +1,7 @@
 """A node whose journal was restored from a backup starts from its newer checkpoint."""
 
 SHOWS = "campaign restores.toml"
+SEED = 4
 FINDS = "crashes/node-crashed"
 
 

@@ -1,7 +1,7 @@
 """A checkpoint leaves out the node's votes, so the node could vote twice for an old slot."""
 
 SHOWS = "campaign restarted-voters.toml"
-SEED = 2
+SEED = 7
 FINDS = "audit/forgotten-at-restart"
 
 

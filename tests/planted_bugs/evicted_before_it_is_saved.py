@@ -1,6 +1,7 @@
 """A node drops the entries of a checkpoint from memory before the disk has them."""
 
 SHOWS = "campaign baseline.toml"
+SEED = 2
 FINDS = "crashes/node-crashed"
 
 

@@ -19,7 +19,8 @@ UNDER_PRESSURE_SHARE = 0.6
 THROTTLED_DEADLINE_NS = 20 * SECOND
 """The computed deadline assumes that these limits hold nothing back."""
 COMPACTION = ("checkpoint_bytes", "cache_bytes")
-COMPACTION_SHARE = 0.5
+COMPACTION_SHARE = 1 / 3
+"""Such a run takes about a fifth longer."""
 FORGETTING = "forget_after_ns"
 FORGETTING_SHARE = 0.7
 

@@ -62,6 +62,6 @@ def _whole_state(node: Node) -> dict[str, object]:
         "the sizes of the chains": {tag: list(sizes) for tag, sizes in replica.heads._bytes.items()},
         "the slots beside the chains": dict(log._other_slots),
         "the rivals": log.rivals.keys(),
-        "the authors that each past accuses": {one: log.accused_before(log.held[one]) for one in log.held},
+        "the authors that each past accuses": (log._accusations, dict(log._accused_in_past)),
         "the known disks": replica._disks,
     }

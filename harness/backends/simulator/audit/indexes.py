@@ -9,6 +9,7 @@ from operator import itemgetter
 
 from harness.backends.simulator.audit.broken import at_most, expect, require
 from knhk_mesh.discovery.exchange import Discovery
+from knhk_mesh.formats.commits import Commit
 from knhk_mesh.ledger.log import CommitLog
 from knhk_mesh.ledger.replica import DISK_BYTES, Replica
 from knhk_mesh.node import Node
@@ -19,8 +20,11 @@ FAN = 16
 
 def check_indexes(node: Node) -> None:
     """Takes time in proportion to the node's whole state."""
-    _check_log(node.replica.log)
-    _check_replica(node.replica)
+    log = node.replica.log
+    # Each lookup may go to the archive, so the tables are read only once.
+    held, places = dict(log.held), dict(sorted(log.accepted.items(), key=itemgetter(1)))
+    _check_log(log, held, places)
+    _check_replica(node.replica, held, places)
     _check_registry(node)
     check_buffers(node)
     if node.discovery is not None:
@@ -39,8 +43,7 @@ def check_buffers(node: Node) -> None:
         require(accepted.keys().isdisjoint(lacking), "a reconciliation with a quorum waits for no accepted commit")
 
 
-def _check_log(log: CommitLog) -> None:
-    held, places = dict(log.held), dict(sorted(log.accepted.items(), key=itemgetter(1)))
+def _check_log(log: CommitLog, held: dict[bytes, Commit], places: dict[bytes, int]) -> None:
     expect((len(log.held), len(log.accepted)), (len(held), len(places)), "the log counts its commits")
     accepted = [held[commit] for commit in places]
     expect(list(places.values()), list(range(len(places))), "the accepted commits are numbered in their order")
@@ -82,11 +85,10 @@ def _merkle_root(heads: Iterable[bytes]) -> bytes:
     return hashed(b"root", (hashed(b"inner", leaves[at : at + FAN]) for at in range(0, len(leaves), FAN)))
 
 
-def _check_replica(replica: Replica) -> None:
-    held = replica.log.held
+def _check_replica(replica: Replica, held: dict[bytes, Commit], places: dict[bytes, int]) -> None:
     disks = {(commit.author, commit.incarnation[-DISK_BYTES:]) for commit in held.values() if not commit.seq}
     expect(replica._disks, disks, "the known disks are those of the held chains")
-    operations = sum(len(held[commit].operations) for commit in replica.log.accepted)
+    operations = sum(len(held[commit].operations) for commit in places)
     expect(replica.state.folded, operations, "each accepted operation is applied once")
 
 
