@@ -56,6 +56,8 @@ AUTHORITY = -1
 """The number of the roster's signer.  No node has this number."""
 OPENED_MAX = 500_000
 """At most this many decoded commits are remembered.  Then all are forgotten, and are decoded again when needed."""
+CHECKPOINT_OPERATIONS = 2000
+"""A smaller load hardly reaches the usual interval of checkpoints.  Its nodes use dicts, which are faster."""
 
 
 class ReferenceMesh(Mesh):
@@ -67,6 +69,7 @@ class ReferenceMesh(Mesh):
         self.agents = [signer.agent_id for signer in self._signers]
         self._cluster = plan.cluster
         self._settings = {setting.name: setting.value for setting in plan.settings if not setting.is_option}
+        self._has_archives = "checkpoint_bytes" in self._settings or len(plan.operations) >= CHECKPOINT_OPERATIONS
         self._roster = make_roster(plan, self.agents)
         self._authority = node_signer(plan.seed, AUTHORITY, signatures)
         self._liars = strategy_seats(plan)
@@ -108,7 +111,7 @@ class ReferenceMesh(Mesh):
         parts = Parts(config, signer, self._opener, self._verify, self._make_signer)
         if number in self._liars:  # it searches all commits of its node, so they must be in memory
             return Liar(self._audit.make_node(number, parts, random, records), signer, random=random)
-        return self._audit.make_node(number, parts, random, records, archive)
+        return self._audit.make_node(number, parts, random, records, archive if self._has_archives else None)
 
     def stranger(self, number: int) -> tuple[bytes, MakeNode]:
         """Links authenticate the sender, so members see the stranger's own id."""

@@ -121,6 +121,8 @@ def test_a_full_table_makes_room_for_new_members(monkeypatch):
 
 def test_memory_and_traffic_level_off_while_nodes_join_and_die():
     world = World(**QUICK | {"forget_after_ns": 20 * SECOND})
-    _, middle, _, last = churn(world, 120, apart_s=0.5, samples=4)
-    assert last.heap_bytes < 1.1 * middle.heap_bytes and last.traffic < 1.1 * middle.traffic
-    assert len(world.known_peers(120)) < 20, "a new node does not inherit the dead"
+    samples = list(churn(world, 200, apart_s=0.5, samples=20))
+    early, late = samples[6:11], samples[-5:]  # memory rises and falls with each checkpoint, so the peaks count
+    assert max(one.heap_bytes for one in late) < 1.1 * max(one.heap_bytes for one in early)
+    assert max(one.traffic for one in late) < 1.1 * max(one.traffic for one in early)
+    assert len(world.known_peers(200)) < 20, "a new node does not inherit the dead"
