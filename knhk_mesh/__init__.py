@@ -17,8 +17,8 @@ A write reaches another node in these steps:
 5. On the peer, security/validator.py checks the frame, and `Replica.merge` each commit.  The roots are now equal.
 
 A stable write also needs votes (quorum/ballots.py).  convergence.py lets a program wait for steps 4 and 5.
-checkpoints.py and store/ move old commits out of memory.  The core reads them back through an `Archive` that its shell
-provides.  That is a synchronous lookup and no effect, because the validity of a commit depends on its past.
+checkpoints.py and archive/ move old commits out of memory.  The core reads them back through an `Archive` that its
+shell provides.  That is a synchronous lookup and no effect, because the validity of a commit depends on its past.
 """
 
 from contextlib import suppress

@@ -1,7 +1,7 @@
 """Checkpoints: they keep a node's memory and its start in proportion to its live state, and not to its history.
 
 A checkpoint has a *snapshot* of all that stays in memory, such as the objects and the branch heads, and the number of
-journal records that led to it.  It also has the new entries of the tables (`store`).  A start loads the snapshot, and
+journal records that led to it.  It also has the new entries of the tables (`archive`).  A start loads the snapshot, and
 replays only the later records.
 
     1. `take`     compacts the objects, and encodes the checkpoint
@@ -24,14 +24,14 @@ from zlib import crc32
 
 import msgspec
 
+from knhk_mesh.archive.interface import Archive, Checkpoint
+from knhk_mesh.archive.tables import PAGE_ITEMS, Store
 from knhk_mesh.config import NodeConfig
 from knhk_mesh.effects import Record
 from knhk_mesh.errors import ConfigError
 from knhk_mesh.identity import AgentId
 from knhk_mesh.journal_summary import JournalSummary
 from knhk_mesh.ledger.replica import Replica, ReplicaSnapshot
-from knhk_mesh.store.archive import Archive, Checkpoint
-from knhk_mesh.store.tables import PAGE_ITEMS, Store
 
 CHECKPOINT_FORMAT = 1
 KNOWN_RECORDS = ("incarnation", "commit", "enrolled", "vote", "certificate", "peer", "forgotten", "roster", "voters")

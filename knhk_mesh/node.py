@@ -23,6 +23,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
+from knhk_mesh.archive.interface import Archive, Checkpoint
 from knhk_mesh.checkpoints import KNOWN_RECORDS as KNOWN_RECORDS  # released under this module
 from knhk_mesh.checkpoints import Checkpoints
 from knhk_mesh.config import NodeConfig
@@ -82,7 +83,6 @@ from knhk_mesh.requests import (
     Written,
 )
 from knhk_mesh.security.validator import ByzantineValidator
-from knhk_mesh.store.archive import Archive, Checkpoint
 from knhk_mesh.telemetry import PhaseTimes, TickSource, no_ticks
 from knhk_mesh.topology.manager import TopologyManager
 from knhk_mesh.topology.probe_sample import ProbeSample

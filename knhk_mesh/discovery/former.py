@@ -13,11 +13,11 @@ from functools import lru_cache
 
 import msgspec
 
+from knhk_mesh.archive.tables import RecordFormat, Store
 from knhk_mesh.effects import RandomSource, Record
 from knhk_mesh.errors import ConfigError
 from knhk_mesh.formats.peer_records import PeerRecord, decode_record
 from knhk_mesh.identity import AgentId
-from knhk_mesh.store.tables import RecordFormat, Store
 
 KIND = "forgotten"
 VERIFIED_MAX = 256

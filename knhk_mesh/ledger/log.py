@@ -18,7 +18,7 @@ unproven author's commit, and that one reaches all nodes.
 
 Whether a commit is valid depends only on the commit and its past, and never on this node.
 
-All that grows with each commit is a table or a list of the `store`, so an old commit is found like a new one.
+All that grows with each commit is a table or a list of the store (`archive`), so an old commit is found like a new one.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ from typing import NamedTuple
 
 import msgspec
 
+from knhk_mesh.archive.lists import GrowingList, Lists
+from knhk_mesh.archive.tables import RecordFormat, Store
 from knhk_mesh.errors import BadCommit, CheckpointDamaged
 from knhk_mesh.formats.commits import NO_COMMIT, Commit, Proof, Slot, commit_id, decode_wire, make_proof, reopen_commit
 from knhk_mesh.identity import AgentId
 from knhk_mesh.ledger.merkle import MerkleSet
-from knhk_mesh.store.lists import GrowingList, Lists
-from knhk_mesh.store.tables import RecordFormat, Store
 
 CLOCK_ALLOWANCE_MS = 600_000
 """The most that a commit's clock may be ahead of the greatest clock in its past."""

@@ -20,10 +20,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import filterfalse, islice
 from typing import NamedTuple
 
+from knhk_mesh.archive.lists import GrowingList, Lists
 from knhk_mesh.formats.commits import Commit, WireCommit
 from knhk_mesh.formats.frames import HEAD_BYTES, TAG_BYTES, chain_tag, pack_head, split_heads, unpack_head
 from knhk_mesh.ledger.log import Chain, CommitLog
-from knhk_mesh.store.lists import GrowingList, Lists
 
 _ID = TAG_BYTES + 8
 """The position of the commit's id in an entry."""

@@ -22,6 +22,7 @@ from typing import Any
 
 import msgspec
 
+from knhk_mesh.archive.tables import Store
 from knhk_mesh.config import NodeConfig
 from knhk_mesh.crdt.write_time import WriteTime
 from knhk_mesh.effects import Changes, Event, Instant, RandomSource, Record
@@ -49,7 +50,6 @@ from knhk_mesh.ledger.pending import PendingCommits
 from knhk_mesh.ledger.reconcile import HeadTable
 from knhk_mesh.ledger.state import StateSnapshot, VersionedState
 from knhk_mesh.security.quotas import TokenBucket
-from knhk_mesh.store.tables import Store
 
 OpenCommit = Callable[[bytes, WireCommit], Commit]
 

@@ -22,12 +22,12 @@ from operator import itemgetter
 from typing import Any
 from zlib import crc32
 
+from knhk_mesh.archive.interface import Checkpoint
 from knhk_mesh.effects import Record
 from knhk_mesh.errors import CheckpointDamaged, StorageError, WriteFailed, one_line
 from knhk_mesh.process.databases import connect, insert_all, is_disk_failure
 from knhk_mesh.process.partition_log import LOGGER
 from knhk_mesh.process.storage import Storage
-from knhk_mesh.store.archive import Checkpoint
 
 CHECKPOINTS = "checkpoint.sqlite"
 SUFFIXES = ("", "-wal", "-shm", "-journal")

@@ -15,6 +15,7 @@ from functools import partial
 from random import Random
 from typing import Any, Protocol
 
+from knhk_mesh.archive.interface import Checkpoint
 from knhk_mesh.effects import Effect, Event, Instant, Persist, Reply, Send, SetTimer
 from knhk_mesh.errors import CheckpointDamaged, NotRunning, StorageError
 from knhk_mesh.formats.frames import is_pull
@@ -30,7 +31,6 @@ from knhk_mesh.process.partition_log import LOGGER, PartitionLog, node_name
 from knhk_mesh.process.voter_log import log_voters
 from knhk_mesh.requests import Command, Indefinite, Refusal, Result, Status, StatusReport, Wait, Write
 from knhk_mesh.settings import Settings
-from knhk_mesh.store.archive import Checkpoint
 from knhk_mesh.telemetry.readings import Reader, Readings
 from knhk_mesh.telemetry.tally import Tally
 from knhk_mesh.transport import LinkReport, Transport

@@ -26,6 +26,7 @@ from typing import Any
 
 import msgspec
 
+from knhk_mesh.archive.tables import RecordFormat, Store
 from knhk_mesh.effects import Changes, Event, Record
 from knhk_mesh.errors import BadCertificate, ConfigError
 from knhk_mesh.formats.certificates import (
@@ -42,7 +43,6 @@ from knhk_mesh.formats.commits import ID_BYTES, Commit, Slot, Verify
 from knhk_mesh.identity import AgentId, Signer, verify
 from knhk_mesh.ledger.log import CommitLog
 from knhk_mesh.quorum.enrolment import Enrolment
-from knhk_mesh.store.tables import RecordFormat, Store
 
 ASKED_A_PEER_MAX = 256
 _encode: Any = msgspec.msgpack.Encoder().encode

@@ -6,7 +6,7 @@ FINDS = "audit/forgotten-at-restart"
 
 
 def plant():
-    from knhk_mesh.store.tables import Store
+    from knhk_mesh.archive.tables import Store
 
     begin = Store.begin_checkpoint
 

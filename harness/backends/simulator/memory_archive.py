@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from copy import copy
 from typing import NamedTuple
 
+from knhk_mesh.archive.interface import Checkpoint
 from knhk_mesh.effects import Record
-from knhk_mesh.store.archive import Checkpoint
 
 UNSYNCED_MAX = 3
 """A power loss can undo so many checkpoints."""

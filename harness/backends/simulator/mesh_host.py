@@ -16,9 +16,9 @@ from faults.streams import stream
 from harness.backends.simulator.disk import Disk, Lost
 from harness.backends.simulator.host import Host, MakeNode, SansIO
 from harness.backends.simulator.memory_archive import UNSYNCED_MAX, MemoryArchive
+from knhk_mesh.archive.interface import Checkpoint
 from knhk_mesh.effects import Effect, Instant, Record
 from knhk_mesh.node import Node
-from knhk_mesh.store.archive import Checkpoint
 
 DAMAGED_SHARE = 0.1
 STEP_CHANCE = 0.6

@@ -21,6 +21,7 @@ from harness.backends.simulator.signatures import Signatures, SimulatedSigner
 from harness.plan.bounds import EPOCH
 from harness.plan.plan import Plan, PlannedCluster, strategy_seats
 from knhk_mesh.admission import Admission, admit
+from knhk_mesh.archive.interface import Archive
 from knhk_mesh.config import DiscoveryConfig, NodeConfig, PeerConfig
 from knhk_mesh.effects import Record
 from knhk_mesh.formats.certificates import Certificate, Roster, sign_roster
@@ -48,7 +49,6 @@ from knhk_mesh.requests import (
     Write,
     Written,
 )
-from knhk_mesh.store.archive import Archive
 
 NETWORK = "simulated"
 FOREIGN_NETWORK = "another"

@@ -10,6 +10,7 @@ from checkers.service.audit import Finding
 from harness.backends.simulator.audit.broken import Reporter
 from harness.backends.simulator.audit.rules import rules_for
 from harness.backends.simulator.audit.step import Opened, Rule, Sent, Step
+from knhk_mesh.archive.interface import Archive
 from knhk_mesh.config import NodeConfig
 from knhk_mesh.effects import Effect, Instant, Record, Send
 from knhk_mesh.errors import BadFrame
@@ -19,7 +20,6 @@ from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.ledger.replica import DISK_BYTES, OpenCommit
 from knhk_mesh.node import GOSSIP_TIMER, Node
 from knhk_mesh.requests import Command
-from knhk_mesh.store.archive import Archive
 
 Hooks = list[tuple[Finding, Callable[[Step], None]]]
 

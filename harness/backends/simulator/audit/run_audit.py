@@ -17,11 +17,11 @@ from harness.backends.simulator.audit.heads import check_heads
 from harness.backends.simulator.audit.indexes import check_indexes
 from harness.backends.simulator.audit.restart import check_restart
 from harness.plan.plan import Plan, byzantine_seats
+from knhk_mesh.archive.interface import Archive
 from knhk_mesh.effects import Instant, Record
 from knhk_mesh.identity import AgentId, Signer
 from knhk_mesh.node import Node
 from knhk_mesh.requests import CatchUpWithPeers, HandOver, Wait
-from knhk_mesh.store.archive import Archive
 
 FOLLOWED_SHARE = 5
 FOLLOWED_MAX = 3
