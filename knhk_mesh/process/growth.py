@@ -16,7 +16,7 @@ import sqlite3
 import sys
 import time
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 from knhk_mesh.process.mesh import Mesh
@@ -50,6 +50,9 @@ def _free_address() -> str:
 
 
 def _peak_memory() -> int:
+    with suppress(OSError):  # on Linux, `getrusage` would also count the process that has started this one
+        _, _, rest = Path("/proc/self/status").read_text().partition("VmHWM:")
+        return int(rest.split()[0]) * 1024
     peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     return peak if sys.platform == "darwin" else peak * 1024
 

@@ -1,5 +1,7 @@
 """The bench for checkers measures what it says: its histories are valid, and a wrong value in them is found."""
 
+import re
+
 from harness.backends.simulator.forked import proxy
 from harness.dev.bench import checking, discovery, growth, large, runs, server_costs
 
@@ -21,7 +23,7 @@ def test_forming_a_mesh_costs_each_node_at_least_one_record_per_peer():
 
 def test_the_bench_of_growth_starts_a_node_with_its_writes():
     written, caught_up = growth.bench(writes=[3000], starts=1, loads=["map"])
-    assert written.startswith("map, 3,000 writes: ") and " 2 MB of disk" in written
+    assert re.match(r"map, 3,000 writes: .* [12] MB of disk", written)  # a checkpoint may come just before the stop
     assert "a new node catches up in" in caught_up
 
 

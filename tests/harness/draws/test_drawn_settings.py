@@ -65,6 +65,7 @@ def test_the_first_choices_are_what_the_mesh_has_without_a_draw():
 
 def test_each_setting_of_the_mesh_is_drawn_and_leaves_a_plan_that_can_be_stored():
     drawn = plans("swarm-traps", SIMULATOR, 30, outline=False)
+    drawn += plans("discovery", SIMULATOR, 4, outline=False)  # only nodes with discovery forget their peers
     assert {setting.name for plan in drawn for setting in plan.settings} == set(MESH_CHOICES)
     for plan in drawn:
         check_plan(plan, "drawn")
