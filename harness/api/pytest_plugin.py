@@ -71,6 +71,7 @@ SEEDS_EMBEDDED = 2
 """A simulated run of the public `Mesh` takes seconds, because it has real transports."""
 ITEMS_MAX = 20
 """The most items for one campaign over one transport.  If there are more seeds, each item runs several."""
+_TRANSPORT = re.compile(r"\[(?:quic|tcp)\b")
 _SEEDS = re.compile(r"\[(?:[a-z]+-)?(\d{1,18})(?:-(\d{1,18}))?\]$")
 
 
@@ -244,6 +245,9 @@ class CampaignFile(pytest.File):
     def collect(self) -> Iterator[pytest.Item]:
         """Yield an item for each batch of seeds.  On real nodes, each transport has its own items.
 
+        The names of a user's items have the transport only if there are several.  Until 0.7.0 they always had it, so a
+        node id with a transport, or `-k`, still selects the item.
+
         With --knhk-replay, yield one item.
         """
         option = self.config.getoption
@@ -266,11 +270,23 @@ class CampaignFile(pytest.File):
         transports = (None,) if simulated else transports_for(campaign, where)
         if embedded.is_embedded(self.path):  # the seed draws the transport
             count, transports = min(count, SEEDS_EMBEDDED), (None,)
-        for transport in transports:
+        has_choice = where.subject.kind.contract and len(transports) > 1
+        shows_transport = where.subject.file is None or has_choice or self._is_named_with_transport()
+        for transport in transports if shows_transport else transports[:1]:
             for seeds in self._batches(count):
-                title = plain(_title(name, transport, seeds))
+                label = transport if shows_transport else None
+                title = plain(_title(name, label, seeds))
                 nodeid = f"{self.nodeid}::{title}"  # without it, --lf of pytest 9.2 misreads the bracket
-                yield CampaignItem.from_parent(self, name=title, nodeid=nodeid, transport=transport, seeds=seeds)
+                item = CampaignItem.from_parent(
+                    self, name=title, nodeid=nodeid, transport=transport, label=label, seeds=seeds
+                )
+                if not shows_transport:
+                    item.extra_keyword_matches.update(_title(name, released, seeds) for released in transports)
+                yield item
+
+    def _is_named_with_transport(self) -> bool:
+        names = self._names_in([*self._selected_ids(), *(self.config.getoption("deselect") or ())])
+        return any(map(_TRANSPORT.search, names))
 
     def _batches(self, count: int) -> list[range]:
         """Return the seeds of each item: first the seeds of the options, then the seeds in node ids."""
@@ -281,18 +297,22 @@ class CampaignFile(pytest.File):
         return list(dict.fromkeys([*planned, *self._named()]))
 
     def _named(self) -> Iterator[range]:
-        """Yield the seeds in pytest node ids, so that such an item can run again without further options.
+        """Yield the seeds in pytest node ids, so that such an item can run again without further options."""
+        for name in self._names_in(self._selected_ids()):
+            if found := _SEEDS.search(name):
+                yield range(int(found[1]), int(found[2] or found[1]) + 1)
 
-        The node ids come from the command line, and with --lf or --ff from the tests that failed last.
-        """
+    def _selected_ids(self) -> list[str]:
+        """Return the node ids of the command line, and with --lf or --ff those of the tests that failed last."""
         ids = list(self.config.args)
         if self.config.getoption("lf", False) or self.config.getoption("failedfirst", False):
             ids += self.config.cache.get("cache/lastfailed", {})
-        for one in ids:
-            file, _, name = one.partition("::")
-            found = _SEEDS.search(name)
-            if found is not None and Path(file).name == self.path.name:
-                yield range(int(found[1]), int(found[2] or found[1]) + 1)
+        return ids
+
+    def _names_in(self, node_ids: Iterable[str]) -> list[str]:
+        """Return the item's name from each node id that is about this file."""
+        parts = (node_id.partition("::") for node_id in node_ids)
+        return [name for file, _, name in parts if Path(file).name == self.path.name]
 
 
 def _title(campaign: str, transport: str | None, seeds: range) -> str:
@@ -334,11 +354,15 @@ class _Item(pytest.Item):
 
 
 class CampaignItem(_Item):
-    """Runs seeds of one campaign over one transport.  `failed_seed` is the node id of the first seed that failed."""
+    """Runs seeds of one campaign over one transport.
 
-    def __init__(self, *, transport: str | None, seeds: range, **more: Any) -> None:
+    `label` is the transport if the item's name has it.  `failed_seed` is the node id of the first seed that failed.
+    """
+
+    def __init__(self, *, transport: str | None, seeds: range, label: str | None = None, **more: Any) -> None:
         super().__init__(**more)
         self._transport = transport
+        self._label = label
         self._seeds = seeds
         self.is_batch = len(seeds) > 1
         self.failed_seed: str | None = None
@@ -383,7 +407,7 @@ class CampaignItem(_Item):
         self.add_report_section("call", "campaign", plain(head))
         if result.unexpected:
             seed = result.unexpected[0].seed
-            title = plain(_title(self.path.stem, self._transport, range(seed, seed + 1)))
+            title = plain(_title(self.path.stem, self._label, range(seed, seed + 1)))
             self.failed_seed = f"{self.nodeid.rpartition('::')[0]}::{title}"
             raise CampaignFailed(*(line.removeprefix("  ") for line in explained))
 

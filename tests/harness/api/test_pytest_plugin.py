@@ -66,6 +66,25 @@ def test_a_campaign_that_goes_as_expected_passes(run):
     assert code == 0 and "2 passed" in output
 
 
+@pytest.mark.parametrize(
+    ("named", "options", "names"),
+    [
+        ("", [], ["halves[0]", "halves[1]"]),
+        ("halves.toml::halves[1]", [], ["halves[1]"]),
+        ("halves.toml::halves[quic-1]", [], ["halves[quic-1]"]),
+        ("halves.toml::halves[quic-7]", [], ["halves[quic-7]"]),
+        ("", ["-k", "halves[quic-1]"], ["halves[1]"]),
+        ("", ["--deselect", "campaigns/halves.toml::halves[quic-1]"], ["halves[quic-0]"]),
+    ],
+)
+def test_a_server_has_no_transport_in_its_names_and_released_ids_still_select(run, tmp_path, named, options, names):
+    (tmp_path / "adapter.py").write_text("def command(node): ...\nclass Client: ...")
+    (tmp_path / "subject.toml").write_text('name = "server"\nadapter = "adapter.py"\ntypes = ["gset"]')
+    options = [*options, f"--knhk-subject={tmp_path}/subject.toml", "--knhk-seeds=2", "--collect-only", "-q"]
+    code, output = run({"halves": HALVES}, *options, named=named)
+    assert code == 0 and [line.partition("::")[2] for line in output.splitlines() if "::" in line] == names
+
+
 def test_many_seeds_are_batches_and_the_first_that_fails_is_shown_alone_and_repeated_alone(run):
     code, output = run({"halves": WRONG}, "--knhk-seed", "3", "--knhk-seeds", "40", "-x")
     assert code == 1 and output.count("(expected invalid") == 1
