@@ -128,7 +128,8 @@ class Fitting:
 
     def _fit_types(self, seed: int) -> None:
         """Replace each type that the subject lacks.  The seed draws among its types that have the fewest workloads."""
-        workloads = list(self.campaign.workloads)
+        written = self.campaign.workloads
+        workloads = list(written)
         offered = self._subject.workloads
         candidates = self._candidate_types(seed)
         replaced_by: dict[str, list[str]] = {}
@@ -142,15 +143,16 @@ class Fitting:
             types_in_use = [workload.type for workload in workloads]
             chosen = min(suitable, key=types_in_use.count)
             workloads[index] = as_type(spec, chosen, offered[chosen], load_s=self.campaign.load_s)
-            replaced_by.setdefault(chosen, []).append(spec.type)
+            if not spec.has_no_type:
+                replaced_by.setdefault(chosen, []).append(spec.type)
         for chosen, replaced in replaced_by.items():
             note = f"{chosen} instead of {', '.join(dict.fromkeys(replaced))}"
             is_by_choice = self.campaign.fit.only == "majority" and all(name in offered for name in replaced)
             if not is_by_choice:
                 note += f", which {self._subject.name} does not have"
             self._change(note, workloads=tuple(workloads))
-        if replaced_by:
-            self.campaign = with_bearable_load(self.campaign)
+        if tuple(workloads) != written:
+            self.campaign = with_bearable_load(replace(self.campaign, workloads=tuple(workloads)))
 
     def _candidate_types(self, seed: int) -> list[str]:
         """Return the subject's types that this seed may load.  No preference applies that would leave none."""

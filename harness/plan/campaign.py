@@ -169,6 +169,8 @@ class WorkloadSpec(Shares, frozen=True, kw_only=True):
     lockstep: bool = False
     keep_evidence: bool = False
     writers: Annotated[int, Meta(ge=1, le=1000)] | None = None
+    has_no_type: bool = False
+    """Whether the file leaves the type to the subject.  `type` is then a placeholder, which fitting replaces."""
 
 
 class CheckSpec(_Table, frozen=True):
@@ -345,12 +347,25 @@ def workload_table(table: Any) -> Any:
     return {"objects": 1, **table} if isinstance(table, dict) and is_reference(str(table.get("type"))) else table
 
 
+def _fits_itself(tables: dict[str, Any]) -> bool:
+    fit = tables.get("fit")
+    return isinstance(fit, dict) and fit.get("enabled") is True
+
+
+def _with_placeholder(table: Any) -> Any:
+    if isinstance(table, dict) and "type" not in table:
+        return {**table, "type": "gset", "has_no_type": True}
+    return table
+
+
 def _decode(tables: dict[str, Any], source: str) -> Campaign:
     require("is_bundled" not in tables, source, "", "Object contains unknown field `is_bundled`")
     ready = dict(tables)
     for key, prepare in (("faults", fault_table), ("workloads", workload_table)):
         if isinstance(tables.get(key), list):
             ready[key] = [prepare(table) for table in tables[key]]
+    if isinstance(ready.get("workloads"), list) and _fits_itself(tables):
+        ready["workloads"] = [_with_placeholder(table) for table in ready["workloads"]]
     try:
         campaign = decode(ready, Campaign, msgspec.convert, source=source, kind="a campaign")
         for index, spec in enumerate(campaign.workloads):

@@ -31,7 +31,7 @@ def leaves(table, place=""):
     for key, value in table.items():
         if isinstance(value, dict) or key == "workloads":
             yield from leaves(value[0] if key == "workloads" else value, f"{place}{key}.")
-        elif key not in ("checks", "faults", "swarm", "is_bundled"):
+        elif key not in ("checks", "faults", "swarm", "is_bundled", "has_no_type"):
             yield place + key, value
 
 
