@@ -24,7 +24,7 @@ from msgspec import inspect as types
 
 from checkers.checker import Checker, Options
 from checkers.compose import CHECKERS
-from docs import commit_jobs, fault_tables
+from docs import fault_tables
 from harness.cli.arguments import GROUPS
 from harness.cli.parser import build_parser
 from harness.outcome.rules import RULES
@@ -267,17 +267,6 @@ def _toml(value: Any) -> str:
     return json.dumps(value)
 
 
-def nightly_workflow() -> Iterator[str]:
-    """Yield the workflow that `knhk init` writes into a project with the default store."""
-    template = (ROOT / "harness/templates/nightly.yml").read_text(encoding="utf-8")
-    workflow = template.replace("@SOURCE@", "git+https://HOST/REPOSITORY@COMMIT").replace("@NIGHTS@", "store/nights")
-    yield f"```yaml\n{workflow}```\n"
-
-
-def commit_job(job: commit_jobs.Job) -> Iterator[str]:
-    yield f"```yaml\n{job.workflow}```\n"
-
-
 def commands() -> Iterator[str]:
     """Yield a section for each command, in the order of `knhk --help`."""
     parsers = next(action.choices for action in build_parser()._actions if action.dest == "command")
@@ -372,11 +361,9 @@ PARTS: dict[str, Callable[[], Iterator[str]]] = {
     "claims": claims,
     "commands": commands,
     "compose keys": compose_keys,
-    "nightly workflow": nightly_workflow,
     "rules": rules,
     "faults of unmodified programs": partial(faults, fault_tables.UNMODIFIED),
     "faults of classes, commands and the mesh": partial(faults, fault_tables.WRITTEN_FOR_THE_HARNESS),
-    **{f"job for {name}": partial(commit_job, job) for name, job in commit_jobs.JOBS.items()},
 }
 
 if __name__ == "__main__":

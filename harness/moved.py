@@ -65,6 +65,7 @@ MODULES = {
     "harness.header": "harness.run.header",
     "harness.histories": "harness.api.histories",
     "harness.history_commands": "harness.cli.history_commands",
+    "harness.cli.init_workflow": "harness.cli.ci.jobs",
     "harness.init": "harness.cli.init",
     "harness.local": "harness.backends.local",
     "harness.mutants": "harness.diagnose.mutants",

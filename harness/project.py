@@ -153,17 +153,17 @@ def project_below(start: Path) -> Project | None:
 
 def subjects_in_sight(start: Path) -> list[Path]:
     """Return the subject files at `start` and below it, as far as their names or their projects tell."""
-    by_name = [folder / SUBJECT_FILE for folder in _folders_in_sight(start) if os.path.lexists(folder / SUBJECT_FILE)]
+    by_name = [folder / SUBJECT_FILE for folder in folders_in_sight(start) if os.path.lexists(folder / SUBJECT_FILE)]
     with suppress(BadInput):  # a mistake in another project must not stop this command
         return [*by_name, *(project.subject for project in _projects_below(start) if project.subject is not None)]
     return by_name
 
 
 def _projects_below(start: Path) -> Iterator[Project]:
-    return (find_project(folder) for folder in _folders_in_sight(start) if _table(folder / PYPROJECT) is not None)
+    return (find_project(folder) for folder in folders_in_sight(start) if _table(folder / PYPROJECT) is not None)
 
 
-def _folders_in_sight(start: Path) -> Iterator[Path]:
+def folders_in_sight(start: Path) -> Iterator[Path]:
     """Yield `start` and the folders below it, the nearest first.  Our own checkout has only examples there."""
     yield start
     if in_checkout() and start.resolve() == ROOT:

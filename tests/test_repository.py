@@ -300,7 +300,7 @@ def test_an_unexpected_skip_becomes_a_failure(mark, only_quick, outcome):
 
 
 def test_each_workflow_with_real_nodes_allows_user_namespaces():
-    for name in (".github/actions/machine/action.yml", "harness/templates/nightly.yml"):
+    for name in (".github/actions/machine/action.yml", "harness/templates/ci/github-set-up.yml"):
         assert "apparmor_restrict_unprivileged_userns=0" in (ROOT / name).read_text()
 
 

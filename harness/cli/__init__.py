@@ -2,5 +2,6 @@
 
 one_run.py         what `run` and `replay` share
 in_runner.py       repeats a command in a container, if it needs root and the user has only the Docker engine
-init_workflow.py   fills in `harness/templates/nightly.yml` for `init`
+init*.py           the command `init`: what it finds in a project, and what it writes there
+ci/                the CI jobs that `init` writes
 """

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from argparse import ArgumentParser
 from collections.abc import Sequence
@@ -9,12 +10,13 @@ from pathlib import Path
 
 from harness.backends.registry import BACKENDS
 from harness.plan.campaign import Transport
+from harness.project import Project
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, HostError
 from harness.support.output import say
 
 
 def init(
-    directory: Path, *, template: str = "class", compose: Sequence[Path] = (), maelstrom: str | None = None
+    directory: Path, *, template: str | None = None, compose: Sequence[Path] = (), maelstrom: str | None = None
 ) -> int:
     """Write the files that a project needs to begin."""
     from harness.cli.init import init, init_compose, init_maelstrom
@@ -24,6 +26,16 @@ def init(
     if compose:
         return init_compose(directory, compose)
     return init(directory, template=template)
+
+
+def say_what_ci_lacks(project: Project) -> None:
+    """Print a note if the project's CI jobs are older than its needs.  The runner container leaves that to its host."""
+    from harness.backends.docker.leftovers import RUNNER_VARIABLE
+    from harness.cli.ci.jobs import outdated_lines
+
+    if RUNNER_VARIABLE not in os.environ:
+        for line in outdated_lines(project):
+            say(line, file=sys.stderr)
 
 
 def clean(*, everything: bool = False) -> int:

@@ -1,7 +1,8 @@
 """Stand-ins for the machines of GitHub and GitLab.  They run the commands of a job as written, in a new clone.
 
-Only these parts are imitated: the actions, the cache and the artifacts; the installation of the harness; and `sudo`,
-`apt-get` and `sysctl`, which do nothing.  A key or an action that is not imitated is an error.
+Only these parts are imitated: the actions, the cache and the artifacts; the installation of the harness; `apt-get`,
+`sysctl` and `chown`, which do nothing; and `sudo`, which only notes in the log that a command would have root.
+A key or an action that is not imitated is an error.
 
 To be quick, pytest has one seed, and a nightly run has a second for only the project's campaign, on the subject's
 default backend.  With a time in the variable WHOLE_JOBS, such as 3m, pytest has its usual seeds, and a nightly run has
@@ -20,11 +21,10 @@ from pathlib import Path
 
 import yaml
 
-from harness.cli.init import WORKFLOW
 from harness.support.places import ROOT
 from tests.docs.test_examples import blocks
 
-GITHUB_NIGHTLY, GITHUB_PAGES, GITHUB_MATRIX, GITLAB, GITLAB_SHELL_RUNNER = blocks("guides/ci.md", "yaml")
+GITHUB_PAGES, GITHUB_MATRIX = blocks("guides/ci.md", "yaml")
 WHOLE_JOBS = os.environ.get("WHOLE_JOBS")
 SOURCE = "knhk.whl"
 JOB_S = 1200
@@ -36,10 +36,10 @@ BACKENDS = {name: kind for name, kind in BACKENDS.items() if name == find_projec
 KNHK = [sys.executable, "-P", "-m", "harness"]
 PYTEST = [sys.executable, "-P", "-m", "pytest", *(() if WHOLE_JOBS else ("--knhk-seeds", "1"))]
 STAND_INS = f"""
-sudo() {{ :; }}
+sudo() {{ if test "$1 $2" = "-E env"; then shift 3; echo "as root: $1"; "$@"; fi; }}
 apt-get() {{ :; }}
 sysctl() {{ :; }}
-python() {{ test "$*" = "-m pip install {SOURCE}" && touch "$MARK_OF_INSTALL"; }}
+python() {{ test "$1 $2 $3 $4" = "-m pip install {SOURCE}" && touch "$MARK_OF_INSTALL"; }}
 python3() {{ test "$1 $2" = "-m venv" && mkdir -p "$3/bin" && touch "$3/bin/activate"; }}
 knhk() {{ test -e "$MARK_OF_INSTALL" && {shlex.join(KNHK)} "$@"; }}
 pytest() {{ test -e "$MARK_OF_INSTALL" && {shlex.join(PYTEST)} "$@"; }}
@@ -87,12 +87,12 @@ class Job:
     def artifacts(self):
         return self.directory / "artifacts"
 
-    def run(self, script):
+    def run(self, script, folder="."):
         script = script.replace("--for 15m", f"--for {WHOLE_JOBS or '1s'}")
         script = script if WHOLE_JOBS else script.replace("--runs 300", "--runs 30")
         command = ["bash", "-e", "-c", STAND_INS + script]
         options = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": JOB_S}
-        done = subprocess.run(command, cwd=self.workspace, env=self.environment, **options)
+        done = subprocess.run(command, cwd=self.workspace / folder, env=self.environment, **options)
         self.log += f"$ {script}\n{done.stdout}"
         if done.returncode:
             self.passed = False
@@ -111,14 +111,11 @@ class Job:
 
 
 class Service:
-    """Runs the jobs of the last commit of `project`.  `variables` are those that the manual tells its user to set.
+    """Runs the jobs that `init` wrote, in the last commit of the repository `project`."""
 
-    `guide` names the page that has the GitHub workflow for this kind of project.
-    """
-
-    def __init__(self, project, installed, guide, variables):
-        self.project, self.installed, self.guide = project, installed, guide
-        self.variables = {"KNHK_SOURCE": SOURCE, **variables}
+    def __init__(self, project, installed):
+        self.project, self.installed = project, installed
+        self.variables = {"KNHK_SOURCE": SOURCE}
         self.cache = project.parent / "cache"
         self._numbers = count(1)
 
@@ -133,6 +130,7 @@ class Service:
             "PYTHONPATH": str(self.installed),
             "PYTHONDONTWRITEBYTECODE": "",
             "MARK_OF_INSTALL": str(directory / "installed"),
+            "CI_PROJECT_DIR": str(directory / "project"),
             "GITHUB_STEP_SUMMARY": str(directory / "summary.md"),
         }
         job = Job(number, directory, os.environ | declared | filled_in | machine)
@@ -149,13 +147,12 @@ class Service:
 
 class GitHub(Service):
     def commit_job(self):
-        (workflow,) = [text for text in blocks(f"guides/{self.guide}.md", "yaml") if text.startswith("name: knhk")]
-        return self._run(workflow, "test", self.variables)
+        return self._run((self.project / ".github/workflows/knhk.yml").read_text(), "test", self.variables)
 
     def nightly_job(self):
-        """The workflow is the one that `init` wrote, with the step for pages.  Its user fills in only the source."""
-        text = (self.project / WORKFLOW).read_text() + GITHUB_PAGES
-        return self._run(text, "nightly", {"KNHK_SOURCE": SOURCE})
+        """The workflow gets the manual's step for pages."""
+        text = (self.project / ".github/workflows/knhk-nightly.yml").read_text() + GITHUB_PAGES
+        return self._run(text, "nightly", self.variables)
 
     def matrix_jobs(self, shards):
         """Run these of two shards, and return them with the job that joins them."""
@@ -169,11 +166,11 @@ class GitHub(Service):
         job = self.new_job(workflow["env"], filled_in)
         job.shard = shard
         for step in workflow["jobs"][name]["steps"]:
-            assert step.keys() <= {"if", "run", "uses", "with"}, step
+            assert step.keys() <= {"if", "run", "uses", "with", "working-directory"}, step
             if not self._is_due(job, step.get("if", "success()")):
                 continue
             if "run" in step:
-                job.run(self._evaluated(job, step["run"]))
+                job.run(self._evaluated(job, step["run"]), self._evaluated(job, step.get("working-directory", ".")))
             else:
                 inputs = {key: self._evaluated(job, value) for key, value in step.get("with", {}).items()}
                 self._use(job, step["uses"].partition("@")[0], inputs)
@@ -219,9 +216,10 @@ class GitLab(Service):
         return self._run("knhk-nightly")
 
     def _run(self, name):
-        pipeline = yaml.safe_load(GITLAB)
-        if self.variables.keys() & {"COMPOSE_FILE", "KNHK_IMAGES"}:
-            pipeline |= yaml.safe_load(GITLAB_SHELL_RUNNER)
+        (included,) = yaml.safe_load((self.project / ".gitlab-ci.yml").read_text())["include"]
+        text = (self.project / included["local"]).read_text()
+        store = yaml.safe_load(text)[".knhk"]["variables"]["KNHK_STORE"]
+        pipeline = yaml.safe_load(text.replace("[$KNHK_STORE", f"[{store}"))
         keys = pipeline[pipeline[name]["extends"]] | pipeline[name]
         assert keys.keys() <= GITLAB_KEYS | GITLAB_SCRIPTS
         job = self.new_job(keys["variables"], self.variables)
@@ -245,8 +243,9 @@ class GitLab(Service):
 
 
 def commit(project):
-    (project / ".gitignore").write_text("store/\n__pycache__/\n")
     git(project, "init")
+    (project / ".git/info").mkdir(exist_ok=True)
+    (project / ".git/info/exclude").write_text("__pycache__/\n")
     git(project, "add", ".")
     git(project, "commit", "--message", "A change")
 

@@ -1,4 +1,4 @@
-"""The jobs of the guides and the workflow of `init` really run, in a new project of each kind.  See ci_machines.py."""
+"""The jobs that `init` writes really run, in a new project of each kind.  See ci_machines.py."""
 
 import json
 import secrets
@@ -10,13 +10,23 @@ from pathlib import Path
 import pytest
 
 from harness.backends.docker.engine import problem_here
-from harness.cli.init import TEMPLATES, WORKFLOW
+from harness.cli.init import TEMPLATES
 from harness.cli.parser import main
 from harness.support.places import ROOT
 from tests.compose.test_compose import needs_compose
-from tests.docs.ci_machines import WHOLE_JOBS, GitHub, GitLab, assert_both_jobs_are_green, commit, install, report_of
+from tests.docs.ci_machines import (
+    WHOLE_JOBS,
+    GitHub,
+    GitLab,
+    assert_both_jobs_are_green,
+    commit,
+    git,
+    install,
+    report_of,
+)
 from tests.docs.image_registry import published, remove_images
 from tests.further_cases import nightly
+from tests.harness.disks.nodes import needs_images
 from tests.harness.lockstep.odd_subject import needs_virtual_time
 from tests.harness.namespaces.servers_here import needs_namespaces
 
@@ -46,9 +56,11 @@ def installed(tmp_path_factory):
 
 
 @pytest.fixture
-def project(tmp_path, monkeypatch):
+def project(service, tmp_path, monkeypatch):
     (tmp_path / "project").mkdir()
     monkeypatch.chdir(tmp_path / "project")
+    git(".", "init")
+    git(".", "remote", "add", "origin", f"git@{service.__name__.lower()}.example.org:team/project.git")
     return Path.cwd()
 
 
@@ -56,14 +68,14 @@ def project(tmp_path, monkeypatch):
 def push(service, project, installed):
     """Commit the project, and return the service that runs its jobs."""
 
-    def push(guide, **variables):
+    def push():
         if not WHOLE_JOBS:  # a short night has no bundled campaigns, and only these can test the words
             for file in project.rglob("subject.toml"):
                 file.write_text(file.read_text().replace('tolerates = ["http-errors", "dns"]', ""))
-            for file in project.glob("campaigns/*.toml"):
+            for file in project.rglob("campaigns/*.toml"):
                 file.write_text(file.read_text() + RESETS)
         commit(project)
-        return service(project, installed, guide, variables)
+        return service(project, installed)
 
     return push
 
@@ -75,19 +87,20 @@ def edit(file, old, new):
 
 
 @pytest.mark.parametrize(
-    ("template", "guide", "service"),
+    ("template", "folder", "service"),
     [
-        ("class", "byzantine", GitLab),
-        pytest.param("server", "servers", GitHub, marks=needs_namespaces),
-        *nightly(("class", "byzantine", GitHub), ("asyncio", "asyncio", GitHub), ("asyncio", "asyncio", GitLab)),
-        pytest.param("maelstrom", "maelstrom", GitHub, marks=[needs_virtual_time, pytest.mark.nightly]),
-        pytest.param("maelstrom", "maelstrom", GitLab, marks=[needs_virtual_time, pytest.mark.nightly]),
-        pytest.param("server", "servers", GitLab, marks=[needs_namespaces, pytest.mark.nightly]),
+        ("class", "services/shop", GitLab),
+        pytest.param("server", "services/shop", GitHub, marks=needs_namespaces),
+        *nightly(("class", ".", GitHub), ("asyncio", ".", GitHub), ("asyncio", ".", GitLab)),
+        pytest.param("maelstrom", ".", GitHub, marks=[needs_virtual_time, pytest.mark.nightly]),
+        pytest.param("maelstrom", ".", GitLab, marks=[needs_virtual_time, pytest.mark.nightly]),
+        pytest.param("server", ".", GitLab, marks=[needs_namespaces, pytest.mark.nightly]),
     ],
 )
-def test_both_jobs_are_green_for_an_example(push, template, guide):
-    assert main(["init", "--template", template]) == 0
-    assert_both_jobs_are_green(push(guide))
+def test_both_jobs_are_green_for_an_example(push, template, folder):
+    assert main(["init", folder, "--template", template]) == 0
+    Path(folder, "test_of_the_application.py").write_text("import a_library_that_the_job_lacks\n")
+    assert_both_jobs_are_green(push())
 
 
 @on_github_and_at_night_on_gitlab
@@ -96,7 +109,19 @@ def test_both_jobs_are_green_for_a_maelstrom_line(push):
     Path("node").write_text(f"#!{sys.executable}\n" + (TEMPLATES / "maelstrom_node.py.txt").read_text())
     Path("node").chmod(0o755)
     assert main(["init", "--maelstrom", LINE]) == 0
-    assert_both_jobs_are_green(push("maelstrom"))
+    assert_both_jobs_are_green(push())
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("service", [GitHub])
+@needs_images
+def test_the_job_for_a_commit_runs_a_kept_power_loss(push):
+    main(["init", "--template", "server"])
+    edit("my_server.py", "os.fsync(", "# os.fsync(")
+    assert main(["run", "my-campaign"]) == 1 and main(["keep"]) == 0
+    edit("my_server.py", "# os.fsync(", "os.fsync(")
+    job = push().commit_job()
+    assert job.passed and "as root: pytest" in job.log and "2 passed" in job.log, job.log
 
 
 def next_seed_after(job):
@@ -113,7 +138,7 @@ def seeds_of(job):
 def test_red_jobs_keep_their_failure_and_a_night_has_new_seeds_even_without_its_cache(push):
     main(["init"])
     edit("my_mesh.py", "ACKNOWLEDGE_EARLY = False", "ACKNOWLEDGE_EARLY = True")
-    service = push("asyncio")
+    service = push()
     job = service.commit_job()
     assert not job.passed and job.missing == [], job.log
     assert list(job.artifacts.glob("*/my-campaign/*/plan.json"))
@@ -134,7 +159,7 @@ def test_red_jobs_keep_their_failure_and_a_night_has_new_seeds_even_without_its_
 def test_a_matrix_of_jobs_is_red_until_the_fix_and_unknown_without_a_shard(push):
     main(["init"])
     edit("my_mesh.py", "ACKNOWLEDGE_EARLY = False", "ACKNOWLEDGE_EARLY = True")
-    service = push("asyncio")
+    service = push()
     *_, result = service.matrix_jobs([1, 2])
     assert not result.passed and "lost-write" in report_of(result), result.log
 
@@ -158,9 +183,8 @@ class TestImage:
         edit("adapter.py", "sys.executable, my_server.__file__", '"python3", "-c", open(my_server.__file__).read()')
         with published("knhk-example-python") as image:
             edit("subject.toml", "types =", f'image = "{image}"\ntypes =')
-            WORKFLOW.unlink()
             assert main(["init"]) == 0
-            assert_both_jobs_are_green(push("servers", KNHK_IMAGES=image), before_each=partial(remove_images, image))
+            assert_both_jobs_are_green(push(), before_each=partial(remove_images, image))
 
 
 @needs_compose
@@ -180,9 +204,9 @@ class TestCompose:
 
     @on_github_and_at_night_on_gitlab
     def test_both_jobs_pull_the_images_and_are_green(self, push, project, forget_images):
-        assert main(["init", "--compose", "compose.yaml"]) == 0
+        assert main(["init"]) == 0
         shutil.copy(SHOP / "client.py", project)
-        assert_both_jobs_are_green(push("compose", COMPOSE_FILE="compose.yaml"), before_each=forget_images)
+        assert_both_jobs_are_green(push(), before_each=forget_images)
 
     @pytest.mark.nightly
     @pytest.mark.parametrize("service", [GitHub])
@@ -190,12 +214,13 @@ class TestCompose:
         shutil.copytree(SHOP / "tests", "tests")
         shutil.copy(SHOP / "tests.yaml", project)
         assert main(["init", "--compose", "compose.yaml", "--compose", "tests.yaml"]) == 0
-        assert_both_jobs_are_green(push("compose", COMPOSE_FILE="compose.yaml:tests.yaml"), before_each=forget_images)
+        assert_both_jobs_are_green(push(), before_each=forget_images)
 
     @pytest.mark.parametrize("service", [GitHub])
     @pytest.mark.usefixtures("forget_images")
     def test_a_job_that_pulls_nothing_is_red_and_names_the_image(self, push, project):
         assert main(["init", "--compose", "compose.yaml"]) == 0
         shutil.copy(SHOP / "client.py", project)
-        job = push("asyncio").commit_job()  # that job has no step for images
+        edit(".github/workflows/knhk.yml", 'COMPOSE_FILE: "compose.yaml"', 'COMPOSE_FILE: ""')
+        job = push().commit_job()
         assert not job.passed and "services.redis.image" in job.log, job.log

@@ -4,6 +4,7 @@ import runpy
 
 import pytest
 
+from harness.cli.init import init
 from knhk import LawBroken
 from tests.docs import test_tutorial
 from tests.docs.ci_machines import GitHub, commit, install
@@ -45,6 +46,8 @@ def test_the_job_of_the_guide_is_green_with_the_known_bug(project, tmp_path):
     around_the_bug = python_block("class CausalMap").replace("laws(CausalMap,", f"laws(CausalMap, {SHORT_SEARCH},")
     (project / "test_map.py").write_text("".join(first_lines) + around_the_bug)
     (project / "test_known_bugs.py").write_text(python_block("# test_known_bugs.py"))
+    assert init(project) == 0
+    assert not (project / "subject.toml").exists()
     commit(project)
-    job = GitHub(project, install(tmp_path / "installed"), "crdt-laws", {}).commit_job()
+    job = GitHub(project, install(tmp_path / "installed")).commit_job()
     assert job.passed and "1 passed, 1 xfailed" in job.log, job.log

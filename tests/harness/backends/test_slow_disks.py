@@ -106,9 +106,8 @@ def test_doctor_names_the_setting_that_forbids_tracing(tmp_path, monkeypatch, sc
     assert remedy in finding.remedy
 
 
-@pytest.mark.parametrize("workflow", [".github/actions/machine/action.yml", "harness/templates/nightly.yml"])
-def test_a_workflow_that_installs_strace_allows_tracing(workflow):
-    assert "sudo sysctl kernel.yama.ptrace_scope=0" in (ROOT / workflow).read_text()
+def test_our_jobs_without_root_allow_tracing():
+    assert "sudo sysctl kernel.yama.ptrace_scope=0" in (ROOT / ".github/actions/machine/action.yml").read_text()
 
 
 @needs_strace

@@ -1,10 +1,8 @@
 """`init` writes a project that works, and changes nothing that was there."""
 
-import json
 import sys
 import tomllib
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -23,6 +21,7 @@ from harness.support.places import ROOT
 from tests.harness.namespaces.servers_here import needs_namespaces, run
 
 SETTINGS = {"subject": "subject.toml", "campaigns": ["campaigns"], "corpus": "corpus", "store": "store"}
+FOR_CI = (str(WORKFLOW), ".github/workflows/knhk.yml", ".gitignore", "corpus/.gitkeep")
 
 
 def files(directory: Path) -> dict[str, bytes]:
@@ -56,9 +55,10 @@ def test_a_second_init_changes_nothing(tmp_path, capsys):
     init(tmp_path / "new")
     (tmp_path / "new" / MESH).write_text("mine")
     before = files(tmp_path)
-    assert capsys.readouterr().out.count("wrote ") == len(before) == 5
+    assert capsys.readouterr().out.count("wrote ") == len(before)
     assert init(tmp_path / "new") == 0
-    assert files(tmp_path) == before and capsys.readouterr().out.count("left  ") == 5
+    output = capsys.readouterr().out
+    assert files(tmp_path) == before and "wrote " not in output and "added " not in output
 
 
 @pytest.mark.parametrize("before", [b"", b"# [tool.knhk]", b"[tool.x]\r\na = 1\r\n", b"\xef\xbb\xbf[project]\n"])
@@ -81,14 +81,14 @@ def test_a_bad_pyproject_is_refused_before_anything_is_written(before, tmp_path)
 def test_an_existing_table_says_where_the_files_go(tmp_path):
     (tmp_path / "pyproject.toml").write_text('[tool.knhk]\nsubject = "a/s.toml"\ncampaigns = "b"\nstore = "c: #d"')
     init(tmp_path)
-    assert set(files(tmp_path)) == {"pyproject.toml", "a/s.toml", f"a/{MESH}", f"b/{CAMPAIGN}", str(WORKFLOW)}
+    assert set(files(tmp_path)) == {"pyproject.toml", "a/s.toml", f"a/{MESH}", f"b/{CAMPAIGN}", *FOR_CI}
     assert yaml.safe_load((tmp_path / WORKFLOW).read_text())["env"]["NIGHTS"] == "c: #d/nights"
 
 
 def test_a_project_with_its_own_subject_gets_no_example(tmp_path):
     (tmp_path / "subject.toml").write_text('name = "mine"')
     init(tmp_path)
-    assert set(files(tmp_path)) == {"pyproject.toml", "subject.toml", f"campaigns/{CAMPAIGN}", str(WORKFLOW)}
+    assert set(files(tmp_path)) == {"pyproject.toml", "subject.toml", f"campaigns/{CAMPAIGN}", *FOR_CI}
 
 
 def test_the_campaign_fits_the_types_of_the_subject(tmp_path):
@@ -97,6 +97,61 @@ def test_the_campaign_fits_the_types_of_the_subject(tmp_path):
     file.write_text(file.read_text().replace("gset", "register"))
     plan = plan_for(read_campaign(tmp_path / "campaigns" / CAMPAIGN), 0, where_to("sim", file), source="x")
     assert {entry.workload for entry in plan.objects} == {"register"}
+    assert "gset" not in (tmp_path / "campaigns" / CAMPAIGN).read_text() + str(plan.fitted)
+
+
+def test_only_a_campaign_that_fits_itself_may_leave_out_the_type():
+    with pytest.raises(BadInput, match="type"):
+        parse_campaign(b'name = "a"\nshows = "b"\n[[workloads]]\nrate = 5', source="x")
+
+
+@pytest.mark.parametrize(
+    ("adapter", "type", "seconds"),
+    [
+        ("def command(node): ...\nclass Client:\n def submit(s, k, j): ...\n def effects(s, k): ...", "job-queue", 4.5),
+        ("async def start(node): ...\nclass Store:\n def write(s, k, v): ...\n def read(s, k): ...", "register", 8),
+    ],
+)
+def test_an_adapter_gets_its_subject_file_and_the_campaign_for_its_backend(tmp_path, adapter, type, seconds):
+    (tmp_path / "adapter.py").write_text(adapter)
+    assert main(["init", str(tmp_path)]) == 0
+    assert read_subject(tmp_path / "subject.toml").types == (type,)
+    assert read_campaign(tmp_path / "campaigns" / CAMPAIGN).load.duration_s == seconds
+
+
+def test_an_example_says_that_it_is_one_and_names_a_compose_file_in_sight(tmp_path, capsys):
+    (tmp_path / "adapter.py").write_text("class PaymentAdapter:\n    def add(self): ...")
+    (tmp_path / "deploy").mkdir()
+    (tmp_path / "deploy/docker-compose.prod.yml").touch()
+    assert main(["init", str(tmp_path)]) == 0
+    output = capsys.readouterr().out
+    assert "the subject is an example" in output and "--compose deploy/docker-compose.prod.yml" in output
+
+
+def test_a_named_template_is_written_beside_a_compose_file(tmp_path):
+    (tmp_path / "compose.yaml").touch()
+    assert main(["init", str(tmp_path), "--template", "class"]) == 0
+    assert (tmp_path / MESH).exists()
+
+
+def test_the_folders_of_an_application_are_left_to_it(tmp_path):
+    for name in ("store", "campaigns"):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "models.py").touch()
+    init(tmp_path)
+    table = tomllib.loads((tmp_path / "pyproject.toml").read_text())["tool"]["knhk"]
+    assert table == SETTINGS | {"store": "knhk-store", "campaigns": ["knhk-campaigns"]}
+    assert (tmp_path / ".gitignore").read_text() == "/knhk-store/\n"
+
+
+@pytest.mark.parametrize(
+    ("before", "added"),
+    [(b"*.pyc", b"\n/store/\n"), (b"a\r\n", b"/store/\r\n"), (b"store/\r\n", b""), ("a\n".encode("utf-16"), b"")],
+)
+def test_git_ignores_the_store(tmp_path, before, added):
+    (tmp_path / ".gitignore").write_bytes(before)
+    init(tmp_path)
+    assert (tmp_path / ".gitignore").read_bytes() == before + added
 
 
 @pytest.mark.parametrize("bug", [False, True])
@@ -139,29 +194,6 @@ def test_a_file_in_the_way_is_named(tmp_path):
     (tmp_path / "campaigns").write_text("mine")
     with pytest.raises(BadInput, match="campaigns: cannot be written"):
         init(tmp_path)
-
-
-GIT = {"vcs_info": {"vcs": "git", "commit_id": "abc"}}
-
-
-@pytest.mark.parametrize(
-    ("origin", "source"),
-    [
-        ({"url": "https://me:secret@example.org/k.git", **GIT}, "git+https://example.org/k.git@abc"),
-        ({"url": "https://example.org/k.zip", "subdirectory": "a"}, "https://example.org/k.zip#subdirectory=a"),
-        ({"url": "https://example.org/k.whl?token=secret"}, ""),
-        ({"url": "ssh://git@example.org/k.git", **GIT}, ""),
-        ({"url": "file:///k", **GIT}, ""),
-        (None, ""),
-    ],
-)
-def test_the_workflow_installs_from_the_origin_or_asks_for_one(origin, source, tmp_path, monkeypatch, capsys):
-    installed = SimpleNamespace(read_text=lambda _: origin and json.dumps(origin))
-    monkeypatch.setattr("importlib.metadata.distribution", lambda _: installed)
-    init(tmp_path)
-    workflow, output = (tmp_path / WORKFLOW).read_text(), capsys.readouterr().out
-    assert yaml.safe_load(workflow)["env"]["KNHK_SOURCE"] == source
-    assert ("fill in KNHK_SOURCE" in output) == (not source) and "secret" not in workflow + output
 
 
 @pytest.mark.parametrize(

@@ -11,6 +11,7 @@ import pytest
 from faults.kinds.kill import Kill
 from harness.backends.containers.compose import binds, program
 from harness.cli.init import WORKFLOW, init_compose
+from harness.cli.init_survey import compose_files_in
 from harness.cli.parser import main
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import read_campaign
@@ -197,6 +198,22 @@ def test_init_overwrites_nothing(tmp_path, monkeypatch):
     assert {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()} == before
     assert before[tmp_path / "client.py"] == b"# the project's own"
     assert read_subject(tmp_path / "subject.toml").adapter == "compose_client.py"
+
+
+def test_a_plain_init_takes_the_compose_file_and_keeps_the_store_out_of_its_builds(tmp_path, monkeypatch):
+    (tmp_path / "api").mkdir()
+    services = {"web": service(build={"context": str(tmp_path)}), "api": service(build={"context": f"{tmp_path}/api"})}
+    hand_in(services, tmp_path, monkeypatch).touch()
+    assert main(["init", str(tmp_path)]) == 0
+    assert 'compose = "compose.yaml"' in (tmp_path / "subject.toml").read_text()
+    assert (tmp_path / ".dockerignore").read_text() == "store\n" and not (tmp_path / "api/.dockerignore").exists()
+
+
+def test_a_plain_init_reads_the_override_as_compose_does(tmp_path):
+    names = ("docker-compose.yml", "docker-compose.override.yml", "compose.override.yaml", "docker-compose.prod.yml")
+    for name in names:
+        (tmp_path / name).touch()
+    assert [file.name for file in compose_files_in(tmp_path)] == list(names[:2])
 
 
 def test_init_writes_nothing_for_a_project_that_cannot_run(tmp_path, monkeypatch):

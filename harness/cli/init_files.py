@@ -1,0 +1,87 @@
+"""Writes the files of `init`, and prints what was done.  An existing file is at most extended."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from harness.plan.reading import read_bytes
+from harness.support.errors import BadInput
+from harness.support.output import say
+
+
+def create(directory: Path, name: Path, content: bytes) -> bool:
+    """Write a file below `directory` if it is missing.  Return whether it was written."""
+    path = directory / name
+    if os.path.lexists(path):
+        say(f"left  {path}: it exists")
+        return False
+    if not _stays_inside(path, directory):
+        return False
+    write(path, content, append=False)
+    say(f"wrote {path}")
+    return True
+
+
+def ignore(directory: Path, name: Path, pattern: str) -> None:
+    """Add a folder to a .gitignore or .dockerignore below `directory`, unless a line of that file names the folder."""
+    path = directory / name
+    if not os.path.lexists(path):
+        create(directory, name, f"{pattern}\n".encode())
+        return
+    if not _stays_inside(path, directory):
+        return
+    try:
+        before = read_bytes(path)
+    except BadInput as error:
+        say(f"left  {path}: it {error.problem}, and add the line {pattern}")
+        return
+    if pattern.strip("/").encode() in (line.strip().strip(b"/") for line in before.splitlines()):
+        return
+    write(path, as_new_lines(before, f"{pattern}\n".encode()), append=True)
+    say(f"added {pattern} to {path}")
+
+
+def as_new_lines(before: bytes, lines: bytes) -> bytes:
+    """Return what to append to a file with the content `before`, so that it ends with these lines, in its style."""
+    if before and not before.endswith(b"\n"):
+        lines = b"\n" + lines
+    return lines.replace(b"\n", b"\r\n") if b"\r\n" in before else lines
+
+
+def replace(directory: Path, name: Path, content: bytes) -> bool:
+    """Give a file below `directory` a new content, in one step.  Return whether that was done."""
+    path = directory / name
+    if not _stays_inside(path, directory):
+        return False
+    target = path.resolve()
+    new = target.with_name(f".{target.name}.{os.getpid()}")
+    write(new, content, append=False)
+    new.replace(target)
+    return True
+
+
+def _stays_inside(path: Path, directory: Path) -> bool:
+    if Path(os.path.realpath(path)).is_relative_to(directory.resolve()):
+        return True
+    say(f"left  {path}: it would be outside the project")
+    return False
+
+
+def write(path: Path, content: bytes, *, append: bool) -> None:
+    """Write all of `content` or nothing, because a second `init` would not repair half a file."""
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with path.open("ab" if append else "xb", buffering=0) as file:
+            size = file.tell()
+            try:
+                while content:
+                    content = content[file.write(content) :]
+            except BaseException:
+                if append:
+                    file.truncate(size)
+                else:
+                    path.unlink()
+                raise
+    except OSError as error:
+        raise BadInput(str(error.filename or path), "", f"cannot be written: {error.strerror}") from None
