@@ -140,8 +140,9 @@ CHECKERS: dict[str, Checker] = {one.name: one for one in _ALL}
 """The checkers by the names that campaigns use, in the order of the report."""
 
 BREACHES_SHOWN = 5
-HARNESS_FAILED = "the harness failed, not the mesh: "
+HARNESS_FAILED = "the harness failed, not the subject: "
 CANNOT_FOLLOW = "the backend cannot run this program: "
+FOR_NO_ANSWER = "check the address and the port that the clients use; `knhk check-subject` tries each action alone"
 
 
 @gc_disabled()
@@ -347,7 +348,7 @@ def _problems(evidence: Evidence, results: list[CheckResult]) -> list[Reason]:
     if evidence.begun("done") is None:
         problems.append('the run did not reach its end: no event of phase "done"')
     if not any(one.ok for one in evidence.operations):
-        problems.append(missing_answers("no operation was answered, so nothing was tested"))
+        problems.append(missing_answers("no operation was answered, so nothing was tested", FOR_NO_ANSWER))
     if not any(
         ":" in name
         for name in (*(found.checker for found in results), *(entry.name for entry in evidence.header.checks))

@@ -56,7 +56,7 @@ class Doubt(NamedTuple):
         return Doubt(self.load, f"{finding}; but {self.message}")
 
 
-Topic = Literal["not-tested", "missing-answers", "one-key", "harness-failed"]
+Topic = Literal["not-tested", "missing-answers", "one-key", "harness-failed", "too-little-evidence"]
 
 
 class Remark(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -66,6 +66,9 @@ class Remark(msgspec.Struct, frozen=True, omit_defaults=True):
     missing-answers  too few operations were answered, so the clients' errors may explain the result
     one-key          the note is about one key of a history, and there may be one for each key
     harness-failed   the run broke off, and proves nothing about the subject
+    too-little-evidence  any other reason for unknown that has a `remedy`
+
+    `remedy` tells the user what to do about a reason for unknown, unless the note itself does.
     """
 
     topic: Topic
@@ -73,6 +76,7 @@ class Remark(msgspec.Struct, frozen=True, omit_defaults=True):
     reason: str = ""
     actions: tuple[str, ...] = ()
     checker: str = ""
+    remedy: str = ""
 
 
 def not_tested(note: str, *, checker: str = "") -> Remark:
@@ -83,8 +87,21 @@ def actions_not_tested(reason: str, actions: Sequence[str]) -> Remark:
     return Remark("not-tested", f"{reason}, so not tested: {', '.join(actions)}", reason, tuple(actions))
 
 
-def missing_answers(note: str) -> Remark:
-    return Remark("missing-answers", note)
+def missing_answers(note: str, remedy: str = "") -> Remark:
+    return Remark("missing-answers", note, remedy=remedy)
+
+
+def with_remedy(note: str, remedy: str) -> Remark:
+    return Remark("too-little-evidence", note, remedy=remedy)
+
+
+def no_final_read(name: str, nodes: Sequence[int], action: str = "read") -> Remark:
+    """The reason for unknown if `nodes` have not answered the last `action` on the object `name`."""
+    return with_remedy(
+        f"{name}: no final {action} of nodes {list(nodes)}",
+        "read the log of each node that did not answer. If it only needs more time after the faults, raise deadline_s "
+        "in the subject's file. If followers serve no reads, raise knhk.Refused there",
+    )
 
 
 Note = str | Remark

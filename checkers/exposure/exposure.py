@@ -61,16 +61,25 @@ from checkers.verdict import (
     Reason,
     missing_answers,
     result,
+    with_remedy,
 )
 
 NAME = "exposure"
 BYPASSED = (
-    "the mesh seems to bypass the relay, for example because its members gossip their own addresses, "
-    "or send data on connections that their peers opened"
+    "the nodes seem to bypass the faults of links, for example because they advertise their own addresses, "
+    "send data on connections that their peers opened, or share a file"
 )
 NO_DISK = "keep the data in the node's data directory (node.data), or say durable = false in the subject's file"
 NO_PEERS = "give each node its peers, and let the nodes share no file; or say networked = false in the subject's file"
 NO_EFFECT = "had no visible effect"
+FOR_NO_EFFECT = (
+    "no message or write met the fault. In the campaign, let it last longer, raise the rate, or aim it at nodes that "
+    "are in use. If the fault may miss, give it required = false"
+)
+FOR_FEW_ANSWERS = (
+    "fix the errors that the clients got, or give the load more time or a higher rate. If only the leader serves, set "
+    'route = "leader" in the subject\'s file'
+)
 UNCOUNTED = "uncounted"
 """A key in the evidence of a fault on TCP links whose effect neither the relay nor a node reports."""
 POWER_LOSSES = ("lose-unsynced", "torn")
@@ -140,7 +149,7 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
     too_few = list(_too_few_answers(answered, evidence, options))
     if too_few and not unknown:
         figures["too_few_answers"] = True
-    unknown += map(missing_answers, too_few)
+    unknown += [missing_answers(reason, FOR_FEW_ANSWERS) for reason in too_few]
     impossible = [fault.impossible for fault in faults if fault.entry.required and fault.impossible]
     if impossible and len(impossible) == len(unknown):
         figures["impossible"] = impossible[0]
@@ -180,11 +189,9 @@ def _load_during(fault: Span, evidence: Evidence) -> Doubt | None:
     return load if load and load.load == "outside" else evidence.starvation(when)
 
 
-def _judge_faults(
-    faults: list[_Fault], evidence: Evidence, options: ExposureOptions
-) -> tuple[list[str | Doubt], list[str]]:
+def _judge_faults(faults: list[_Fault], evidence: Evidence, options: ExposureOptions) -> tuple[list[Reason], list[str]]:
     """Return the reasons for an unknown verdict, and the notes.  Only a required fault gives a reason."""
-    unknown: list[str | Doubt] = []
+    unknown: list[Reason] = []
     notes = []
     for fault in faults:
         entry = fault.entry
@@ -209,6 +216,8 @@ def _judge_faults(
             notes.append(f"required {name}: {problem}")
         elif fault.load:
             unknown.append(fault.load.about(f"required {name}: {problem}"))
+        elif problem == NO_EFFECT:
+            unknown.append(with_remedy(f"required {name}: {problem}", FOR_NO_EFFECT))
         else:
             unknown.append(f"required {name}: {problem}")
     return unknown, notes

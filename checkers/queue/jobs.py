@@ -31,7 +31,7 @@ from checkers.history import FaultEvent, Header, History
 from checkers.queue.job_effects import EFFECTS, NAME, Job, Queue, queues_of, workers_of
 from checkers.service.errors import frequent_errors
 from checkers.traits import Traits
-from checkers.verdict import Anomaly, CheckResult, Note, Reason, missing_answers, not_tested, result
+from checkers.verdict import Anomaly, CheckResult, Note, Reason, missing_answers, no_final_read, not_tested, result
 from checkers.words import clip, short, times
 
 REPEATED, REFUSED_BUT_DONE, PHANTOM = "repeated-job", "refused-job-done", "phantom-job"
@@ -91,11 +91,11 @@ def _figures(jobs: Sequence[Job]) -> dict[str, int]:
     }
 
 
-def _missing_evidence(evidence: Evidence, queue: Queue) -> Iterator[str]:
+def _missing_evidence(evidence: Evidence, queue: Queue) -> Iterator[Reason]:
     if queue.malformed:
         yield f"{queue.name}: {EFFECTS} returned {short(queue.malformed[0].result)}, and not a list of ids"
     elif absent := evidence.unread(queue.name, {read.node for read in queue.reads if read.final}):
-        yield f"{queue.name}: no final read of core nodes {absent}"
+        yield no_final_read(queue.name, absent)
 
 
 def _anomaly(name: str, job: Job, what: str, shown_by: Sequence[Operation]) -> Anomaly:

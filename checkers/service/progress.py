@@ -33,11 +33,16 @@ from checkers.evidence.spans import Span
 from checkers.service.calm_errors import calm_requests, plan_allows_errors, too_many_errors
 from checkers.service.errors import frequent_errors
 from checkers.service.requests import Requests
-from checkers.verdict import CheckResult, Doubt, result
+from checkers.verdict import CheckResult, Reason, result, with_remedy, words_of
 from checkers.words import counted
 
 NAME = "progress"
 TRIES, RAISES = 10, 3
+FOR_STALLS = (
+    "if the system needs longer to recover from a fault, set the round_s that `knhk check-subject` measures in the "
+    "subject's file, or leave more time between the faults of your campaign. If it never recovers, read its log"
+)
+FOR_FAILING_ACTIONS = "fix the cause of the error that the clients got; `knhk check-subject` tries each action alone"
 
 
 class _Fault(NamedTuple):
@@ -49,8 +54,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     """Unknown if there is any reason, else valid."""
     requests = Requests.of(evidence)
     load = Span(0, next((phase.t for _, phase in evidence.phases if phase.phase == "heal"), evidence.end))
-    stalls = list(_stalls(requests.ended, _faults(evidence), load))
-    slow = list(stalls)
+    stalls = [with_remedy(stall, FOR_STALLS) for stall in _stalls(requests.ended, _faults(evidence), load)]
+    slow: list[Reason] = list(stalls)
     begun, never = len(requests.ended) + len(requests.flying), len(requests.never_begun)
     if never > begun:
         unanswered = [op for op in requests.ended if not op.ok and not is_refusal(op)]
@@ -59,8 +64,8 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
             f"{never} of {never + begun} planned operations never began, because their clients still waited; {hint}"
         )
     busy = evidence.starvation(load)
-    unknown: list[str | Doubt] = [busy.about(reason) if busy else reason for reason in slow]
-    failing = list(_never_succeeded(evidence))
+    unknown = [busy.about(words_of(reason)) if busy else reason for reason in slow]
+    failing = [with_remedy(reason, FOR_FAILING_ACTIONS) for reason in _never_succeeded(evidence)]
     figures = {}
     errors, notes = list(too_many_errors(calm_requests(evidence))), []
     if plan_allows_errors(evidence.header):

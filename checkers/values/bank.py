@@ -18,7 +18,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.traits import Traits
 from checkers.values.balances import WRONG_BALANCE, Bounds
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, Reason, no_final_read, result
 
 NAME = "bank"
 WRONG_TOTAL, NIL_BALANCE = "wrong-total", "nil-balance"
@@ -26,14 +26,15 @@ WRONG_TOTAL, NIL_BALANCE = "wrong-total", "nil-balance"
 
 def check(evidence: Evidence, _options: Options) -> CheckResult:
     anomalies: list[Anomaly] = []
-    unknown, judged = [], 0
+    unknown: list[Reason] = []
+    judged = 0
     for name in (entry.name for entry in evidence.header.objects if entry.type == NAME):
         operations = [op for op in (*evidence.operations, *evidence.unfinished) if op.object == name]
         reads = [op for op in operations if op.action == "read" and op.ok]
         anomalies += filter(None, map(_wrong_total, reads))
         finals = {op.node: op for op in reads if op.final and op.node in evidence.header.core}
         if absent := evidence.unread(name, finals):
-            unknown.append(f"{name}: no final read of core nodes {absent}")
+            unknown.append(no_final_read(name, absent))
         transfers = [op for op in operations if op.action == "transfer" and op.outcome != "fail"]
         for read in finals.values():
             anomalies += _wrong_balance(read, transfers)

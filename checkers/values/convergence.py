@@ -38,7 +38,7 @@ from checkers.history import BACKLOG, NOT_CONVERGED, QUIET, Deadline
 from checkers.traits import Property, Traits
 from checkers.types import TYPES
 from checkers.values.equal_reads import EqualReads
-from checkers.verdict import Anomaly, CheckResult, Doubt, result
+from checkers.verdict import Anomaly, CheckResult, Reason, result
 from checkers.words import counted, nodes
 
 NAME = "convergence"
@@ -63,7 +63,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     in_core = set(core)
     digests = [_digest(op) for op in evidence.operations if op.invoke.action == "digest" and op.ok]
     final = {digest.node: digest for digest in digests if digest.final and digest.node in in_core}
-    unknown: list[str | Doubt] = []
+    unknown: list[Reason] = []
     if missing := [node for node in core if node not in final]:
         unknown.append(f"no final digest of core nodes {missing}")
     figures: dict[str, Any] = {

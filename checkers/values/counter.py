@@ -35,7 +35,7 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.wipes import Wipe
 from checkers.traits import Traits
 from checkers.values.fresh_reads import STALE_READ, WENT_BACK, stale_counter_reads, went_back_notes
-from checkers.verdict import Anomaly, CheckResult, Doubt, result
+from checkers.verdict import Anomaly, CheckResult, Reason, no_final_read, result
 
 NAME = "counter"
 
@@ -57,7 +57,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
     """Judge all reads of all counters.  Never valid without all final reads, or without an acknowledged write."""
     names = options.chosen(evidence.judged_by(NAME))
     anomalies: list[Anomaly] = []
-    unknown: list[str | Doubt] = [] if names else ["there is no counter to judge"]
+    unknown: list[Reason] = [] if names else ["there is no counter to judge"]
     figures: dict[str, object] = {}
     fresh_reads = isinstance(options, ReadOptions) and options.fresh_reads
     stale_reads = isinstance(options, ReadOptions) and options.stale_reads
@@ -76,7 +76,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
         final = {one.operation.node: one.operation for one in reads if one.operation.invoke.final}
         missing = evidence.unread(name, final)
         if missing:
-            unknown.append(f"{name}: no final read of core nodes {missing}")
+            unknown.append(no_final_read(name, missing))
         counted |= any(one.ok for one in operations if one.invoke.action != "read")
         bounds = _final_bounds(evidence, operations)
         finals = {node: final[node] for node in evidence.header.core if node in final}

@@ -40,7 +40,7 @@ from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
 from checkers.history import Element
 from checkers.traits import Traits
-from checkers.verdict import Anomaly, CheckResult, Doubt, result
+from checkers.verdict import Anomaly, CheckResult, Reason, no_final_read, result
 from checkers.words import nodes, nodes_that, short
 
 NAME = "durability"
@@ -89,13 +89,13 @@ class _Object:
 def check(evidence: Evidence, options: DurabilityOptions) -> CheckResult:
     """Report lost writes and resurrections.  Never valid without all final reads, or without an acknowledged write."""
     anomalies: list[Anomaly] = []
-    unknown: list[str | Doubt] = []
+    unknown: list[Reason] = []
     excused = 0
     for name in evidence.writes:
         found = _Object(evidence, name)
         missing = evidence.unread(name, found.final)
         if missing:
-            unknown.append(f"{name}: no final read of core nodes {missing}")
+            unknown.append(no_final_read(name, missing))
         for element, adds in found.writes.adds.items():
             lost = _lost(evidence, found, element, adds)
             if lost is not None and options.wipe_excuses and _went_with_disks(evidence, found, element, adds):

@@ -10,7 +10,7 @@ from checkers.evidence.differences import LatestValues, canonical, differences, 
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import ObjectEntry
-from checkers.verdict import Anomaly
+from checkers.verdict import Anomaly, Reason, no_final_read
 
 
 class EqualReads:
@@ -22,7 +22,7 @@ class EqualReads:
 
     def __init__(self, evidence: Evidence, objects: list[ObjectEntry]) -> None:
         self.diverged: list[Anomaly] = []
-        self.missing: list[str] = []
+        self.missing: list[Reason] = []
         self.alone: list[str] = []
         self._evidence = evidence
         self._agreeing: list[Operation] = []
@@ -55,7 +55,7 @@ class EqualReads:
             equal = values.are_equal and are_enough
             since = (since or read) if equal else None
         if absent := self._evidence.unread(entry.name, final):
-            self.missing.append(f"{entry.name}: no final {action} of core nodes {absent}")
+            self.missing.append(no_final_read(entry.name, absent, action))
         elif len(final) < len(core):
             self.alone.append(entry.name)
         groups = grouped({node: values.of[node] for node in final})

@@ -32,7 +32,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER
 from checkers.values.equal_reads import EqualReads
-from checkers.verdict import Anomaly, CheckResult, Doubt, result
+from checkers.verdict import Anomaly, CheckResult, Reason, no_final_read, result
 from checkers.words import short
 
 NAME = "last_writes"
@@ -73,7 +73,7 @@ class _Part:
 def check(evidence: Evidence, options: Options) -> CheckResult:
     """Judge all reads.  Never valid without all final reads, or without an acknowledged write."""
     anomalies: list[Anomaly] = []
-    unknown: list[str | Doubt] = []
+    unknown: list[Reason] = []
     written = False
     for entry in evidence.header.objects:
         if entry.type not in JUDGED:
@@ -87,7 +87,7 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
         answered = [op for op in evidence.on(entry.name)[0] if op.ok]
         written |= any(op.writes for op in answered)
         if missing := evidence.unread(entry.name, {op.node for op in answered if op.invoke.final}):
-            unknown.append(f"{entry.name}: no final read of core nodes {missing}")
+            unknown.append(no_final_read(entry.name, missing))
     return result(NAME, anomalies, unknown=unknown if written else [*unknown, "no write was acknowledged"])
 
 

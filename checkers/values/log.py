@@ -48,7 +48,9 @@ from checkers.values.log_entries import (
 from checkers.verdict import (
     Anomaly,
     CheckResult,
+    Reason,
     actions_not_tested,
+    no_final_read,
     result,
 )
 
@@ -64,7 +66,7 @@ def check(evidence: Evidence, _options: Options) -> CheckResult:
     """Unknown if an answer has a wrong form, if a final read is missing, or if the polls deliver nothing."""
     logs = _operations_by_log(evidence)
     anomalies: list[Anomaly] = []
-    unknown: list[str] = []
+    unknown: list[Reason] = []
     figures = dict.fromkeys(("entries", "entries_polled", "polls_compacted"), 0)
     polls_after_a_write = 0
     for name, operations in logs.items():
@@ -97,13 +99,13 @@ def _operations_by_log(evidence: Evidence) -> dict[str, list[Operation]]:
     return logs
 
 
-def _judge(evidence: Evidence, name: str, log: Log, operations: list[Operation]) -> tuple[list[Anomaly], list[str]]:
+def _judge(evidence: Evidence, name: str, log: Log, operations: list[Operation]) -> tuple[list[Anomaly], list[Reason]]:
     """Return the anomalies of one log, and the reasons why it is unknown."""
-    unknown = [f"{name}: {complaint}" for _, complaint in log.malformed.values()]
+    unknown: list[Reason] = [f"{name}: {complaint}" for _, complaint in log.malformed.values()]
     node_of = {op.number: op.node for op in operations if op.final and op.node in evidence.header.core}
     finals = {node_of[call.line]: (call, page) for call, page in log.pages if call.line in node_of}
     if absent := evidence.unread(name, finals):
-        unknown.append(f"{name}: no final read of core nodes {absent}")
+        unknown.append(no_final_read(name, absent))
     refused = [_call(op) for op in operations if op.action == SEND and op.outcome == "fail"]
     # An entry that only some final reads lack is left to `convergence`.
     has_commits = any(entry.name == name and entry.workload == WITH_COMMITS for entry in evidence.header.objects)

@@ -26,7 +26,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.evidence.spans import FOREVER, Span
 from checkers.traits import Property, Traits
-from checkers.verdict import Anomaly, CheckResult, Doubt, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, Reason, no_final_read, result
 from checkers.words import counted, nodes_that, short
 
 NAME = "owned_keys"
@@ -46,14 +46,14 @@ def check(evidence: Evidence, options: KeyOptions) -> CheckResult:
     losses = _losses(evidence, options.durable)
     keys = [entry.name for entry in evidence.header.objects if entry.workload == TYPE or entry.checker == NAME]
     anomalies: list[Anomaly] = []
-    unknown: list[str | Doubt] = []
+    unknown: list[Reason] = []
     judged = only_compared = 0
     has_acknowledged_set = False
     for key in keys:
         reads, writes = _reads_and_writes(evidence, key)
         finals = {read.node: read for read in reads if read.final and read.node in core}
         if absent := evidence.unread(key, finals):
-            unknown.append(f"{key}: no final read of core nodes {absent}")
+            unknown.append(no_final_read(key, absent))
         if phantom := next(_phantoms(reads, writes), None):
             anomalies.append(phantom)
             continue
@@ -76,7 +76,7 @@ def check(evidence: Evidence, options: KeyOptions) -> CheckResult:
             else:
                 anomalies.append(anomaly)
     if not has_acknowledged_set:
-        unknown.append("no core node acknowledged a set")
+        unknown.append("no node acknowledged a set")
     notes = []
     if only_compared:
         notes.append(f"{only_compared} of {counted(judged, 'key')} had only to be equal: no write was sure to last")

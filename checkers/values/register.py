@@ -26,7 +26,7 @@ from checkers.evidence.byzantine_writes import byzantine_writes
 from checkers.evidence.differences import canonical, differences, grouped
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
-from checkers.verdict import Anomaly, CheckResult, Doubt, result
+from checkers.verdict import Anomaly, CheckResult, Reason, no_final_read, result
 from checkers.words import short
 
 NAME = "register"
@@ -54,7 +54,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
     """Judge all reads of all registers.  Never valid without all final reads, or without an acknowledged write."""
     names = options.chosen(evidence.judged_by(NAME))
     anomalies: list[Anomaly] = []
-    unknown: list[str | Doubt] = [] if names else ["there is no register to judge"]
+    unknown: list[Reason] = [] if names else ["there is no register to judge"]
     figures: dict[str, Any] = {"reads": 0, "writes": 0}
     written = False
     for name in names:
@@ -68,7 +68,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
         finals = {one.node: one for one in reads if one.invoke.final and one.node in evidence.header.core}
         missing = evidence.unread(name, finals)
         if missing:
-            unknown.append(f"{name}: no final read of core nodes {missing}")
+            unknown.append(no_final_read(name, missing))
         written |= any(one.ok for one in writes)
         values = {node: one.complete.value for node, one in finals.items()}
         if len({_key(value) for value in values.values()}) > 1:

@@ -45,7 +45,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.operations import Operation
 from checkers.history import Element
 from checkers.values.fresh_reads import STALE_READ, WENT_BACK, stale_set_reads, went_back_notes
-from checkers.verdict import Anomaly, CheckResult, Doubt, percentiles_ms, result
+from checkers.verdict import Anomaly, CheckResult, Doubt, Reason, no_final_read, percentiles_ms, result
 from checkers.words import nodes, short
 
 NAME = "set_full"
@@ -72,7 +72,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
     """Judge each element.  Never valid if a core node's final read is missing, or nothing was added to any set."""
     stale_reads = isinstance(options, ReadOptions) and options.stale_reads
     sets = [_Set(evidence, name, stale_reads) for name in options.chosen(evidence.writes)]
-    unknown: list[str | Doubt] = []
+    unknown: list[Reason] = []
     figures: dict[str, Any] = {"reads": sum(one.reads for one in sets)}
     for one in sets:
         one.follow()
@@ -83,7 +83,7 @@ def check(evidence: Evidence, options: ObjectOptions) -> CheckResult:
             figures.setdefault(WENT_BACK, one.went_back)
         missing = evidence.unread(one.name, one.final)
         if missing:
-            unknown.append(f"{one.name}: no final read of core nodes {missing}")
+            unknown.append(no_final_read(one.name, missing))
         figures[one.name] = one.conclude()
         unknown += one.late[:WORST_SHOWN]
         figures.setdefault("by_node", {})[one.name] = one.by_node()

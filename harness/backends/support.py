@@ -104,4 +104,4 @@ def possible(support: Support) -> tuple[str, ...]:
 
 def other_protocol(subject: Subject) -> str:
     """The reason against Byzantine nodes of a subject that cannot offer them."""
-    return f"{subject.name} is {subject.kind.noun}, and {{faults}} need the protocol of the reference mesh"
+    return f"{subject.name} is {subject.kind.noun}, and {{faults}} need a program under the node contract"

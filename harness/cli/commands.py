@@ -27,7 +27,7 @@ from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size
 from harness.explain.summary import run_record
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.obstacles import plan_obstacles, would_run_if_fitted
 from harness.outcome.evidence import broken_claims, facts_of_plan
 from harness.outcome.needed_claims import give_up_lines
 from harness.plan.campaign import read_campaign
@@ -77,6 +77,8 @@ def run(path: Path, *, seed: int, where: Where, store: Path, verbose: bool = Fal
     campaign = read_campaign(path)
     plan = plan_for(campaign, seed, where, source=path.name)
     if is_skipped(plan, where):
+        if would_run_if_fitted(campaign, where, seed=seed, source=path.name):
+            say(f"to have it adapted to {where.subject.name}, give {path.name} a table [fit] with enabled = true")
         return EXIT_UNKNOWN
     outcome = run_in_store(plan, where, store)
     print_result(outcome, verbose=verbose)

@@ -10,6 +10,7 @@ from checkers.history import History
 from checkers.verdict import Verdict
 from harness.explain import probes
 from harness.explain.program_log import exception_lines
+from harness.explain.remedy import remedy_lines
 from harness.explain.render import failing_anomalies, fitted_lines, outcome_line, verdict_lines
 from harness.explain.schedule import size
 from harness.explain.summary import run_record, summary_lines, tested_lines
@@ -73,7 +74,9 @@ def print_verdict(history: History, verdict: Verdict, *, verbose: bool, all_figu
     if verbose or all_figures:
         head, *counters = verdict_lines(verdict, all_figures=all_figures)
         fitted = fitted_lines(history.header.plan.get("fitted", ()))
-        say(*fitted, head, *tested_lines(history, verdict), *counters, *exception_lines(history))
+        say(
+            *fitted, head, *tested_lines(history, verdict), *counters, *exception_lines(history), *remedy_lines(verdict)
+        )
     else:
         say(*summary_lines(history, verdict))
     print_ticks(verdict)

@@ -1,6 +1,7 @@
 """Puts verdicts, schedules and events into words.
 
     summary.py        a run at a glance
+    remedy.py         what to do about an unknown run
     schedule.py       a plan as steps
     show.py           the command `show`
     timeline.py       what led to an anomaly.  event_choice.py chooses its events, and log_choice.py its log lines

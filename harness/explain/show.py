@@ -21,6 +21,7 @@ from harness.explain.figures import rule
 from harness.explain.job_trail import trail_lines, trail_of
 from harness.explain.maelstrom_words import LOST, anomaly_text
 from harness.explain.program_log import exception_lines, relevant_lines
+from harness.explain.remedy import remedy_lines
 from harness.explain.render import is_repeated
 from harness.explain.schedule import EVENTS_SHOWN, schedule_lines, size, targets
 from harness.explain.timeline import Row, event_row, event_rows, log_rows, merged, message_rows, row_lines, share_of_log
@@ -86,6 +87,8 @@ def explanation(
             yield from ("", head, *(f"  {note}" for note in one.notes))
     if verdict.validity == "unknown" and verdict.notes:  # the clients' most frequent error is often the cause
         yield from ("", *(f"note: {clip(note, 2000)}" for note in verdict.notes))
+    if remedy := remedy_lines(verdict):
+        yield from ("", *remedy)
 
 
 def _schedule(

@@ -19,6 +19,7 @@ from harness.explain.conditions import network_conditions
 from harness.explain.figures import count_words, measured
 from harness.explain.maelstrom_words import anomaly_text
 from harness.explain.program_log import exception_lines, exceptions_of
+from harness.explain.remedy import remedy_lines
 from harness.explain.render import LOST, LOST_WRITE, failing_anomalies, is_repeated
 from harness.explain.schedule import targets
 from harness.explain.ticks_table import reservation
@@ -128,7 +129,7 @@ def summary_lines(history: History, verdict: Verdict) -> list[str]:
     lines += _second_run(history)
     lines += _notes(notes, "  ", NOTES_SHOWN)
     lines += [_head(result, "found nothing") for result in verdict.results if result.validity == "valid"]
-    return [*lines, *_unknown(verdict), *_invalid(verdict, history.header), *raised]
+    return [*lines, *_unknown(verdict), *_invalid(verdict, history.header), *raised, *remedy_lines(verdict)]
 
 
 def _second_run(history: History) -> list[str]:

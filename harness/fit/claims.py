@@ -54,7 +54,7 @@ def why_unsuited(campaign: Campaign, subject: Subject) -> str:
         return ""
     is_for_consensus = campaign.fit.only == "majority"
     if subject.needs_majority and not is_for_consensus:
-        return f"{subject.name} needs a majority, and the campaign is for gossip"
+        return f"{subject.name} needs a majority, and the campaign is for systems that need none"
     if is_for_consensus and not subject.needs_majority:
         return f"{subject.name} needs no majority, and the campaign is for consensus"
     return ""

@@ -368,7 +368,7 @@ class Fitting:
         if not findable.issuperset(campaign.fit.expect.anomalies):
             return
         self._leave_out(
-            f"no roster, stable writes or quorum reads: {reason}",
+            f"no stable writes or quorum reads: {reason}",
             expect=campaign.fit.expect if campaign.fit.expect.anomalies else campaign.expect,
             cluster=replace(campaign.cluster, roster=False, gate_local_writes=False, limits=NodeLimits()),
             workloads=tuple(replace(spec, stable=0.0, quorum=0.0) for spec in campaign.workloads),
@@ -384,7 +384,7 @@ class Fitting:
             return
         others = tuple(spec for spec in campaign.faults if not isinstance(spec, ByzantineSpec))
         if others != campaign.faults and "byzantine" in campaign.fit.optional:
-            note = f"no Byzantine nodes: {self._subject.name} does not speak the protocol of the reference mesh"
+            note = f"no Byzantine nodes: the harness cannot lie in the protocol of {self._subject.name}"
             self._leave_out(note, faults=others, load=_with_fixed_length(campaign))
 
     def _fit_tolerance(self) -> None:
@@ -489,7 +489,7 @@ class Fitting:
             self.campaign = replace(self.campaign, checks=checks)
         unclaimed = [name for name in COST_CHECKS if name != "ticks" or not subject.claims_ticks]
         if costs := [check.name for check in checks if check.name in unclaimed]:
-            note = f"no budgets for {', '.join(costs)}: they were set for the reference mesh"
+            note = f"no budgets for {', '.join(costs)}: they were not set for {subject.name}"
             self._leave_out(note, checks=tuple(check for check in checks if check.name not in costs))
 
     def _fit_availability(self) -> None:

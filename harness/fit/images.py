@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import sys
+from functools import cache
+from multiprocessing import parent_process
+
 from msgspec.structs import replace
 
 from faults.streams import stream
@@ -9,6 +13,7 @@ from harness.plan.plan import Plan
 from harness.subjects.images.cache import unpacked
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError
+from harness.support.output import say
 
 COLD_SHARE = 1 / 8
 """So many runs of a project still make their own files, because a bug may lie in the first start."""
@@ -27,5 +32,14 @@ def with_images(plan: Plan, subject: Subject) -> Plan:
         for name in names:
             unpacked(name)
     except HostError as error:
-        return replace(plan, fitted=(*plan.fitted, f"this machine's programs run in place of the image: {error}"))
+        note = f"this machine's programs run in place of the image: {error}"
+        _warn_once(note)
+        return replace(plan, fitted=(*plan.fitted, note))
     return replace(plan, scheduling=replace(plan.scheduling, in_images=True))
+
+
+@cache
+def _warn_once(note: str) -> None:
+    """The verdict is then about another build than the user has named.  A sweep's workers stay silent."""
+    if parent_process() is None:
+        say(f"warning: {note}", file=sys.stderr)

@@ -30,6 +30,7 @@ from harness.plan.campaign import Campaign, read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
 from harness.subjects.subject import REFERENCE, Subject, why_no_roster
+from harness.support.errors import BadInput
 from harness.support.named import is_reference
 
 
@@ -58,6 +59,17 @@ def campaign_obstacles(campaign: Campaign, where: Where, *, seed: int = 0, sourc
     outline = campaign.fit.enabled and not has_users_code
     plan = plan_for(campaign, seed, where, source=source, outline=outline)
     return plan_obstacles(plan, where.backend, where.subject)
+
+
+def would_run_if_fitted(campaign: Campaign, where: Where, *, seed: int, source: str) -> bool:
+    """Whether fitting would remove all obstacles of a campaign that runs as written, as a user's does."""
+    if campaign.fit.enabled:
+        return False
+    fitted = replace(campaign, fit=replace(campaign.fit, enabled=True))
+    try:
+        return not campaign_obstacles(fitted, where, seed=seed, source=source)
+    except BadInput:
+        return False
 
 
 def runnable_campaigns(

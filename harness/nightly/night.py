@@ -89,6 +89,10 @@ ACCEPTANCE_SHARE_MAX = 0.5
 """The acceptance test may take more than the share of real nodes.  It leaves out runs that would exceed this share."""
 SHARE_MIN = 0.5
 """A sweep keeps this share of its time, even if the work before it took too long."""
+NO_EARLIER_NIGHT = (
+    "no earlier nightly run is in {nights}, so none is compared, and the seeds begin at {seed}; "
+    "keep that folder for the next night"
+)
 
 
 class NightCampaigns(NamedTuple):
@@ -136,6 +140,8 @@ def run_night(
     real.next_listed_seeds = simulated.next_listed_seeds = next_listed_seeds
     if earlier:
         first_seed = max(first_seed, earlier[-1].next_seed)
+    elif shard.is_first:
+        say(NO_EARLIER_NIGHT.format(nights=nights, seed=first_seed))
 
     acceptance = AcceptanceResult()
     if claims_more_than_convergence(tested) and shard.is_first:
@@ -321,9 +327,9 @@ def _find_canary(bugs: Path) -> Part:
     """Check that a known bug is found.  It is planted in the reference mesh or, without a checkout, in a small mesh."""
     if (bugs / LAUNCHER).is_file():
         hunted = hunt(bugs, CANARY, CANARY_SEEDS)
-        bug, caught_by, trouble = f"the reference mesh's planted bug {CANARY}", hunted.caught_by, hunted.trouble
+        bug, caught_by, trouble = f"the harness's planted bug {CANARY}", hunted.caught_by, hunted.trouble
     else:
-        bug, caught_by, trouble = "the bug of the harness's own test mesh", ", ".join(canary.found()), None
+        bug, caught_by, trouble = "the harness's planted bug", ", ".join(canary.found()), None
     if not caught_by:
         return Part("canary", False, f"{bug} was NOT found: {trouble or 'all runs passed'}")
     return Part("canary", True, f"a self-test has passed: {bug} was found, as {caught_by.partition(', ')[0]}")

@@ -123,12 +123,12 @@ def _stored_runs(store: Path) -> Iterator[tuple[Setting, dict[str, float]]]:
     runs = [path.parent for path in store.glob(f"*/*-*/{VERDICT}")]
     for run in sorted(runs, key=lambda run: run.name):
         try:
-            plan, verdict, backend = read_plan(run / PLAN), read_verdict(run), read_header(run / HISTORY).backend
+            plan, verdict, header = read_plan(run / PLAN), read_verdict(run), read_header(run / HISTORY)
             if not meets(plan.expect, verdict) or (run / RETRIED).exists() or why_skipped(run):
                 continue
             figures = main_figures(verdict)
-            if not has_virtual_time(backend):
+            if not has_virtual_time(header.backend):
                 figures |= load_figures(Evidence(stored_history(run / HISTORY)))
         except (BadInput, HistoryError, OSError):
             continue  # the report names each run that cannot be read
-        yield Setting(plan.campaign, backend, transport_of(plan, backend)), figures
+        yield Setting(plan.campaign, header.backend, transport_of(plan, header.backend, header.subject)), figures

@@ -91,7 +91,7 @@ class Promise(msgspec.Struct, frozen=True):
 def stored_sample(run: StoredRun, page: str) -> Sample:
     results = run.verdict.results
     return Sample(
-        Setting(run.plan.campaign, run.backend, transport_of(run.plan, run.backend)),
+        Setting(run.plan.campaign, run.backend, transport_of(run.plan, run.backend, run.subject)),
         main_figures(run.verdict),
         unmet_checks(run.verdict, run.plan.expect),
         page,

@@ -96,7 +96,7 @@ def _circumstances(run: StoredRun) -> Iterator[Markup]:
 
 def _links(run: StoredRun) -> str:
     """Name the transport between the nodes, and the relay that brings about the faults of links."""
-    transport = transport_of(run.plan, run.backend) if run.evidence is not None else ""
+    transport = transport_of(run.plan, run.backend, run.subject) if run.evidence is not None else ""
     if not transport:
         return ""
     relay = f" through {RELAYS[transport]}" if run.plan.cluster.wiring == "relayed" else ""

@@ -9,6 +9,7 @@ from __future__ import annotations
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.load import lasted
 from checkers.evidence.spans import Span
+from checkers.history import SubjectEntry
 from checkers.verdict import Verdict
 from harness.backends.registry import has_virtual_time
 from harness.plan.campaign import Expect
@@ -64,12 +65,13 @@ def unmet_checks(verdict: Verdict, expect: Expect) -> dict[str, str]:
     return unmet
 
 
-def transport_of(plan: Plan, backend: str) -> str:
+def transport_of(plan: Plan, backend: str, subject: SubjectEntry | None) -> str:
     """Return "quic" or "tcp" if the nodes used the plan's transport, and otherwise "".
 
-    Every plan names a transport.  But the simulator has none, and a program with an adapter has its own protocols.
+    Every plan names a transport.  But the simulator has none, a Maelstrom program has pipes, and a program with an
+    adapter has its own protocols.
     """
-    if has_virtual_time(backend):
+    if has_virtual_time(backend) or (subject is not None and subject.maelstrom):
         return ""
     # Plans of early releases have no `recovery`.  In them, only programs with an adapter were watched by plain reads.
     has_adapter = plan.recovery.operator if plan.recovery is not None else plan.adapter == "plain"

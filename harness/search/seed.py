@@ -415,7 +415,7 @@ def seed_result(outcome: Result, kept: str | None, tries: list[Try]) -> SeedResu
         figures=main_figures(verdict) | load_figures(outcome.evidence),
         latencies=encoded_latencies(outcome.evidence),
         unmet=unmet_checks(verdict, outcome.plan.expect),
-        transport=transport_of(outcome.plan, outcome.history.header.backend),
+        transport=transport_of(outcome.plan, outcome.history.header.backend, outcome.history.header.subject),
         situations=_situations(verdict),
         kinds=sorted(effective_kinds),
         kinds_planned=sorted({kind for kinds in _kinds(outcome).values() for kind in kinds}),

@@ -612,6 +612,8 @@ def no_previous(subject: Subject) -> str:
 
 def why_no_roster(subject: Subject) -> str | None:
     """Return why checkers could not judge the votes and quorums of `subject`, or None if they can."""
+    if "stable" not in subject.kind.offers:
+        return f"{subject.name} is {subject.kind.noun}, and stable writes need a program under the node contract"
     wanted = {"stable": "stable writes", "events": "events", "visibility": "visibility"}
     missing = [words for offer, words in wanted.items() if offer not in subject.offers]
     missing += [] if "digests" in subject.takes else ["digests"]

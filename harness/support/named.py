@@ -15,6 +15,7 @@ from types import ModuleType
 
 from harness.support.errors import BadInput
 from harness.support.frames import deepest_frame
+from harness.support.runner_directories import RUNNER_VARIABLE
 from knhk_hidden import SHARED, our_names, user_names
 
 LOCAL = "<local>"
@@ -63,7 +64,7 @@ def load(reference: str, source: str = "", place: str = "") -> object:
     try:
         module = _import(module_name, name)
     except (Exception, SystemExit) as error:
-        raise BadInput(source, place, f"{reference} cannot be imported: {describe(error)}") from None
+        raise BadInput(source, place, f"{reference} cannot be imported: {describe_import_error(error)}") from None
     if not hasattr(module, name):
         raise BadInput(source, place, f"{reference}: {getattr(module, '__file__', module_name)} has no {name}")
     return getattr(module, name)
@@ -107,7 +108,22 @@ def describe(error: BaseException) -> str:
     """Return the error as one line, with the file and line of the user's code that raised it."""
     frame = deepest_frame(error)
     place = f" ({Path(frame.filename).name}:{frame.lineno})" if frame else ""
-    return f"{type(error).__name__}: {' '.join(str(error).split())}{place and caused_by(error)}{place}"
+    text = " ".join(str(error).split()) + _about_runner(error)
+    return f"{type(error).__name__}: {text}{place and caused_by(error)}{place}"
+
+
+def _about_runner(error: BaseException) -> str:
+    """Explain why a file that the user sees may be missing in the runner container."""
+    if not isinstance(error, FileNotFoundError) or not os.environ.get(RUNNER_VARIABLE):
+        return ""
+    return "; the runner container sees few files outside the project, so copy such a file into the project"
+
+
+def describe_import_error(error: BaseException) -> str:
+    """As `describe`.  For a missing module, also name the environment in which it must be installed."""
+    if isinstance(error, ModuleNotFoundError):
+        return f"{describe(error)}; if that is a library, install it with {sys.executable} -m pip"
+    return describe(error)
 
 
 def caused_by(error: BaseException) -> str:

@@ -8,6 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 
 PREFIX = "knhk-runner-"
+RUNNER_VARIABLE = "KNHK_RUNNER"
+"""In the runner container, this variable has the container's name."""
 
 
 def make_runner_directory() -> Path:

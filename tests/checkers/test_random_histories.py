@@ -199,7 +199,7 @@ def test_a_missing_final_answer_of_a_core_node_is_unknown_and_not_invalid(object
     assert verdict.validity == "unknown"
     concerned = {"s": "set_full", "o": "durability", "c": "counter", "": "convergence"}[object]
     result = next(one for one in verdict.results if one.checker == concerned)
-    assert result.validity == "unknown" and f"core nodes [{run.node(index)}]" in " ".join(result.notes)
+    assert result.validity == "unknown" and f"nodes [{run.node(index)}]" in " ".join(result.notes)
 
 
 def test_the_toy_does_everything_that_it_should():

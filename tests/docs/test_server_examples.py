@@ -78,7 +78,9 @@ def test_two_twins_fits_only_a_workload_that_can_find_a_fork():
     ledger = read_subject(EXAMPLES / "cometbft/subject.toml")
     assert plan_of("two-twins", ledger).expect.anomalies == ("fork",)
     sets = replace(ledger, types=("gset",))
-    assert "what quorums need" in subject_obstacles(plan_of("two-twins", sets), sets)[0]
+    assert (
+        "stable writes need a program under the node contract" in subject_obstacles(plan_of("two-twins", sets), sets)[0]
+    )
 
 
 @pytest.mark.parametrize(("logs", "found"), [([[1, 2], [1]], []), ([[1, 2], [2, 1]], ["fork"]), ([[1], [1]], ["lost"])])

@@ -25,12 +25,11 @@ from harness.backends.kind import Cleaned
 from harness.backends.local.leftovers import is_leftover
 from harness.backends.local.processes import owner_mark, owner_of
 from harness.support.errors import HostError
+from harness.support.runner_directories import RUNNER_VARIABLE
 
 OWNER = "knhk.owner"
 RUN = "knhk.run"
 RUNNER = "knhk.runner"
-RUNNER_VARIABLE = "KNHK_RUNNER"
-"""In the runner container, this variable has the container's name."""
 REMOVALS_AT_ONCE = 6
 AGAIN_FOR_S = 5.0
 """A network stays in use while another `clean` removes its containers.  So removal is tried again for this long."""

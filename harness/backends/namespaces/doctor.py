@@ -53,6 +53,14 @@ def namespaces() -> Finding:
     return Finding(True, WHAT, "without root, in a user namespace" if "True" in done.stdout else "as root")
 
 
+def nftables() -> Finding:
+    from harness.backends.namespaces.lost_replies import why_no_lost_replies
+
+    if problem := why_no_lost_replies():
+        return Finding(False, "nftables", problem, "the kernel also needs the rules reject, limit and numgen")
+    return Finding(True, "nftables", "its rules work, for lost replies and toxics")
+
+
 def remedy(settings: Path = Path("/proc/sys")) -> str:
     """The root of a container also needs a user namespace, and only the host can allow that or load a module."""
     for name, forbids, allows in SWITCHES:

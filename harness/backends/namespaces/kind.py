@@ -67,11 +67,13 @@ def _setup_obstacle(subject: Subject) -> str | None:
 
 
 def _examine() -> Iterator[Finding]:
-    from harness.backends.namespaces.doctor import namespaces
+    from harness.backends.namespaces.doctor import namespaces, nftables
     from harness.backends.namespaces.faketime import libfaketime
     from harness.backends.namespaces.server_clocks import vdso
 
     yield namespaces()
+    if namespaces().ok:
+        yield nftables()
     yield libfaketime()
     yield vdso()
 

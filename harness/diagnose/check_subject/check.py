@@ -142,7 +142,7 @@ def _check_contract(subject: Subject, transport: Transport | None) -> int:
     try:
         count = _run(_check(subject, plan))
     except (RunBroken, ToxiproxyError) as error:
-        return _unknown(subject, f"the harness failed, not the mesh: {error}")
+        return _unknown(subject, f"the harness failed, not the subject: {error}")
     except HostError as error:
         raise BadInput(subject.name, "", str(error)) from None
     others = [one for one in subject.transports if one != chosen]

@@ -15,7 +15,7 @@ from zlib import crc32
 
 from checkers.words import clip
 from harness.support.errors import HostError
-from harness.support.named import describe, root_of
+from harness.support.named import describe, describe_import_error, root_of
 
 if TYPE_CHECKING:
     from harness.backends.backend import Op
@@ -161,7 +161,7 @@ def run_as_module(file: Path, code: Callable[[], CodeType]) -> ModuleType:
     try:
         exec(code(), vars(module))
     except (Exception, SystemExit) as error:
-        raise WrongAdapter(f"{file.name} cannot be imported: {describe(error)}") from None
+        raise WrongAdapter(f"{file.name} cannot be imported: {describe_import_error(error)}") from None
     return module
 
 

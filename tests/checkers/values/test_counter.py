@@ -153,7 +153,7 @@ def test_a_kill_of_whose_disks_nothing_is_told_may_explain_a_forgotten_count():
 @pytest.mark.parametrize(
     ("made", "said"),
     [
-        (run(counted), "c: no final read of core nodes [0, 1, 2]"),
+        (run(counted), "c: no final read of nodes [0, 1, 2]"),
         (run(lambda b: None, (0, 0, 0)), "c: nothing was ever counted"),
         (Book(header(s="gset")), "there is no counter to judge"),
     ],

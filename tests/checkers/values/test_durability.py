@@ -142,7 +142,7 @@ def counters_only():
 @pytest.mark.parametrize(
     ("book", "said"),
     [
-        (run(adds(1), ([1], None, [1])), "s: no final read of core nodes [1]"),
+        (run(adds(1), ([1], None, [1])), "s: no final read of nodes [1]"),
         (run(add(0, 1, "info"), []), "no write to a set was acknowledged"),
         (counters_only(), "no write to a set was acknowledged"),
     ],

@@ -65,7 +65,7 @@ def test_the_answers_decide(steps, final, verdict):
 
 
 def test_a_missing_final_read_is_unknown():
-    assert judged(SENT).notes == ["k: no final read of core nodes [0, 1]"]
+    assert judged(SENT).notes == ["k: no final read of nodes [0, 1]"]
 
 
 def test_a_hole_on_one_node_is_a_skip_and_no_loss():

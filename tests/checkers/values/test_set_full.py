@@ -348,7 +348,7 @@ def test_what_is_excused_is_counted():
 @pytest.mark.parametrize(
     ("book", "said"),
     [
-        (run(adds(1), ([1], None, [1])), "s: no final read of core nodes [1]"),
+        (run(adds(1), ([1], None, [1])), "s: no final read of nodes [1]"),
         (run(read(0), []), "s: nothing was ever added"),
         (Book(header(c="pncounter")), "there is no set to judge"),
     ],

@@ -371,7 +371,9 @@ def test_a_relay_that_ends_leaves_the_run_unknown_and_says_so(tmp_path: Path) ->
         assert len(ours) > 1 and not any("Health" in one.attrs["State"] for one in ours)  # they would be outside load
         relay.kill()
         said, _ = harness.communicate(timeout=PATIENCE_S)
-        assert harness.returncode == EXIT_UNKNOWN and "the harness failed, not the mesh: the relay ended" in said, said
+        assert harness.returncode == EXIT_UNKNOWN and "the harness failed, not the subject: the relay ended" in said, (
+            said
+        )
         assert of_owner(harness.pid) == []
     finally:
         client.close()

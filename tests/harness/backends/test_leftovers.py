@@ -128,7 +128,7 @@ def test_a_relay_that_ends_leaves_the_run_unknown_and_says_so(running: subproces
     os.kill(relay, signal.SIGKILL)
     said, _ = running.communicate(timeout=60)
     assert running.returncode == EXIT_UNKNOWN, said
-    assert "the harness failed, not the mesh: the relay has ended by itself (exit -9)" in said, said
+    assert "the harness failed, not the subject: the relay has ended by itself (exit -9)" in said, said
     assert processes_of(running.pid) == [] and directories_of(running.pid) == []
 
 

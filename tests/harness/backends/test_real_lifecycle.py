@@ -278,7 +278,7 @@ def test_a_broken_run_says_nothing_of_the_mesh(when: str, machines: Machines, mo
     machines.fate = lambda: "the relay ended: dog ate it" if broken[when]() else None
     verdict = run(machines, monkeypatch).verdict
     assert verdict.validity == "unknown"
-    assert verdict.results[0].notes == ["the harness failed, not the mesh: the relay ended: dog ate it"]
+    assert verdict.results[0].notes == ["the harness failed, not the subject: the relay ended: dog ate it"]
     assert machines.log == ["stop"]
 
 

@@ -66,7 +66,7 @@ def test_a_disk_that_fills_up_in_a_run_leaves_it_unknown(tmp_path: Path, monkeyp
     outcome = execution.execute(PLAN, backend="local", progress=lambda share: room.update({"is": False}))
     assert outcome.verdict.validity == "unknown"
     (note,) = outcome.verdict.results[0].notes
-    assert note.startswith("the harness failed, not the mesh: the disk of /") and "is full" in note
+    assert note.startswith("the harness failed, not the subject: the disk of /") and "is full" in note
 
 
 @pytest.mark.real_nodes

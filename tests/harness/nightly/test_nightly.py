@@ -175,9 +175,11 @@ def test_a_failure_is_as_old_as_the_oldest_with_its_anomaly():
     assert tonight.gone == {crash: "gone ●○"}
 
 
-def test_a_night_begins_at_its_seed_unless_the_last_one_came_further(nightly, tmp_path):
+def test_a_night_begins_at_its_seed_unless_the_last_one_came_further(nightly, tmp_path, capsys):
     for seed in ("5000", "7"):
         nightly(TINY, "--seed", seed)
+    (line,) = [line for line in capsys.readouterr().out.splitlines() if line.startswith("no earlier nightly run")]
+    assert "the seeds begin at 5000" in line
     first, second = read_lines(tmp_path / "nights" / NIGHTS, Night)
     assert 5000 < first.next_seed < second.next_seed
 

@@ -130,7 +130,7 @@ def test_a_correct_system_is_valid(tmp_path, type, admit, workload):
 def test_one_answer_is_not_enough_if_the_other_nodes_raise_exceptions(tmp_path):
     outcome = run(tmp_path, "assert not self.node.number")
     assert outcome.verdict.validity == "unknown"
-    assert "no final read of core nodes [1, 2]" in result_of(outcome, "convergence").notes[0]
+    assert "no final read of nodes [1, 2]" in result_of(outcome, "convergence").notes[0]
 
 
 def test_a_plan_without_the_field_gets_no_new_write(tmp_path):
@@ -219,7 +219,8 @@ def test_a_system_may_refuse_during_its_faults(tmp_path, admit, faults):
 
 
 @pytest.mark.parametrize(
-    ("type", "reasons"), [("register", ["program needs a majority, and the campaign is for gossip"]), ("orset", [])]
+    ("type", "reasons"),
+    [("register", ["program needs a majority, and the campaign is for systems that need none"]), ("orset", [])],
 )
 def test_a_campaign_without_a_majority_is_skipped_for_linearizable_types(tmp_path, type, reasons):
     subject = read_subject(a_program(tmp_path, "async def start(node): ...", type=type))

@@ -22,7 +22,6 @@ from harness.backends.containers.runner.record import Record, socket_address
 from harness.backends.containers.runner.rights import ENGINE, make_runner
 from harness.backends.containers.tools import ELSEWHERE, SYSTEM_PATH
 from harness.backends.docker.engine import TIMEOUT_S, connect, engine_errors
-from harness.backends.docker.leftovers import RUNNER_VARIABLE
 from harness.backends.docker.workshop import last_words
 from harness.backends.local.processes import owner_mark
 from harness.subjects.compose.build_record import variable_for_runner
@@ -31,7 +30,7 @@ from harness.subjects.images.archives import VARIABLE as ARCHIVES
 from harness.support.ending import ending_signals
 from harness.support.errors import HostError
 from harness.support.output import say
-from harness.support.runner_directories import make_runner_directory
+from harness.support.runner_directories import RUNNER_VARIABLE, make_runner_directory
 
 EXIT_KILLED = 128 + signal.SIGKILL
 LOOK_EVERY_S = 0.5
