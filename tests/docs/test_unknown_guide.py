@@ -5,9 +5,8 @@ import re
 from functools import cache
 from pathlib import Path
 
-import pytest
-
 from checkers.compose import CHECKERS
+from checkers.service.progress import FOR_FAILING_ACTIONS
 
 ROOT = Path(__file__).parents[2]
 REFERENCE = "reference/unknown.md"
@@ -44,6 +43,9 @@ def test_each_checker_has_a_row() -> None:
     assert len(quoted_reasons(REFERENCE)) > len(CHECKERS)
 
 
-@pytest.mark.parametrize("page", [REFERENCE, "guides/unknown.md"])
-def test_each_quoted_reason_is_in_the_code(page: str) -> None:
-    assert reasons_missing_from_the_code(page) == []
+def test_each_quoted_reason_is_in_the_code() -> None:
+    assert reasons_missing_from_the_code(REFERENCE) == []
+
+
+def test_the_guide_shows_the_remedy_that_the_code_prints() -> None:
+    assert f"what to do: {FOR_FAILING_ACTIONS}\n" in (ROOT / "docs/guides/unknown.md").read_text(encoding="utf-8")
