@@ -23,6 +23,7 @@ from checkers.evidence.evidence import Evidence
 from checkers.evidence.load import OWN_LOAD, lasted
 from checkers.evidence.spans import Span
 from checkers.exposure import exposure
+from checkers.exposure.certificate_dates import certificate_notes
 from checkers.exposure.half_closes import half_close_notes
 from checkers.exposure.ignored_keys import ignored_keys_notes
 from checkers.exposure.spared_files import spared_files, spared_words
@@ -185,6 +186,8 @@ def check(history: History, *, names: Sequence[str] | None = None, custom: Mappi
     validity = worst(found.validity for found in results)
     if validity == "invalid":
         notes = [*emptied_files_notes(evidence), *notes]
+    if validity != "valid":
+        notes = [*certificate_notes(evidence), *notes]
     notes = [*half_close_notes(evidence), *notes]
     load = None
     if validity == "unknown":

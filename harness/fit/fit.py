@@ -142,8 +142,8 @@ def plan_for(campaign: Campaign, seed: int, where: Where, *, source: str, outlin
 def _with_start_date(plan: Plan, where: Where) -> Plan:
     """Draw the date of a simulated run.
 
-    A native server keeps the first date.  It may check certificates from its files or its image, which would have
-    expired on a later date.  For a Python program, `aio.net.openssl` prevents that.
+    A native server gets none, because its clocks follow its certificates (`lockstep.servers.wall_start`).  A Python
+    program can have any date, because `aio.net.openssl` checks its certificates.
     """
     kind = where.subject.kind
     is_native_server = (kind.has_adapter or kind.contract) and not kind.in_python

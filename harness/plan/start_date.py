@@ -3,6 +3,8 @@
 A system can be right on one date and wrong on all others, for example if it counts from a fixed day.  So seeds draw the
 date.  No date is before FIRST_DATE, because a correct system may count from the day on which it was written.  None is
 near January 2038, when 32 bits no longer hold the Unix time.
+
+The plan of a native server has FIRST_DATE, and its run starts later if its images or certificates need that.
 """
 
 from __future__ import annotations

@@ -63,6 +63,13 @@ class FailedStart(NotReady):
         self.absent_calls = absent_calls
 
 
+class CertificateRefused(NotReady):
+    """A simulated node has not started, and a program has refused a certificate for its dates."""
+
+    def as_bad_input(self, campaign: str, backend: str) -> BadInput:
+        return BadCertificate(campaign, f"backend {backend}", str(self))
+
+
 class RunBroken(Exception):
     """A part of the harness itself has failed during a run, such as its relay.  The message is one line.
 
@@ -104,6 +111,10 @@ class BadInput(Exception):
 
 class NotStarted(BadInput):
     """The nodes of a run did not start, and nothing shows a bug of the subject.  Those of another seed may start."""
+
+
+class BadCertificate(NotStarted):
+    """The nodes did not start, because a certificate is not valid at their time.  The adapter may be correct."""
 
 
 def require(holds: bool, source: str, place: str, problem: str) -> None:

@@ -13,12 +13,10 @@ from pathlib import Path
 from harness.backends.simulated_containers import kept_files
 from harness.backends.simulated_containers.project import ProjectMesh
 from harness.backends.simulator.forked.remote import Remote
-from harness.backends.simulator.host import WALL_START_NS
 from harness.backends.simulator.lockstep.kernel.machine.file_facts import FileTimes
 from harness.backends.simulator.lockstep.remote import LockstepRemote
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
-from harness.plan.start_date import DAY_NS
 from harness.subjects.images.cache import Image
 from harness.subjects.subject import Subject
 from harness.support.errors import NotReady
@@ -52,7 +50,7 @@ class FirstStart(_WithoutClients):
             if self.machines[node].node is not None:
                 self.backend.run()
             self.machines[node].kill("keep")
-        stopped_at = WALL_START_NS + self.clock_ahead_ns + loop.now
+        stopped_at = self.wall_start.start_ns + loop.now
 
         def time_of(status: stat_result) -> int:
             return stopped_at if self._times.is_real(status) else status.st_mtime_ns
@@ -76,13 +74,12 @@ def keep_files(remote: Remote) -> None:
 
 
 class WarmStart(ProjectMesh):
-    """It begins one day after the first start, as a second `docker compose up` would."""
+    """It begins up to a day after the first start, as a second `docker compose up` would."""
 
     has_another_way_to_start = True
 
     def __init__(self, file: Path, images: Mapping[str, Image], plan: Plan, subject: Subject, directory: Path) -> None:
         super().__init__(images, plan, subject, directory)
-        self.clock_ahead_ns += DAY_NS
         self._file = file
 
     def _begin(self) -> None:
@@ -90,6 +87,7 @@ class WarmStart(ProjectMesh):
         digest = sha256(content).hexdigest()[:DIGEST_SHOWN]
         (self.directory / "shared").mkdir(exist_ok=True)
         kept_files.unpack(content, self.directory)
+        self.wall_start.delay_for_second_start(self.directory)
         self.machines[0].log_note(f"the project starts with the files of an earlier start ({digest})")
         super()._begin()
 

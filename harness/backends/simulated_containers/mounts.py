@@ -14,13 +14,25 @@ from harness.backends.containers.compose.definitions import hostname_of, hosts_l
 from harness.backends.containers.compose.storage import Store
 from harness.backends.dns.settings import RESOLVER
 from harness.backends.simulated_containers.files import MODE_OF_TMP, Mount
-from harness.subjects.compose.project import Container, Spec
+from harness.subjects.compose.project import ComposeProject, Container, Spec
 from harness.subjects.compose.secret_values import VALUE
 
 DEFAULT_DIRECTORIES = {"secrets": "/run/secrets", "configs": "/"}
 MODE_OF_SECRETS = 0o444
 SHARED_MEMORY = "/dev/shm"
 UNITS = {"": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30}
+
+
+def user_files(project: ComposeProject) -> Iterator[Path]:
+    """Yield the files and folders of this machine that the containers get."""
+    for member in (*project.nodes, *project.jobs):
+        for mount in member.spec.get("volumes", ()):
+            if mount["type"] == "bind":
+                yield Path(literal(mount["source"]))
+    for section in ("secrets", "configs"):
+        for entry in project.config.get(section, {}).values():
+            if "file" in entry:
+                yield Path(literal(entry["file"]))
 
 
 def volume_mounts(volumes: list[tuple[Spec, Store | None]], places: Mapping[str, Path]) -> Iterator[Mount]:

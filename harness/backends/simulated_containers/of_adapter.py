@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -15,25 +15,19 @@ from harness.backends.simulated_containers.definition import Definition
 from harness.backends.simulated_containers.files import Files, Mount
 from harness.backends.simulated_containers.running import NoSuchProgram, Running
 from harness.backends.simulator.disk import Lost
-from harness.backends.simulator.host import WALL_START_NS, Host, MakeNode
+from harness.backends.simulator.host import Host, MakeNode
 from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.lockstep.environment import environment_for
 from harness.backends.simulator.lockstep.kernel.spawn import UMASK
 from harness.backends.simulator.lockstep.servers.host import ServerHost, ServerMesh, TwinHost
 from harness.backends.simulator.lockstep.servers.program import NodeProgram
 from harness.backends.simulator.lockstep.servers.server import Server
+from harness.backends.simulator.lockstep.servers.wall_start import WallStart
 from harness.plan.plan import Plan
-from harness.plan.start_date import DAY_NS
 from harness.subjects.adapter.adapter import Host as Place
 from harness.subjects.images.cache import Image
 from harness.subjects.subject import Subject
 from harness.support.errors import NotReady
-
-
-def clock_ahead_of(images: Iterable[Image]) -> int:
-    """The clock begins at the midnight after the latest build.  Earlier, a certificate might not be valid yet."""
-    built_ns = max(image.created_ns for image in images)
-    return max(0, (built_ns - WALL_START_NS) // DAY_NS + 1) * DAY_NS
 
 
 class ServerInImage(Server):
@@ -126,7 +120,7 @@ class ImageMesh(ServerMesh):
         os.umask(UMASK)
         super().__init__(plan, subject, directory)
         self.images = images
-        self.clock_ahead_ns = clock_ahead_of(images.values())
+        self.wall_start = WallStart(subject, images.values())
 
     def listing_order_of(self, number: int) -> ListingOrder:
         return ListingOrder(self.plan.seed, number)

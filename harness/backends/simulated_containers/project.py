@@ -25,7 +25,7 @@ from harness.backends.dns.service import NameService, may_hit_names
 from harness.backends.dns.zone import Zone
 from harness.backends.local.assertions import AssertionFiles
 from harness.backends.simulated_containers.host import ContainerHost
-from harness.backends.simulated_containers.of_adapter import clock_ahead_of
+from harness.backends.simulated_containers.mounts import user_files
 from harness.backends.simulated_containers.service import Service
 from harness.backends.simulated_containers.shared import SharedParts
 from harness.backends.simulated_containers.start import ProjectStart
@@ -33,6 +33,7 @@ from harness.backends.simulator.host import Host, MakeNode, Transmit
 from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.lockstep.kernel.spawn import UMASK
 from harness.backends.simulator.lockstep.servers.host import ATTEMPT_EVERY_NS
+from harness.backends.simulator.lockstep.servers.wall_start import WallStart
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.plan import Plan
 from harness.subjects.adapter.addresses import FileBook
@@ -58,7 +59,7 @@ class ProjectMesh(SharedParts):
         shuffle = stream(plan.seed, "names").shuffle
         self.zone = Zone(names(project, self.members), ips, list(map(hostname_of, self.members)), self._runs, shuffle)
         super().__init__(plan, subject, directory)
-        self.clock_ahead_ns = clock_ahead_of(images.values())
+        self.wall_start = WallStart(subject, images.values(), user_files(project))
         self._add_places_of_jobs()
         self._numbers = {place.name.encode(): place.number for place in self.places}
         self.machines: list[ContainerHost] = []

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from hashlib import sha256
@@ -22,11 +22,12 @@ from itertools import islice
 from pathlib import Path
 
 from harness.backends.containers.compose import binds
-from harness.backends.containers.compose.definitions import literal
 from harness.backends.simulated_containers.first_start import FirstStart, TrialOfWarmStart, WarmStart, keep_files
+from harness.backends.simulated_containers.mounts import user_files
 from harness.backends.simulated_containers.project import ProjectMesh
 from harness.backends.simulator.forked.channel import HarnessEnd
 from harness.backends.simulator.lockstep.proxy import LockstepBackend
+from harness.backends.simulator.lockstep.servers.wall_start import WallStart
 from harness.plan.campaign import Network
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.plan import MACHINES, Plan, PlannedCluster
@@ -147,9 +148,10 @@ def _digest_of(subject: Subject, images: Mapping[str, Image]) -> str | None:
     project = project_of(subject)
     members = [member.name for member in (*project.nodes, *project.jobs)]
     ids = [image.id for image in images.values()]
-    facts = [ids, project.config, members, len(project.nodes), bool(project.commands)]
+    start_ns = WallStart(subject, images.values(), user_files(project)).start_ns
+    facts = [ids, start_ns, project.config, members, len(project.nodes), bool(project.commands)]
     digest = sha256(json.dumps([*facts, subject.start_s, _own_code()], sort_keys=True, default=repr).encode())
-    for source in sorted(set(_user_files(project))):
+    for source in sorted(set(user_files(project))):
         with suppress(OSError):  # the run makes a missing folder, or reports the file
             entries = list(islice(binds.entries_of(source.resolve()), binds.COPY_FILES_MAX + 1))
             if len(entries) > binds.COPY_FILES_MAX:
@@ -159,17 +161,6 @@ def _digest_of(subject: Subject, images: Mapping[str, Image]) -> str | None:
                 stamp = () if path.is_dir() else (status.st_size, status.st_mtime_ns)
                 digest.update(repr((path, status.st_mode, stamp)).encode(errors="replace"))
     return digest.hexdigest()
-
-
-def _user_files(project: ComposeProject) -> Iterator[Path]:
-    for member in (*project.nodes, *project.jobs):
-        for mount in member.spec.get("volumes", ()):
-            if mount["type"] == "bind":
-                yield Path(literal(mount["source"]))
-    for section in ("secrets", "configs"):
-        for entry in project.config.get(section, {}).values():
-            if "file" in entry:
-                yield Path(literal(entry["file"]))
 
 
 @cache

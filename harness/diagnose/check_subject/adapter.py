@@ -21,6 +21,7 @@ from typing import Any, cast
 from msgspec.structs import replace
 
 from checkers.evidence.operations import Operation
+from checkers.exposure.certificate_dates import REFUSED, certificate_notes, refuses_dates
 from checkers.service.crashes import DEADLOCK, STORM, TASK_FAILED
 from checkers.values import decisions
 from checkers.verdict import CheckResult
@@ -58,6 +59,7 @@ from harness.support.errors import (
     EXIT_INVALID,
     EXIT_UNKNOWN,
     EXIT_VALID,
+    BadCertificate,
     BadInput,
     RunBroken,
     Unsupported,
@@ -91,11 +93,16 @@ def check_adapter(where: Where, store: Path, *, nodes: int = NODES, then: Callab
     check = _Check(where, store, nodes)
     try:
         code, conclusion = check.conclude()
+    except BadCertificate as error:
+        tell("start and calls", [error.problem])
+        code, conclusion = EXIT_BAD_INPUT, REFUSED
     except BadInput as error:
         tell("start and calls", [error.problem, *getattr(error, "__notes__", ())])
         other_cause = "its program is missing" if where.subject.kind.needs_command else "a service does not start"
         code, conclusion = EXIT_BAD_INPUT, f"{check.own} is wrong, or {other_cause}"
-        if where.subject.kind.judged_by_protocol:
+        if refuses_dates(error.problem):
+            conclusion = f"{REFUSED}; renew it"
+        elif where.subject.kind.judged_by_protocol:
             conclusion = f"{check.own} does not start as its protocol says"
     except RunBroken as error:
         code, conclusion = EXIT_UNKNOWN, f"unknown: {error}"
@@ -130,6 +137,8 @@ class _Check:
         if calm.plan.commands is not None:
             return self._conclude_commands(calm)
         if not self._actions_work(calm):
+            if notes := certificate_notes(calm.evidence):
+                return EXIT_BAD_INPUT, notes[0]
             return self._crash_in(calm) or (EXIT_BAD_INPUT, f"{self.own} is wrong")
         losses = self._lost_files(calm)
         if not all(isinstance(loss, Note) for loss in losses):  # before the probes, whose restarts would crash nodes

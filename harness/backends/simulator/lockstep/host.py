@@ -198,6 +198,10 @@ class LockstepMesh(Mesh):
         """Whether a node that is not ready yet has had its time."""
         return now > self.subject.start_s * SECOND
 
+    def about_wall_start(self) -> str:
+        """Say when the wall clocks start, and what to do if a certificate is not valid then."""
+        return f"the simulated wall clocks start on {self.plan.start_date}; make the certificate when the program runs"
+
     def end_set_up(self) -> None:
         """Is called when all nodes are ready.  The warm-up or the load comes next."""
 

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import NoReturn, cast
 
+from checkers.exposure.certificate_dates import REFUSED, refuses_dates
 from harness.backends.simulator.forked.channel import RunEnd
 from harness.backends.simulator.forked.remote import Remote
 from harness.backends.simulator.forked.trace import KeepingLoop
@@ -16,7 +17,7 @@ from harness.backends.simulator.lockstep.kernel.program import Stuck
 from harness.plan.plan import Plan
 from harness.plan.scheduling import Scheduling
 from harness.subjects.subject import Subject
-from harness.support.errors import CannotFollow, FailedStart, HostError, NotReady
+from harness.support.errors import CannotFollow, CertificateRefused, FailedStart, HostError, NotReady
 
 LOG_LINES_SHOWN = 8
 
@@ -70,6 +71,7 @@ class LockstepRemote(Remote):
         log = self._log_of_set_up(host.number)
         if log and log[-1] == host.crash:
             log.pop()
+        self._fail_for_certificate(host, what)
         host.log_account()
         account = host.account()
         failure = FailedStart(
@@ -81,6 +83,16 @@ class LockstepRemote(Remote):
             absent_calls=account.absent_calls,
         )
         self._fail(failure)
+
+    def _fail_for_certificate(self, host: LockstepHost, what: str) -> None:
+        """Fail if a program has refused a certificate for its dates.  Another seed would not help."""
+        if refuses_dates(what):
+            problem = f"node {host.number} does not start"
+        elif any(refuses_dates(line) for other in self._hosts for line in self._log_of_set_up(other.number)):
+            problem = f"node {host.number} {what}; a log says why"
+        else:
+            return
+        self._fail(CertificateRefused(f"{problem}: {REFUSED}: {self.mesh.about_wall_start()}"))
 
     def absent_calls(self) -> list[str]:
         return [call for host in self._hosts for call in host.account().absent_calls]

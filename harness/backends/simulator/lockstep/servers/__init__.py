@@ -10,6 +10,7 @@ server.py     one life of the server: its steps and its commands
 group.py      what holds for all programs of such a life
 clients.py    our side of the process of clients
 program.py    a supervised program, joined to the machine's network, disk and log
+wall_start.py when the wall clocks start, so that the certificates are valid
 disk.py       the data directory, and what a power loss takes from it
 
 The supervisor holds each write of a server for the disk's log, because to compare a large file at each sync costs more.

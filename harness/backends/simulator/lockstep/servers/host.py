@@ -9,9 +9,10 @@ If nodes start in turn, all have joined before that.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import Any, cast
 
@@ -54,9 +55,10 @@ from harness.backends.simulator.lockstep.servers.clients import ClientProcess
 from harness.backends.simulator.lockstep.servers.disk import Directory
 from harness.backends.simulator.lockstep.servers.group import ProgramGroup
 from harness.backends.simulator.lockstep.servers.names import publish_names
-from harness.backends.simulator.lockstep.servers.program import Machine
+from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
 from harness.backends.simulator.lockstep.servers.server import Server
 from harness.backends.simulator.lockstep.servers.twin_disk import twin_path
+from harness.backends.simulator.lockstep.servers.wall_start import WallStart
 from harness.backends.simulator.tcpip.frames import content_of
 from harness.backends.simulator.tcpip.socket_words import socket_words
 from harness.backends.simulator.tcpip.stack import Lan, label
@@ -133,7 +135,7 @@ class ServerHost(LockstepHost):
             listing_order=mesh.listing_order_of(number),
             on_absent=lambda name: mesh.absent_calls.note(name, self._loop.now),
             tmp=tmp,
-            clock_ahead_ns=mesh.clock_ahead_ns,
+            clock_ahead_ns=mesh.wall_start.ahead_ns,
         )
 
     def _make_tmp(self) -> OwnTmp | None:
@@ -199,7 +201,15 @@ class ServerHost(LockstepHost):
         is_empty = not any(place.data.iterdir())
         steps = recipe.init_commands(place) if is_empty else []
         recipe.write_files(place, place.data)  # the disk does not see these writes, so no power loss takes them
-        return self._server_of(steps, recipe.commands(place), recipe.environment(place))
+        commands, variables = recipe.commands(place), recipe.environment(place)
+        if self._loop.now == 0:
+            self._mesh.move_wall_start([place.data, place.shared], chain(*steps, *commands, variables.values()))
+        return self._server_of(steps, commands, variables)
+
+    def follow_wall_start(self) -> None:
+        for program in self._interface.programs:
+            if isinstance(program, NodeProgram):
+                program.follow_wall_start()
 
     def _server_of(self, steps: list[list[str]], commands: list[list[str]], variables: dict[str, str]) -> Server:
         ids, names = identity_of(self._subject.user, self._place.data)
@@ -439,7 +449,6 @@ class TwinHost(ServerHost):
 class ServerMesh(LockstepMesh):
     label = staticmethod(label)
     content_of = staticmethod(content_of)
-    clock_ahead_ns = 0
 
     def __init__(self, plan: Plan, subject: Subject, directory: Path) -> None:
         super().__init__(plan, subject, directory)
@@ -450,6 +459,7 @@ class ServerMesh(LockstepMesh):
         options = {node: chosen_options(self.subjects[node].options, plan.settings) for node in nodes}
         self.places = [cluster(options[node], roles=plan.roles, ips=ips)[node] for node in nodes]
         self.agents = [place.name.encode() for place in self.places]
+        self.wall_start = WallStart(subject)
         self.named_pipes = NamedPipes()
         self.file_times = FileTimes()
         self.file_attributes = FileAttributes()
@@ -507,6 +517,16 @@ class ServerMesh(LockstepMesh):
         place, subject = self.places[number], self.subjects[number]
         if first_to_prepare(place, subject.adapter_file):
             self.recipe(subject).prepare(place.nodes)
+            self.wall_start.add_given([place.shared])
+
+    def move_wall_start(self, folders: Iterable[Path], words: Iterable[str]) -> None:
+        """Let the clocks suit the certificates that a node gets.  The clients of the nodes before it already run."""
+        self.wall_start.add_given(folders, words)
+        for host in cast(list[ServerHost], self.backend.hosts):
+            host.follow_wall_start()
+
+    def about_wall_start(self) -> str:
+        return self.wall_start.explanation()
 
     def end_set_up(self) -> None:
         self.is_in_set_up = False

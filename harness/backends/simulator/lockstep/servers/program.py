@@ -41,7 +41,8 @@ CHUNK_BYTES = 1 << 16
 class Machine(NamedTuple):
     """`random` seeds each program.  `report` gets the server's steps on its files, and `on_absent` its absent calls.
 
-    A machine has a `tmp` unless its server runs in a container.  `clock_ahead_ns` moves the start of its wall clock.
+    A machine has a `tmp` unless its server runs in a container.  `clock_ahead_ns` says how much later its wall
+    clock starts than at WALL_START_NS.
     """
 
     loop: Loop
@@ -58,7 +59,7 @@ class Machine(NamedTuple):
     listing_order: ListingOrder | None = None
     on_absent: Callable[[str], None] | None = None
     tmp: OwnTmp | None = None
-    clock_ahead_ns: int = 0
+    clock_ahead_ns: Callable[[], int] = lambda: 0
 
 
 class InContainer(NamedTuple):
@@ -133,7 +134,11 @@ class NodeProgram:
         return self.printed.last_words()
 
     def set_wall_offset(self, offset_ns: int) -> None:
-        self.supervised.set_wall_offset(self._machine.clock_ahead_ns + offset_ns)
+        self._wall_offset_ns = offset_ns
+        self.follow_wall_start()
+
+    def follow_wall_start(self) -> None:
+        self.supervised.set_wall_offset(self._machine.clock_ahead_ns() + self._wall_offset_ns)
 
     def _collect(self) -> None:
         self._sockets.flush()
