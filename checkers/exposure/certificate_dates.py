@@ -20,7 +20,7 @@ def refuses_dates(text: str) -> bool:
 
 
 def has_refused_dates(evidence: Evidence) -> bool:
-    errors = {str(operation.error) for operation in evidence.operations if not operation.ok}
+    errors = {str(operation.complete.error) for operation in evidence.operations if not operation.ok}
     lines = (str(event.data.get("text") or event.data.get("error")) for event in evidence.told("log", "crashed"))
     return any(map(refuses_dates, errors)) or any(map(refuses_dates, lines))
 

@@ -33,7 +33,7 @@ CHAIN_MAX = 20
 
 LIKELY_NAME = re.compile(r"(?i)\.(pem|crt|cer|der|jks|p7b|p12|pfx)$|cert|tls|ssl|pki|secret|keystore|truststore")
 _NOT_SEARCHED = re.compile(r"\.git|\.hg|node_modules|(site|dist)-packages|__pycache__|\.(\w+_)?cache")
-_MARK_OF_OTHERS = re.compile(r"pyvenv\.cfg|conda-meta|history\.jsonl|\d{8}T\d{6}\.\d{6}Z-\d+")
+_MARK_OF_OTHERS = re.compile(r"pyvenv\.cfg|conda-meta|(history|counted|nights)\.jsonl|\d{8}T\d{6}\.\d{6}Z-\d+")
 """A folder with such an entry is a virtual environment, or has stored runs."""
 _OF_THE_SYSTEM = re.compile(
     r"/(dev|proc|sys|etc/ssl/certs|var/lib/(dpkg|apt|rpm)|(usr/(local/)?)?(s?bin|lib(32|64|exec)?|include|share|go))(/|$)"
