@@ -28,10 +28,10 @@ from harness.plan.limits import SECOND
 from harness.plan.start_date import DAY_NS, LAST_DATE, midnight_ns
 from harness.subjects.certificates import (
     LIKELY_NAME,
-    is_of_the_system,
     Certificate,
     certificates_at,
     certificates_in,
+    is_of_the_system,
     small_file,
 )
 from harness.subjects.images.cache import Image
