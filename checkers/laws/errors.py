@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from checkers.laws.script import Script
 
 
@@ -10,6 +12,8 @@ class LawBroken(AssertionError):
 
     script: Script
     """The run as data, for the shrinker."""
+    hints: Sequence[str] = ()
+    """What to change if the description of the type is the cause.  A search shows those of its shortest script."""
 
 
 class Untested(Exception):

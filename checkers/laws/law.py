@@ -47,6 +47,8 @@ class Law:
     def __init__(self, meaning: Meaning, judge: Judge | None) -> None:
         self.meaning = meaning
         self._judge = judge
+        self.differ_only_in_order = False
+        """Whether the two values of the last objection are lists with the same items."""
         self._updates = 0
         self._vague = 0
         """The updates of which it is not known exactly what they saw."""
@@ -76,6 +78,7 @@ class Law:
         if before is not None:
             if before.comparable == self.meaning.comparable(value):
                 return None
+            self.differ_only_in_order = _have_same_items(value, before.value)
             return f"{at.name} shows {value!r}, but {before.by} showed {before.value!r} with the same updates"
         copy = copy_of(value)
         self._shown[at.known] = _Shown(copy, self.meaning.comparable(copy), at.name)
@@ -93,6 +96,11 @@ class Law:
         elif at.known:
             tally.judged += 1
         return None
+
+
+def _have_same_items(one: Any, other: Any) -> bool:
+    are_lists = isinstance(one, list | tuple) and type(one) is type(other)
+    return are_lists and sorted(map(repr, one)) == sorted(map(repr, other))
 
 
 def copy_of(value: Any) -> Any:

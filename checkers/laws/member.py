@@ -5,6 +5,7 @@ A set of updates is an integer here, with one bit for each update.
 
 from __future__ import annotations
 
+import warnings
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from checkers.laws.errors import Untested
@@ -91,6 +92,11 @@ class Member:
 
     def hear(self, message: Message) -> Message | None:
         """Take in a message.  Returns the message of the update that the replica has made of it, if there is one."""
+        if self._mesh.is_thorough and not self._mesh.may_hear(self, message):
+            name = self._mesh.kind.__name__
+            warnings.warn(
+                f"`order` or `once` of {name} rules out this step, so it may fail without a bug", stacklevel=2
+            )
         return self._mesh.hear(self, message)
 
     def restart(self) -> Message | None:

@@ -45,6 +45,8 @@ def shrink(search: Search, broken: LawBroken) -> LawBroken:
         return broken
     shrinker.best = replayed
     shrinker.run()
+    for hint in shrinker.best.hints:
+        shrinker.best.add_note(hint)
     return shrinker.best
 
 

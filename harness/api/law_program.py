@@ -35,13 +35,22 @@ class Program:
     def __init__(self, command: Command, *, cwd: str | os.PathLike[str] = ".", timeout_s: float = TIMEOUT_S) -> None:
         self.words = _words_of(command)
         self.command = shlex.join(self.words)
-        self.cwd = (_folder_of_caller() / cwd).resolve()
+        self.cwd = (folder_of_caller() / cwd).resolve()
         is_time = isinstance(timeout_s, int | float) and 0 < timeout_s < inf
         require(is_time, f"`{self.command}`", "timeout_s", f"{timeout_s!r} is not a number of seconds above 0")
         self.timeout_s = timeout_s
 
     def __repr__(self) -> str:
-        arguments = [repr(self.command), f"cwd={str(self.cwd)!r}"]
+        return self.as_code(None)
+
+    def as_code(self, folder: Path | None) -> str:
+        """Return the Python that makes this program.  For a file in `folder`, it also holds in another checkout."""
+        cwd = str(self.cwd)
+        if folder is not None and self.cwd.parts[:2] == folder.parts[:2]:  # else they share only the root
+            cwd = os.path.relpath(self.cwd, folder)
+        arguments = [repr(self.command)]
+        if cwd != ".":
+            arguments.append(f"cwd={cwd!r}")
         if self.timeout_s != TIMEOUT_S:
             arguments.append(f"timeout_s={self.timeout_s!r}")
         return f"Program({', '.join(arguments)})"
@@ -57,12 +66,16 @@ class Program:
 class Running:
     """Starts the program for a `with` block, and gives the class of its replicas.
 
-    A failure that leaves the block gets a script that starts the program, and names `meaning`.  This is no generator,
-    because pytest would print the code of `contextlib` above our one line.
+    A failure that leaves the block gets a script that starts the program, and names `meaning`.  The script is for a
+    file in `folder`, by default that of the caller.  This is no generator, because pytest would print the code of
+    `contextlib` above our one line.
     """
 
-    def __init__(self, program: Program, meaning: Meaning | MeaningOf | None = None) -> None:
+    def __init__(
+        self, program: Program, meaning: Meaning | MeaningOf | None = None, folder: Path | None = None
+    ) -> None:
         self._program = program
+        self._folder = (folder or folder_of_caller()).resolve()
         self._meaning_name = None if meaning is None else as_meaning(meaning).name
 
     def __enter__(self) -> type[Replica]:
@@ -94,7 +107,7 @@ class Running:
         else:
             what = str(broken).partition("\n")[0]
         imports, *steps = broken.script.lines("Remote", self._meaning_name)
-        lines = [what, f"{imports}, Program", f"Remote = {self._program!r}.start()", *steps]
+        lines = [what, f"{imports}, Program", f"Remote = {self._program.as_code(self._folder)}.start()", *steps]
         broken.args = ("\n    ".join(lines),)
         broken.__cause__ = None  # its traceback has only our code
 
@@ -130,7 +143,7 @@ def _split(command: str, source: str) -> list[str]:
     return words
 
 
-def _folder_of_caller() -> Path:
+def folder_of_caller() -> Path:
     """Return the folder of the user's file that has called us.  Without such a file, it is the current folder."""
     frame = sys._getframe()
     while frame.f_back and frame.f_globals.get("__name__", "").startswith("harness.api.law"):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 import warnings
 from collections.abc import Callable, Sequence
-from math import inf
+from math import ceil, inf
 from os import PathLike
 from typing import Any
 
@@ -15,7 +15,7 @@ from checkers.laws.replica import Replica
 from checkers.laws.runs import run_search
 from checkers.laws.search import REPLICAS, STEPS, Clock, Options, Search, check_class, options_of
 from checkers.types.update import MeaningOf
-from harness.api.law_program import Command, Program, Running
+from harness.api.law_program import Command, Program, Running, folder_of_caller
 from harness.support.output import say
 from harness.support.progress import state_of
 
@@ -62,8 +62,10 @@ def laws(
 
 
 def _program_test(program: Program, options: Options, seconds: float | None) -> Callable[[], None]:
+    folder = folder_of_caller()
+
     def test() -> None:
-        with Running(program, options.meaning) as kind:
+        with Running(program, options.meaning, folder) as kind:
             _test(kind, options, seconds)
 
     test.__doc__ = f"The laws of `{program.command}`."
@@ -84,4 +86,10 @@ def _test(kind: type[Replica], options: Options, seconds: float | None) -> None:
     share = search.batches / options.hypothesis.max_examples
     if search.was_cut_short and (seconds is None or share < ENOUGH_RUNS):
         too_few_runs = f"{kind.__name__} had time for only {share:.0%} of the usual long runs, in {limit_s:g} s"
-        warnings.warn(f"{too_few_runs}; `seconds=` gives it more time", stacklevel=1)
+        warnings.warn(f"{too_few_runs}; {_advice(share, limit_s)}", stacklevel=1)
+
+
+def _advice(share: float, limit_s: float) -> str:
+    """Say how to end the warning of a search that has made only this share of its long runs."""
+    more_time = f"all need about seconds={ceil(limit_s / share)}" if share else "`seconds=` gives it more time"
+    return f"{more_time}, and a smaller `max_examples=` plans fewer runs"

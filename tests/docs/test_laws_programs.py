@@ -94,7 +94,8 @@ def test_a_sync_protocol_passes_marks_on_after_a_restart(javascript, library, me
 
 def test_the_script_of_the_page_repeats_the_failure_of_automerge(javascript, monkeypatch):
     what, *script = block(REFERENCE, "").removeprefix("LawBroken: ").rstrip().split("\n    ")
-    code = "\n".join(script).replace(".../my-laws", str(javascript))
+    code = "\n".join(script)
+    monkeypatch.chdir(javascript)
     with pytest.raises(LawBroken, match=re.escape(what)):
         exec(code, {})
     exec(code.replace("mjs map", "mjs map --reread"), {})

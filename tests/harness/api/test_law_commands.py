@@ -45,7 +45,8 @@ def test_the_script_of_a_failure_repeats_it(code, expected, steps):
     what, script = failure_with(code)
     assert what.endswith(expected)
     assert script[3:] == ["a.do(['add', 1])"] * steps
-    names = {}
+    assert "cwd" not in script[1]
+    names = {"__file__": __file__}
     with pytest.raises(LawBroken, match=expected):
         exec("\n".join(script), names)
     names["Remote"].replicas.close()
@@ -78,3 +79,9 @@ def test_a_missing_program_fails_the_test_and_not_the_import():
     test = laws(Path("missing"))
     with pytest.raises(Untested, match=f"there is no file {Path(__file__).with_name('missing')}"):
         test()
+
+
+@pytest.mark.parametrize(("folder", "cwd"), [(".", ""), ("types", ", cwd='types'"), ("../types", ", cwd='../types'")])
+def test_a_script_names_the_folder_of_its_program_from_that_of_the_test(tmp_path, folder, cwd):
+    program = Program("node map.mjs", cwd=tmp_path / folder)
+    assert program.as_code(tmp_path.resolve()) == f"Program('node map.mjs'{cwd})"
