@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable
+from copy import deepcopy
+from functools import partial
 from random import Random
 from typing import Any, Protocol
 
@@ -45,7 +47,24 @@ class Nemesis(Protocol):
         """Let the backend end this fault."""
 
 
-class Fault(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class _FaultMeta(msgspec.StructMeta):
+    """Gives each fault its own copy of a default such as `[0, 1]`, which msgspec would refuse."""
+
+    def __new__(cls, name: str, bases: tuple[type, ...], namespace: dict[str, Any], /, **config: Any) -> Any:
+        mutable = {
+            key: value
+            for key, value in namespace.items()
+            if isinstance(value, list | dict | set) and value and not key.startswith("__")
+        }
+        copied = {key: msgspec.field(default_factory=partial(deepcopy, value)) for key, value in mutable.items()}
+        kind = super().__new__(cls, name, bases, namespace | copied, **config)
+        for key, value in mutable.items():
+            if vars(kind).get(key) is copied[key]:  # it has no annotation, so it is no field
+                setattr(kind, key, value)
+        return kind
+
+
+class Fault(msgspec.Struct, metaclass=_FaultMeta, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A kind of fault.  Its annotated attributes are the fields of its `[[faults]]` table."""
 
     def start(self, nemesis: Nemesis) -> Awaitable[int | Proof | None]:

@@ -291,6 +291,8 @@ class Injection:
             if not isinstance(self.planned.fault, Custom):
                 raise
             problem = str(error) if isinstance(error, NotDone) else describe(error)
+            if isinstance(error, RuntimeError) and "event loop" in str(error):  # asyncio has no class for this error
+                problem += "; asyncio does not run here, so wait with nemesis.sleep"
             # A node or a backend may refuse the start.  After any other error, the state of the cluster is not known.
             refused = isinstance(error, OperationFailed | Unsupported) and not self.started.done
             raise NotDone(problem, {} if refused else {"fault_lost": f"{self.planned.what}: {problem}"}) from None

@@ -1,5 +1,6 @@
 """A user's workload, checker and fault, in every command."""
 
+import asyncio
 import re
 import subprocess
 import sys
@@ -154,6 +155,7 @@ async def endless(nemesis):
         (lambda nemesis: nemesis.inject("link", corrupt=0.1), "no corruption faults"),
         (lambda nemesis: nemesis.sleep(1) and nemesis.inject("pause", pick=1), "sleep was called without await"),
         (endless, "does not return"),
+        (lambda nemesis: asyncio.sleep(1), "wait with nemesis.sleep"),
     ],
 )
 def test_a_fault_without_proof_is_unknown(echo, step, note):
@@ -238,3 +240,14 @@ def test_a_checker_cannot_change_the_history(echo):
     with knhk.Cluster(subject=echo, checks=[clears]) as cluster:
         answer = cluster[0].invoke("put", {"a": 1})
     assert next(cluster.result.evidence.ops("put")).result == answer
+
+
+def test_each_fault_gets_its_own_copy_of_a_mutable_default():
+    class Kills(knhk.Fault):
+        victims: list[int] = [0, 2]  # noqa: RUF012 - that is the point
+        NAMES = {0: "first"}  # noqa: RUF012 - no field
+
+    first, second = Kills(), Kills()
+    first.victims.append(1)
+    assert (second.victims, Kills(victims=[3]).victims) == ([0, 2], [3])
+    assert (Kills.NAMES, Kills.__struct_fields__) == ({0: "first"}, ("victims",))
