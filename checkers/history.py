@@ -125,6 +125,8 @@ accepted.
                     processor. Each is false if it is missing
         harness-stood-still   {for_ns}: the harness could do nothing for that long, until this event. Only a real run
                     that judges latency records it, as an event of node 0
+        shared-state  {names}: the simulated nodes of a class have changed these variables of the class or its module.
+                    Only a run that is not valid records it, as an event of node 0
         files-lost  {paths, files, disk_idle}: a restart has lost so many files that the node wrote outside its disk.
                     `paths` are the newest. disk_idle: the node went on writing them, and left its disk alone
         files-emptied  {paths, files, replaced}: a power loss has taken the content of so many files.

@@ -80,7 +80,7 @@ def linearizable(
         of_key = model if initial_by_key is None else replace(model, initial=initial_by_key.get(key))
         found = decide(keys[key], of_key, steps, watched)
         if found.valid is None:
-            undecided[key] = about_key(key, _how_far(found))
+            undecided[key] = about_key(key, _how_far(found) + _about_values(keys[key], model))
             return
         del undecided[key]
         done += len(keys[key])
@@ -175,6 +175,14 @@ def _last_call(found: Decision) -> Call:
     """The call at which the search stopped, or the last one of the part that the model's own method found."""
     ended = sorted((call for call in found.calls if call.ok), key=lambda call: call.end)
     return ended[min(found.furthest, len(ended) - 1)] if ended else found.calls[-1]
+
+
+def _about_values(calls: Sequence[Call], model: Model) -> str:
+    """Return a clause of advice if a register's values are what has made a search necessary."""
+    written = [call.value for call in calls if call.action == "write"]
+    if model.is_register and len(set(written)) < len(written):
+        return "; unique values in the writes make the check much faster"
+    return ""
 
 
 def _how_far(found: Decision) -> str:

@@ -8,7 +8,11 @@ was not read, or may have been overwritten.  A half-written line is only a note,
 One run need not satisfy a `sometimes`, or reach a `reachable` or an `always`.  Sweeps and reports show which of them
 any run has satisfied.
 
-Cannot see: an assertion that the SDK neither declares nor reaches, and Byzantine nodes.
+An SDK must append to its file, as that for Go does from 0.8.0, and those for Python and Rust from 0.3.0.  An older
+version empties the file in each new process, so the result is unknown unless a failure was read.
+
+Cannot see: an assertion that the SDK neither declares nor reaches, and Byzantine nodes; a failure that is written while
+a `disk` fault makes all writes of the process fail.
 
 For maintainers: figures["sometimes"] says for each assertion whether this run has satisfied it.  Complexity: O(1) an
 event.

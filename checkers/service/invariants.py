@@ -16,11 +16,13 @@ from checkers.checker import Checker, Options
 from checkers.evidence.evidence import Evidence, Told
 from checkers.history import NodeEntry
 from checkers.traits import Traits
-from checkers.verdict import Anomaly, CheckResult, result
+from checkers.verdict import Anomaly, CheckResult, not_tested, result
 
 NAME = "invariants"
 FAILED = "invariant-failed"
 CHECKED = "invariants-held"
+COPIED_CLASSES = "copied_classes"
+"""The key in the event CHECKED for the classes that an invariant compares, and of which each node has its own copy."""
 LONG_NAME = 32
 """A node's name of this length is a hash, so a message shows the node's number instead."""
 
@@ -29,7 +31,16 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     anomalies = [_anomaly(told, evidence.header.nodes) for told in evidence.told(FAILED)]
     steps = max((told.data["steps"] for told in evidence.told(CHECKED)), default=0)
     unknown = [] if anomalies or steps else ["no invariant was seen to hold until the end of the run"]
-    return result(NAME, anomalies, unknown=unknown, figures={"steps_checked": steps} if steps else {})
+    copied = [name for told in evidence.told(CHECKED) for name in told.data.get(COPIED_CLASSES, ())]
+    notes = [not_tested(_never_equal(copied))] if copied else []
+    return result(NAME, anomalies, unknown=unknown, notes=notes, figures={"steps_checked": steps} if steps else {})
+
+
+def _never_equal(classes: list[str]) -> str:
+    return (
+        f"an invariant may test nothing: each node has its own copy of {', '.join(classes)}, so `isinstance` and `==` "
+        "never match; compare type(x).__name__, or the `name` of an enum"
+    )
 
 
 def _anomaly(told: Told, nodes: list[NodeEntry]) -> Anomaly:

@@ -40,6 +40,11 @@ from harness.shrink.smallest import SMALLEST, Smallest, found_lines, knhk, store
 from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID, BadInput
 from harness.support.output import record, say
 
+NOT_DETERMINISTIC = (
+    "If none does, the class is not deterministic: take time from `now` and randomness from `config.random`, "
+    "and sort a set before you send it or loop over it"
+)
+
 
 def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path, verbose: bool = False) -> int:
     """Run a stored plan again.  Backend and subject are those of the stored run, unless the options name others."""
@@ -48,7 +53,7 @@ def replay(path: Path, *, backend: str | None, subject: Path | None, store: Path
     plan, where, instead = read_replay(path, backend=backend, subject=subject)
     if instead is not None:
         say(instead)
-    run = find(path, PLAN).parent
+    run = _behind_link(find(path, PLAN).parent)
     may_differ = predates_corrections(plan, where)
     if may_differ:
         say(MAY_DIFFER)
@@ -160,6 +165,14 @@ def _replay_known_bug(path: Path, *, backend: str | None, subject: Path | None, 
     return exit_code(outcome)
 
 
+def _behind_link(run: Path) -> Path:
+    """Return the run without a link such as `latest`, which will soon lead to the replay itself."""
+    for link in (run, run.parent):
+        if link.is_symlink():
+            return link.parent / link.readlink() / run.relative_to(link)
+    return run
+
+
 def _is_edited(run: Path, plan: Plan) -> bool:
     """A reader who changes a step asks what this one plan does."""
     header = _header_of(run)
@@ -225,7 +238,10 @@ def _about_stored_trace(run: Path, trace_hash: str, where: Where, *, has_other_b
         return f"the trace may differ from that of the stored run: {changes}" if may_differ else None
     if stored_hash == trace_hash or (has_other_builds and not changes):  # each other build has its own line
         return None
-    return _other_trace(run, "stored")
+    line = _other_trace(run, "stored")
+    if where.subject.simulated().kind.hosted and not changes:  # no second run has compared a class with itself
+        line += f". {NOT_DETERMINISTIC}"
+    return line
 
 
 def _comparison(earlier: Sequence[str], outcome: Result, where: Where) -> list[str]:

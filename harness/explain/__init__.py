@@ -5,6 +5,7 @@
     schedule.py       a plan as steps
     show.py           the command `show`
     timeline.py       what led to an anomaly.  event_choice.py chooses its events, and log_choice.py its log lines
+    hints.py          what to change if the cause of a failure may lie in the test
     values.py         the values that operations have returned
     copies.py         the messages that may have repeated an element
     job_trail.py      follows one job of a queue through the services

@@ -18,6 +18,7 @@ from harness.explain.copies import repeated_element
 from harness.explain.event_choice import around, fault_lines
 from harness.explain.event_words import ID_SHOWN, EventWords
 from harness.explain.figures import rule
+from harness.explain.hints import hint_lines
 from harness.explain.job_trail import trail_lines, trail_of
 from harness.explain.maelstrom_words import LOST, anomaly_text
 from harness.explain.program_log import exception_lines, relevant_lines
@@ -77,6 +78,7 @@ def explanation(
             yield from _what_happened(words, anomaly.events, anomaly.data.get("element"))
         else:
             yield f"  the events are those of {same}; this anomaly cites {clip(str(anomaly.events)[1:-1], 80)}"
+    yield from hint_lines(words.evidence, verdict)
     yield from exception_lines(history)
     for one in verdict.results:
         if one.validity == "unknown":

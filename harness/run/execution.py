@@ -45,7 +45,8 @@ from harness.run.recorder import HistoryFull, Recorder
 from harness.run.rehearsal import why_lies_do_not_count
 from harness.run.repeat import SAMPLE, SparesDiffer, blame_spares, check_spares, difference_of_second_run
 from harness.run.store import RETRY_WORDS, Retried, RetryReason, RunDirectory
-from harness.subjects.subject import REFERENCE, Subject
+from harness.subjects.sans_io.shared_state import SHARED_STATE, changed_variables
+from harness.subjects.subject import REFERENCE, Subject, class_of
 from harness.support.activity import doing, working_on
 from harness.support.errors import BadInput, CannotFollow, FailedStart, HostError, RunBroken
 from harness.support.named import search_in
@@ -246,6 +247,8 @@ def _execute(
         run_control = partial(_evidence_of, backend=backend, subject=subject)
         if needs_control_run(plan, verdict) and record_control_run(plan, recorder, cluster.now(), run_control):
             verdict = check(recorder.history, custom=custom)
+        if verdict.validity != "valid" and isinstance(cluster, SimulatorBackend) and subject.simulated().kind.hosted:
+            _record_shared_state(subject, cluster.now(), recorder)
         if isinstance(cluster, ForkedBackend):
             has_failed = verdict.validity != "valid"
             was_repeated = spin_s is None and check_spares(cluster, header, obstacles_to, failed=repeat and has_failed)
@@ -323,6 +326,13 @@ def _record_second_run(
         data["may_differ"] = True
     recorder.node(0, "repeated", cluster.now(), cluster.now(), 0, data)
     recorder.flush()
+
+
+def _record_shared_state(subject: Subject, now: int, recorder: Recorder) -> None:
+    """Record the variables of a class that its simulated nodes have changed, and thus shared."""
+    if names := changed_variables(class_of(subject)):
+        recorder.node(0, SHARED_STATE, now, now, 0, {"names": names})
+        recorder.flush()
 
 
 def _record_useless_lies(plan: Plan, subject: Subject, now: int, recorder: Recorder) -> bool:

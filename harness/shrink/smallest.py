@@ -28,6 +28,7 @@ from harness.backends.registry import has_virtual_time, obstacle_unless_named
 from harness.backends.simulator.forked.proxy import processor_time
 from harness.backends.simulator.messages import Messages
 from harness.explain.event_words import EventWords
+from harness.explain.hints import hint_lines
 from harness.explain.job_trail import followed_job, trail_lines, trail_of
 from harness.explain.leaders import without_questions
 from harness.explain.maelstrom_words import anomaly_text, are_all_shown, has_losses, words_of_workload
@@ -358,6 +359,7 @@ def found_lines(found: Smallest) -> list[str]:
     if trail := trail_of(words, anomaly, read_log(found.outcome.history), messages, count=TRAIL_ROWS):
         lines += trail_lines(trail)
     lines += relevant_lines(found.outcome.history, anomaly)
+    lines += [f"    {line}" for line in hint_lines(words.evidence, found.outcome.verdict)]
     if words.maelstrom and found.path and messages and not has_losses(messages):
         lines += where_messages_are(found.path, messages, is_maelstrom=True)
     if found.path and size(plan) > EVENTS_SHOWN and (scenes := _scene_lines(found.path.parent)):
@@ -401,7 +403,13 @@ def unshrunk_lines(plan: Plan, run: Path | None, where: Where | None = None) -> 
                 repeat.insert(0, f"    to shrink it: {knhk('shrink', run)} --for 5m")
     maelstrom = words_of_workload(where.subject.maelstrom_workload) if where is not None else None
     scenes = _scene_lines(run) if run and has_scenes(plan) else []
-    return ["the whole schedule, not shrunk:", *(scenes or schedule_lines(plan, maelstrom=maelstrom)), *repeat]
+    schedule = scenes or schedule_lines(plan, maelstrom=maelstrom)
+    return ["the whole schedule, not shrunk:", *schedule, *_stored_hints(plan, run), *repeat]
+
+
+def _stored_hints(plan: Plan, run: Path | None) -> list[str]:
+    stored = _stored_run(plan, run) if run else None
+    return [f"    {line}" for line in hint_lines(stored.evidence, stored.verdict)] if stored else []
 
 
 def smallest_size(run: Path | str | None) -> float:

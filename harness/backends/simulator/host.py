@@ -161,6 +161,10 @@ class Host:
         """Return the object that the subject's own code has made for the running node."""
         return self.node
 
+    def has_own_module(self, name: str) -> bool:
+        """Whether the running node has imported this module anew, and shares it with nobody."""
+        return False
+
     def tap(self, tap: Tap, *, speaks: bool) -> Voice:
         """Show each frame of the node to `tap`, and return the way to its hooks.  Only a node that `speaks` may lie."""
         raise NotImplementedError

@@ -12,15 +12,17 @@ import importlib.util
 import inspect
 import sys
 import traceback
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from enum import Enum
 from functools import cache
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from checkers.service.invariants import CHECKED, FAILED
+from checkers.service.invariants import CHECKED, COPIED_CLASSES, FAILED
 from harness.backends.simulator.host import Host
 from harness.plan.plan import Plan, byzantine_seats
+from harness.subjects.sans_io.shared_state import names_in
 from harness.subjects.sans_io.watchdog.detect import watch_calls_of
 from harness.subjects.subject import Subject
 from harness.support.errors import BadInput, require
@@ -77,7 +79,16 @@ class Invariants:
 
     def report(self) -> None:
         """Record that the invariants have held until the end of the run."""
-        self._hosts[0].tell(CHECKED, {"invariants": len(self._functions), "steps": self._steps})
+        data: dict[str, Any] = {"invariants": len(self._functions), "steps": self._steps}
+        copied = {
+            kind.__name__
+            for _, function in self._functions
+            for kind in _compared_classes(function)
+            if any(host.has_own_module(kind.__module__) for host in self._hosts)
+        }
+        if copied:
+            data[COPIED_CLASSES] = sorted(copied)
+        self._hosts[0].tell(CHECKED, data)
 
     def _refuse(self, problem: str) -> None:
         self.problem = BadInput(self.source, KEY, f"{self.running} {problem}")
@@ -87,6 +98,20 @@ class Invariants:
         for host in self._hosts:
             host.after_step = None
         self._end_run()
+
+
+def _compared_classes(function: Invariant) -> Iterator[type]:
+    """Yield the classes that the function may compare by identity: in `isinstance`, or as plain enums."""
+    if not inspect.isfunction(function):
+        return
+    names = names_in(function.__code__)
+    named = [function.__globals__.get(name) for name in names]
+    named += [vars(module).get(name) for module in named if isinstance(module, ModuleType) for name in names]
+    for kind in named:
+        if isinstance(kind, type):
+            is_plain_enum = issubclass(kind, Enum) and not issubclass(kind, int | str)
+            if is_plain_enum or "isinstance" in names:
+                yield kind
 
 
 def _assertion(error: AssertionError) -> dict[str, str]:

@@ -23,6 +23,7 @@ from harness.node import Answer, Config, Effect, Instant, Persist, Refuse, Reque
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import as_json
 from harness.subjects import decisions
+from harness.subjects.sans_io.shared_state import note_import
 from harness.subjects.sans_io.watchdog.detect import watch_calls_of
 from harness.subjects.sans_io.watchdog.interrupt import Hung, guarded
 from harness.support.errors import BadInput
@@ -74,6 +75,7 @@ def load_class(python: str, directory: Path) -> type:
     missing = [call for call in CALLS if not callable(getattr(found, call, None))]
     if missing:
         raise refuse(f"the class has no method {', '.join(missing)}")
+    note_import(found)
     return found
 
 

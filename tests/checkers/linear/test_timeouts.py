@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import knhk
-from checkers.linear.decide import decide
+from checkers.linear.decide import decide, linearizable
 from checkers.linear.model import Call
 from checkers.linear.models import MODELS
 from harness.dev.bench.linearizable import with_timeouts
@@ -28,6 +28,13 @@ def written(tmp_path):
 def test_a_mutex_and_a_queue_need_no_step(written, model, valid):
     unsearchable = replace(MODELS[model](), step=None)
     assert knhk.check(written(model, 2000, 0, valid=valid), unsearchable).validity == ("valid" if valid else "invalid")
+
+
+def test_an_undecided_register_with_repeated_values_asks_for_unique_ones():
+    writes = [Call("write", number % 2, None, number, 100 + number, line=number) for number in range(8)]
+    reads = [Call("read", None, number % 2, 20 + 2 * number, 21 + 2 * number, line=10 + number) for number in range(9)]
+    found = linearizable([*writes, *reads], MODELS["register"](), steps_max=1)
+    assert found.validity == "unknown" and "unique values" in found.notes[0]
 
 
 def test_a_repeated_element_is_explained_by_its_own_calls(written):

@@ -8,6 +8,7 @@ import pytest
 
 import knhk
 from harness.cli.parser import main
+from harness.explain.hints import hint_lines
 from harness.run.execution import execute
 from harness.run.header import contradiction
 from harness.subjects.subject import read_subject
@@ -91,7 +92,9 @@ def subject(tmp_path):
         folder = tmp_path / module
         folder.mkdir()
         (folder / f"{module}.py").write_text(ADAPTER if kind == "asyncio" else CLASS)
-        (folder / "state.py").write_text("STARTS = []")
+        (folder / "state.py").write_text(
+            "import enum\nSTARTS = []\nclass Role(enum.Enum): A = 1\nclass Level(enum.IntEnum): A = 1"
+        )
         (folder / "own_rules.py").write_text(f"{head}\n{textwrap.indent(body.strip(), '    ')}\n")
         program = f'adapter = "{module}.py"' if kind == "asyncio" else f'python = "{module}:{kind}"'
         keys = f'name = "ticking"\n{program}\ntypes = ["gset"]\ninvariants = [{names}]\n'
@@ -150,6 +153,31 @@ def test_a_node_that_is_down_is_none(subject, kind):
 def test_a_node_with_a_twin_is_none(subject):
     twins = {"fault": "twins", "nodes": [3], "start_s": 0.2, "duration_s": 0.5}
     assert judged(run(subject("assert len(nodes) == 4 and nodes[3] is None"), twins, nodes=4)).validity == "valid"
+
+
+@pytest.mark.parametrize(
+    ("kind", "condition", "is_noted"),
+    [
+        ("asyncio", "isinstance(node, state.Level)", True),
+        ("asyncio", "node == state.Role.A", True),
+        ("asyncio", "node == state.Level.A", False),
+        ("Node", "isinstance(node, state.Level)", False),
+    ],
+)
+def test_a_comparison_with_a_class_that_each_node_has_for_itself_is_noted(subject, kind, condition, is_noted):
+    file = subject(
+        f"assert not any({condition} for node in nodes)", kind, head="import state\ndef holds(nodes, memory):"
+    )
+    found = judged(run(file, nodes=1))
+    assert found.validity == "valid"
+    assert [remark.topic for remark in found.remarks] == (["not-tested"] if is_noted else [])
+
+
+@pytest.mark.parametrize("disk", ["lose-unsynced", "wipe"])
+def test_a_failure_after_a_wipe_has_a_hint(subject, disk):
+    outcome = run(subject(NEVER_BACK.replace("wiped", "other"), "Hasty"), POWER_LOSS | {"disk": disk})
+    assert judged(outcome).anomalies
+    assert any("wiped" in line for line in hint_lines(outcome.evidence, outcome.verdict)) == (disk == "wipe")
 
 
 def test_asyncio_nodes_share_no_module_that_the_invariants_import(subject):

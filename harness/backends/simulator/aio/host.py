@@ -166,6 +166,9 @@ class AsyncioHost(Host):
             return None
         return calls.own_object
 
+    def has_own_module(self, name: str) -> bool:
+        return self.life is not None and name in self.life.modules
+
     def tap(self, tap: Tap, *, speaks: bool) -> Voice:
         def soon(call: Callable[[], None]) -> None:
             if self.life is not None:
