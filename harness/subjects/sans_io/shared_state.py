@@ -12,7 +12,7 @@ import sys
 from collections import deque
 from collections.abc import Iterator
 from inspect import isfunction
-from types import CodeType, ModuleType
+from types import CodeType
 from weakref import WeakKeyDictionary
 
 SHARED_STATE = "shared-state"
@@ -43,12 +43,13 @@ def _measures(node_class: type) -> Iterator[tuple[str, int]]:
     """Yield the size of each container, and the value of each integer, that a method of the class names."""
     methods = [value for base in node_class.__mro__ for value in vars(base).values() if isfunction(value)]
     used = set().union(*(names_in(method.__code__) for method in methods))
-    owners: list[type | ModuleType | None]
-    owners = [*node_class.__mro__, *(sys.modules.get(base.__module__) for base in node_class.__mro__)]
-    for owner in filter(None, owners):
-        for name in used.intersection(vars(owner)):
-            value = vars(owner)[name]
+    classes = {base.__name__: base for base in node_class.__mro__}
+    modules = {base.__module__: sys.modules.get(base.__module__) for base in node_class.__mro__}
+    for place, owner in (*classes.items(), *modules.items()):
+        variables = getattr(owner, "__dict__", {})
+        for name in used.intersection(variables):
+            value = variables[name]
             if isinstance(value, _CONTAINERS):
-                yield f"{owner.__name__}.{name}", len(value)
+                yield f"{place}.{name}", len(value)
             elif type(value) is int:
-                yield f"{owner.__name__}.{name}", value
+                yield f"{place}.{name}", value

@@ -1,6 +1,7 @@
 """A failure that may come from the description of a type says what to change, and the changed type passes."""
 
 import warnings
+from unittest.mock import patch
 
 import pytest
 from hypothesis import Phase
@@ -64,6 +65,7 @@ class Deaf(Bag):
 
 
 @few_short_runs
+@patch("checkers.laws.shrink.STEPS_MAX", 2000)
 def notes_of(kind):
     with pytest.raises(LawBroken) as broken:
         laws(kind, steps=5, phases=[Phase.generate], derandomize=True)()
