@@ -21,6 +21,7 @@ from harness.plan.bundled import bundled, campaign_file
 from harness.plan.reading import decode, read_bytes
 from harness.support.errors import BadInput, require
 from harness.support.places import HARNESS, ROOT, in_checkout
+from harness.support.toml_file import TomlFile
 
 PYPROJECT = "pyproject.toml"
 SUBJECT_FILE = "subject.toml"
@@ -68,7 +69,8 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
         found: dict[str, Path] = {}
         for folder in self.folders:
             said = f"{folder} is no directory"
-            require(folder.is_dir(), PYPROJECT, "tool.knhk.campaigns", said)
+            source = TomlFile(PYPROJECT, self.root / PYPROJECT) if self.root else PYPROJECT
+            require(folder.is_dir(), source, "tool.knhk.campaigns", said)
             for path in sorted(folder.rglob("*.toml")):
                 if (
                     path.is_file()
@@ -221,15 +223,11 @@ def _table(path: Path) -> _Table | None:
     text = read_bytes(path)
     if b"knhk" not in text:  # errors in the file of an unrelated project must not stop a command
         return None
-    source = str(_short(path))
+    source = TomlFile(str(_short(path)), text)
     tool = decode(text, dict[str, Any], msgspec.toml.decode, source=source, kind="TOML").get("tool")
     if not isinstance(tool, dict) or "knhk" not in tool:
         return None
-    try:
-        return decode(tool["knhk"], _Table, msgspec.convert, source=source, kind="a table")
-    except BadInput as error:
-        keys = "" if error.place else f"; the keys are {', '.join(_Table.__struct_fields__)}"
-        raise BadInput(source, f"tool.knhk.{error.place}".rstrip("."), error.problem + keys) from None
+    return decode(tool["knhk"], _Table, msgspec.convert, source=source, kind="a table", under="tool.knhk")
 
 
 def _short(path: Path) -> Path:

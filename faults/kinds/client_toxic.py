@@ -40,7 +40,7 @@ class ClientToxic(NodesFault, frozen=True, tag="client-toxic"):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        require(self.type in ATTRIBUTES, f"type: is one of {', '.join(ATTRIBUTES)}")
+        require(self.type in ATTRIBUTES, f'type: unknown toxic "{self.type}"; one of {", ".join(ATTRIBUTES)}')
         known = ATTRIBUTES[self.type]
         for name, value in self.attributes.items():
             require(name in known, f"attributes: {self.type} has only {', '.join(known)}")

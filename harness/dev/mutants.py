@@ -45,6 +45,7 @@ from harness.embedded_mesh.places import SUBJECT, backend_of, embedded_campaigns
 from harness.fit.fit import Where
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import Transport
+from harness.plan.reading import decode, read_bytes
 from harness.search.results import SweepResult
 from harness.search.sweep import sweep_campaign
 from harness.subjects.subject import CONFIG, REFERENCE, Subject
@@ -119,10 +120,7 @@ def _bugs_of_checks(path: Path) -> Iterator[PlantedBug]:
     """Yield two bugs for each check that has a campaign.  Raises BadInput."""
     if not path.is_file():
         return
-    try:
-        checks = msgspec.toml.decode(path.read_bytes(), type=dict[str, _Check])
-    except msgspec.DecodeError as error:
-        raise BadInput(path.name, "", str(error)) from None
+    checks = decode(read_bytes(path), dict[str, _Check], msgspec.toml.decode, source=path.name, kind="TOML")
     for name, check in checks.items():
         if not check.shows:
             continue

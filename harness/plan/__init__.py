@@ -1,6 +1,7 @@
 """Makes a plan from a campaign (TOML) and a seed.  A plan has every operation and every fault with its time.
 
     campaign.py           the format of a campaign.  reading.py refuses a wrong key or value, and names its place
+    table_errors.py       words such an error in the terms of TOML, and toml_syntax.py an error of the parser
     compiler.py           makes the plan.  load.py draws its operations, and `faults.schedule` its faults
     plan.py               the format of a plan.  stored_plan.py reads one, and check.py checks that its parts fit
     workloads/            the types of load

@@ -2,7 +2,7 @@
 
 A campaign makes a claim and describes how to test it: cluster, network, load, faults, checks, and the expected verdict.
 A campaign contains no seed.  Only `name` and `shows` are required.  Unknown keys, wrong types and impossible values are
-refused with the file and the place, such as `halves.toml: faults[0].shape: ...`.
+refused with the file and the place, such as `halves.toml: line 9 in [[faults]]: faults[0].shape: ...`.
 
 The name of a time ends with its unit.  Nodes are numbered from 0.
 All fields, with examples, are in docs/reference/campaigns.md.
@@ -10,16 +10,18 @@ All fields, with examples, are in docs/reference/campaigns.md.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import cache, partial
 from pathlib import Path
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, ClassVar, Literal
 
 import msgspec
 from msgspec import Meta
 from msgspec.structs import replace
 
-from faults.kinds import FaultSpec, fault_table
+from faults.kinds import ALIASES, KINDS, FaultSpec, fault_table
 from faults.kinds.custom import CustomSpec
 from faults.kinds.reactive import ReactiveSpec
 from faults.kinds.upgrade import Version
@@ -32,6 +34,7 @@ from harness.plan.reading import decode, read_bytes
 from harness.plan.workloads.workload import Share, Shares
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, root_of
+from harness.support.toml_file import TomlFile
 
 DelayMs = Annotated[float, Meta(ge=0, le=60_000)]
 Loss = Annotated[float, Meta(ge=0, lt=1)]
@@ -245,6 +248,8 @@ class Fit(_Table, frozen=True):
 class Campaign(_Table, frozen=True):
     """A whole campaign.  `compiler.compile_campaign` checks that its fields fit together."""
 
+    NOT_KEYS: ClassVar = ("is_bundled", "file")
+
     name: str
     shows: str
     cluster: Cluster = Cluster()
@@ -263,6 +268,8 @@ class Campaign(_Table, frozen=True):
     swarm: Swarm | None = None
     is_bundled: bool = False
     """Whether the campaign is ours.  Only `read_campaign` sets it.  `fit.enabled` says nothing about that."""
+    file: str = ""
+    """The path of a user's campaign, for the lines in errors.  Only `read_campaign` sets it."""
 
     @property
     def is_swarm(self) -> bool:
@@ -315,7 +322,39 @@ def read_campaign(path: Path) -> Campaign:
     campaign = parse_campaign(text, source=path.name)
     folder = path.resolve().parent
     directories = (*(folder / name for name in campaign.python_path), folder, root_of(folder), Path.cwd())
-    return replace(campaign, python_path=tuple(str(directory.resolve()) for directory in directories))
+    python_path = tuple(str(directory.resolve()) for directory in directories)
+    return replace(campaign, python_path=python_path, file=str(path.absolute()))
+
+
+@contextmanager
+def errors_with_lines(campaign: Campaign, source: str) -> Iterator[None]:
+    """Give a BadInput about `source` the name of the campaign's file, and its line."""
+    try:
+        yield
+    except BadInput as error:
+        file = _file_with(campaign, error.place) if campaign.file and error.source == source else None
+        if file is None:
+            raise
+        raise BadInput(file, error.place, error.problem) from None
+
+
+def _file_with(campaign: Campaign, place: str) -> TomlFile | None:
+    """Return the campaign's file, if the part with this `place` is still as the file has it.
+
+    Fitting removes and adds faults, and a user may edit the file during a sweep.  `faults[2]` is then another table.
+    """
+    path = Path(campaign.file)
+    if not path.is_file():
+        return None
+    try:
+        text = read_bytes(path)
+        written = parse_campaign(text, source=path.name)
+    except BadInput:
+        return None
+    for field in ("tables", re.split(r"[.\[]", place)[0]):
+        if repr(getattr(written, field, None)) != repr(getattr(campaign, field, None)):  # nan is unequal to itself
+            return None
+    return TomlFile(path.name, text)
 
 
 @cache
@@ -326,7 +365,8 @@ def _bundled_campaign(text: bytes, source: str) -> Campaign:
 
 def parse_campaign(text: bytes, *, source: str) -> Campaign:
     """Read the campaign in `text`.  Raises BadInput, which names `source`."""
-    return campaign_from(decode(text, dict[str, Any], msgspec.toml.decode, source=source, kind="TOML"), source=source)
+    tables = decode(text, dict[str, Any], msgspec.toml.decode, source=source, kind="TOML")
+    return campaign_from(tables, source=TomlFile(source, text))
 
 
 def campaign_from(tables: dict[str, Any], *, source: str) -> Campaign:
@@ -358,8 +398,18 @@ def _with_placeholder(table: Any) -> Any:
     return table
 
 
+def _check_fault_names(tables: Any, source: str) -> None:
+    """Refuse an unknown `fault`.  The structs know neither the aliases nor the form of a user's fault."""
+    for index, table in enumerate(tables if isinstance(tables, list) else ()):
+        name = table.get("fault") if isinstance(table, dict) else None
+        if isinstance(name, str) and name not in KINDS and name != CustomSpec.__struct_config__.tag:
+            choices = f'{", ".join([*ALIASES, *KINDS])}, or your own fault as "module:name"'
+            raise BadInput(source, f"faults[{index}].fault", f'unknown fault "{name}"; one of {choices}')
+
+
 def _decode(tables: dict[str, Any], source: str) -> Campaign:
-    require("is_bundled" not in tables, source, "", "Object contains unknown field `is_bundled`")
+    for key in Campaign.NOT_KEYS:
+        require(key not in tables, source, place_in_file(tables, key), "unknown key")
     ready = dict(tables)
     for key, prepare in (("faults", fault_table), ("workloads", workload_table)):
         if isinstance(tables.get(key), list):
@@ -367,6 +417,7 @@ def _decode(tables: dict[str, Any], source: str) -> Campaign:
     if isinstance(ready.get("workloads"), list) and _fits_itself(tables):
         ready["workloads"] = [_with_placeholder(table) for table in ready["workloads"]]
     try:
+        _check_fault_names(ready.get("faults"), source)
         campaign = decode(ready, Campaign, msgspec.convert, source=source, kind="a campaign")
         for index, spec in enumerate(campaign.workloads):
             check_type(spec.type, source, f"workloads[{index}].type")

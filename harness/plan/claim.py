@@ -7,9 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from math import inf
+from typing import NoReturn
 
+import msgspec
+
+from checkers.checker import Checker
 from checkers.compose import CHECKERS, read_options
 from checkers.effects import effects_of
+from checkers.history import CheckEntry
 from checkers.values.decisions import FORK
 from faults.kinds import acts_like
 from faults.kinds.disconnect import Disconnect
@@ -25,6 +30,7 @@ from faults.kinds.twins import Twins
 from faults.kinds.upgrade import Upgrade
 from faults.planned import At, PlannedFault, all_capabilities
 from harness.plan.plan import Plan, fault_nodes, nodes_under, seats_of, strategy_seats
+from harness.plan.reading import decode
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference
 
@@ -157,13 +163,19 @@ def _try_checks(plan: Plan, source: str) -> None:
         try:
             read_options(check.name, check.options, plan.objects)
         except ValueError as error:
-            raise BadInput(source, f"checks[{index}].options", str(error)) from None
+            refuse_options(check, CHECKERS[check.name], error, source, f"checks[{index}].options")
         require(
             check.name not in named[:index],
             source,
             f"checks[{index}].name",
             "stands twice; a checker has one set of options",
         )
+
+
+def refuse_options(check: CheckEntry, checker: Checker, error: ValueError, source: str, place: str) -> NoReturn:
+    """Raise BadInput for options that `read_options` has refused with `error`.  A wrong key or value gets its place."""
+    decode(check.options, checker.options, msgspec.convert, source=source, kind="options", under=place)
+    raise BadInput(source, place, str(error)) from None
 
 
 def _check_expected(plan: Plan, source: str) -> None:

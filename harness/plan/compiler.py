@@ -6,7 +6,9 @@ nodes or checkers, and a claim whose assumptions the campaign itself breaks.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping, Sequence
+from functools import partial
 from itertools import chain, count, product
 from operator import attrgetter
 
@@ -39,9 +41,19 @@ from faults.roles import Role, loaded, read_finally, size_of
 from faults.schedule import compile_faults
 from harness.plan import limits
 from harness.plan.burst_load import NO_BURST, bursts_of, can_burst
-from harness.plan.campaign import TAKES, Campaign, CheckSpec, Cluster, OpenCampaign, Takes, Transport, WorkloadSpec
+from harness.plan.campaign import (
+    TAKES,
+    Campaign,
+    CheckSpec,
+    Cluster,
+    OpenCampaign,
+    Takes,
+    Transport,
+    WorkloadSpec,
+    errors_with_lines,
+)
 from harness.plan.check import check_cluster, check_name, check_nodes, check_object, check_plan
-from harness.plan.claim import check_required, wiped_by
+from harness.plan.claim import check_required, refuse_options, wiped_by
 from harness.plan.custom import checkers_named, fault_of, object_of, workload_named, workload_of
 from harness.plan.fault_writes import fault_writes
 from harness.plan.lag_writes import plan_lag_writes
@@ -98,22 +110,39 @@ def compile_campaign(
     workload that runs in place of the usual one.  A fault `operator` without an action draws from `operator_actions`.
     """
     require(0 <= seed < 1 << 63, source, "seed", f"{seed} is not in 0 .. 2^63 - 1")
-    if isinstance(campaign, OpenCampaign):
+    compile_drawn = partial(
+        _compile,
+        seed=seed,
+        source=source,
+        transport=transport,
+        takes=takes,
+        outline=outline,
+        roles=roles,
+        stand_ins=stand_ins,
+        operator_actions=operator_actions,
+    )
+    with errors_with_lines(campaign, source):
+        if not isinstance(campaign, OpenCampaign):
+            return compile_drawn(campaign)
         drawn, in_file = campaign.drawn(seed, source)
         try:
-            return compile_campaign(
-                drawn,
-                seed,
-                source=source,
-                transport=transport,
-                takes=takes,
-                outline=outline,
-                roles=roles,
-                stand_ins=stand_ins,
-                operator_actions=operator_actions,
-            )
+            return compile_drawn(drawn)
         except BadInput as error:
             raise BadInput(source, in_file(error.place), f"{error.problem} (drawn by seed {seed})") from None
+
+
+def _compile(
+    campaign: Campaign,
+    *,
+    seed: int,
+    source: str,
+    transport: Transport | None,
+    takes: Collection[Takes],
+    outline: bool,
+    roles: tuple[Role, ...],
+    stand_ins: Mapping[str, str],
+    operator_actions: tuple[str, ...],
+) -> Plan:
     campaign = _for_subject(campaign, roles, stand_ins)
     if campaign.names_code:
         search_in(campaign.python_path)
@@ -178,8 +207,20 @@ def compile_campaign(
         plan = replace(plan, fault_writes=fault_writes(zip(campaign.workloads, objects, strict=True), seed))
     plan = with_link_limit(plan, [fault for fault in faults if fault.required])
     if not outline:
-        check_plan(plan, source)
+        _check_compiled(plan, source)
     return plan
+
+
+def _check_compiled(plan: Plan, source: str) -> None:
+    """Check the plan.  Its faults are repeated and sorted by time, so an error gets the index of the fault's table."""
+    try:
+        check_plan(plan, source)
+    except BadInput as error:
+        in_plan = re.match(r"faults\[(\d+)\]", error.place)
+        if in_plan is None:
+            raise
+        table = plan.faults[int(in_plan[1])].id.rpartition("-")[2].partition(".")[0]
+        raise BadInput(source, f"faults[{table}]{error.place[in_plan.end() :]}", error.problem) from None
 
 
 def judges_latency(checks: Sequence[CheckSpec]) -> bool:
@@ -487,5 +528,5 @@ def checks_of(
             if entry.name in custom:
                 read_options(entry.name, entry.options, objects, custom)
         except ValueError as error:
-            raise BadInput(source, f"checks[{index}].options", str(error)) from None
+            refuse_options(entry, custom[entry.name], error, source, f"checks[{index}].options")
     return checks

@@ -83,7 +83,7 @@ def check_type(name: str, source: str, place: str) -> None:
     """Refuse a name that is neither that of a bundled workload nor a reference."""
     if name in BUNDLED or is_reference(name):
         return
-    message = f"Invalid enum value '{name}'; one of {', '.join(BUNDLED)}, or your own workload as \"module:name\""
+    message = f'unknown type "{name}"; one of {", ".join(BUNDLED)}, or your own workload as "module:name"'
     raise BadInput(source, place, message)
 
 
@@ -129,7 +129,4 @@ def fault_of(custom: Custom | CustomSpec, source: str = "", place: str = "faults
     if not (isinstance(kind, type) and issubclass(kind, Fault)):
         raise BadInput(source, place, f"{custom.name} is no subclass of knhk.Fault")
     require(kind.start is not Fault.start, source, place, f"{custom.name} has no method start")
-    try:
-        return decode(custom.fields, kind, msgspec.convert, source=source, kind="a fault")
-    except BadInput as error:
-        raise BadInput(source, f"{place}.{error.place}".rstrip("."), error.problem) from None
+    return decode(custom.fields, kind, msgspec.convert, source=source, kind="a fault", under=place)

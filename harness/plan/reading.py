@@ -15,13 +15,15 @@ from typing import Any, TypeVar
 import msgspec
 
 from checkers.history import DEPTH_MAX, LINE_BYTES_MAX, TOO_DEEP, HistoryError, is_too_deep, numbered_lines
+from harness.plan.table_errors import explain
+from harness.plan.toml_syntax import syntax_error
 from harness.support.errors import BadInput, require
 from harness.support.output import say
 from harness.support.system import has_posix
+from harness.support.toml_file import TOML_BYTES_MAX, TomlFile
 
 T = TypeVar("T")
 _PLACE = re.compile(r" - at `(?:key`? in `?)?\$\.?(.*)`$")
-TOML_BYTES_MAX = 1 << 20
 JSON_BYTES_MAX = LINE_BYTES_MAX
 NO_MEMORY = "is too large for the memory that this process may use"
 _CHUNK_BYTES = 1 << 20
@@ -51,16 +53,17 @@ def read_bytes(path: Path, *, bytes_max: int | None = None) -> bytes:
         raise BadInput(str(path), "", NO_MEMORY) from None
 
 
-def decode(data: Any, shape: type[T], decoder: Callable[..., T], *, source: str, kind: str) -> T:
+def decode(data: Any, shape: type[T], decoder: Callable[..., T], *, source: str, kind: str, under: str = "") -> T:
     """Decode `data`, bytes or plain tables, to the type `shape` with msgspec's `decoder`.  Raises BadInput.
 
-    The error names `source`, and `kind`, such as "TOML".
+    The error names `source`, and `kind`, such as "TOML".  `under` is the place of `data`, if it is a part of a file.
     """
     try:
         text = data.encode() if isinstance(data, str) else data
         if decoder is msgspec.toml.decode:
-            tables = pickle.loads(_pickled_tables(text))
-            return msgspec.convert(tables, shape, str_keys=True)
+            return _convert(_parse_toml(text, source), shape, TomlFile(source, text), under)
+        if decoder is msgspec.convert:
+            return _convert(data, shape, source, under)
         if decoder is msgspec.json.decode and is_too_deep(text):
             raise ValueError(TOO_DEEP)
         return decoder(data, type=shape)
@@ -75,6 +78,21 @@ def decode(data: Any, shape: type[T], decoder: Callable[..., T], *, source: str,
         raise BadInput(source, "", f"is not {kind}: {TOO_DEEP}") from None
     except MemoryError:
         raise BadInput(source, "", NO_MEMORY) from None
+
+
+def _convert(tables: Any, shape: type[T], source: str, under: str) -> T:
+    try:
+        return msgspec.convert(tables, shape, str_keys=True)
+    except msgspec.ValidationError as error:
+        place, problem = explain(str(error), tables, shape, in_file=isinstance(source, TomlFile) and not under)
+        raise BadInput(source, ".".join(filter(None, (under, place))), problem) from None
+
+
+def _parse_toml(text: bytes, source: str) -> Any:
+    try:
+        return pickle.loads(_pickled_tables(text))
+    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise syntax_error(str(source), text, error) from None
 
 
 @lru_cache(maxsize=256)
@@ -120,7 +138,7 @@ def each_line(path: Path, shape: type[T]) -> Iterator[T]:
         raise BadInput("", "", str(error)) from None
     if torn:
         others = f", like {len(torn) - 1} more" if len(torn) > 1 else ""
-        _note_once(f"{path}: line {torn[0]} is torn and was skipped{others}")
+        note_once(f"{path}: line {torn[0]} is torn and was skipped{others}")
 
 
 def require_memory_for(path: Path) -> None:
@@ -145,7 +163,8 @@ def _is_torn(line: bytes) -> bool:
 
 
 @cache
-def _note_once(note: str) -> None:
+def note_once(note: str) -> None:
+    """Print a remark about a file on standard error, unless this process has already printed it."""
     say(note, file=sys.stderr)
 
 

@@ -23,10 +23,12 @@ from harness.fit.fit import Where
 from harness.plan.bundled import bundled, large
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
+from harness.plan.reading import note_once
 from harness.plan.stored_plan import read_plan
 from harness.project import find_project
 from harness.run.packed import read_packed
 from harness.run.store import HISTORY, PLAN, find
+from harness.subjects.misplaced_keys import misplaced_keys
 from harness.subjects.option_choices import as_tables
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput, require
@@ -52,6 +54,8 @@ def where_to(backend: str, subject: Path | None, transport: str | None = None) -
     if backend not in BACKENDS:
         raise BadInput("--backend", "", f'unknown backend "{backend}"; one of {", ".join(BACKENDS)}')
     found = read_subject(subject)
+    for note in misplaced_keys(found):
+        note_once(note)
     return Where(backend, found.simulated() if has_virtual_time(backend) else found, transport)  # type: ignore[arg-type]
 
 

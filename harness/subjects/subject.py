@@ -9,7 +9,7 @@ import os
 import sys
 from collections.abc import Collection, Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
 
 import msgspec
 
@@ -67,6 +67,7 @@ from harness.subjects.tick_budgets import TickBudgets, check_tick_budgets
 from harness.support.errors import BadInput, require
 from harness.support.named import is_reference, search_in
 from harness.support.places import ROOT
+from harness.support.toml_file import TomlFile
 
 if TYPE_CHECKING:
     Tolerated = str
@@ -87,6 +88,8 @@ _METHODS_OF_THE_HARNESS = (
 
 class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """The program that runs as the nodes, as a TOML file describes it."""
+
+    NOT_KEYS: ClassVar = ("directory", "file", "compose_project", "maelstrom_workload", "option_choices")
 
     name: str
     command: tuple[str, ...] = ()
@@ -143,6 +146,11 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
         return hash((self.name, self.file))  # `options` cannot be hashed
 
     @property
+    def source(self) -> str:
+        """The source of a BadInput about one of the subject's keys."""
+        return self.name if self.file is None else TomlFile(self.file.name, self.file)
+
+    @property
     def adapter_file(self) -> Path:
         return self.directory / self.adapter
 
@@ -192,7 +200,8 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
         if any(map(is_reference, self.types)):
             search_in(self.python_path)
         stand_ins = self.stand_ins
-        return {name: workload_named(stand_ins.get(name, name), self.name, "types") for name in self.types}
+        source = self.source
+        return {name: workload_named(stand_ins.get(name, name), source, "types") for name in self.types}
 
     @property
     def stand_ins(self) -> dict[str, str]:
@@ -352,62 +361,61 @@ def read_subject(path: Path | None) -> Subject:
     if path is None:
         return REFERENCE
     text = read_bytes(path)
-    subject = decode(text, Subject, msgspec.toml.decode, source=path.name, kind="TOML")
-    written = decode(text, dict[str, Any], msgspec.toml.decode, source=path.name, kind="TOML")
+    source = TomlFile(path.name, text)
+    subject = decode(text, Subject, msgspec.toml.decode, source=source, kind="TOML")
+    written = decode(text, dict[str, Any], msgspec.toml.decode, source=source, kind="TOML")
     file = path.resolve()
     subject = msgspec.structs.replace(subject, directory=file.parent, file=file, compose_project=None)
-    require("option_choices" not in written, path.name, "option_choices", "is no key; write one_of in options")
-    options, choices = read_choices(subject.options, path.name)
+    require("option_choices" not in written, source, "option_choices", "is no key; write one_of in options")
+    options, choices = read_choices(subject.options, source)
     subject = msgspec.structs.replace(subject, options=options, option_choices=choices)
     if "maelstrom" in written:
-        subject = _as_maelstrom_program(subject, written, path.name)
+        subject = _as_maelstrom_program(subject, written, source)
     if subject.compose:
-        subject = _with_services(subject, path.name)
-    require(bool(subject.compose) or not subject.jobs, path.name, "jobs", "is for compose, and there is none")
-    subject = _with_roles(subject, path.name)
-    require(bool(subject.types or subject.adapter), path.name, "types", "names none")
-    require(bool(subject.transports), path.name, "transports", "names none")
+        subject = _with_services(subject, source)
+    require(bool(subject.compose) or not subject.jobs, source, "jobs", "is for compose, and there is none")
+    subject = _with_roles(subject, source)
+    require(bool(subject.types or subject.adapter), source, "types", "names none")
+    require(bool(subject.transports), source, "transports", "names none")
     for index, name in enumerate(subject.types):
-        check_type(name, path.name, f"types[{index}]")
+        check_type(name, source, f"types[{index}]")
     problem = f'"{DRIVERS}" is only for a compose project without an adapter'
-    require(DRIVERS not in subject.types or bool(subject.test_commands), path.name, "types", problem)
-    _check_consistency(subject, path.name)
+    require(DRIVERS not in subject.types or bool(subject.test_commands), source, "types", problem)
+    _check_consistency(subject, source)
     for index, name in enumerate(subject.invariants):
         fits = is_reference(name) and all(map(str.isidentifier, name.replace(":", ".", 1).split(".")))
-        require(fits, path.name, f"invariants[{index}]", f'"{name}" is not of the form "my_module:function"')
+        require(fits, source, f"invariants[{index}]", f'"{name}" is not of the form "my_module:function"')
     for index, pattern in enumerate(subject.data_files):
         inside = bool(Path(pattern).parts) and {"/", "//", ".."}.isdisjoint(Path(pattern).parts)
-        require(inside, path.name, f"data_files[{index}]", 'must lie in the data directory, such as "wal/*.log"')
-    require(subject.route != "leader" or "leader" in subject.offers, path.name, "route", 'needs offers = ["leader"]')
-    _check_operator_actions(subject, path.name)
+        require(inside, source, f"data_files[{index}]", 'must lie in the data directory, such as "wal/*.log"')
+    require(subject.route != "leader" or "leader" in subject.offers, source, "route", 'needs offers = ["leader"]')
+    _check_operator_actions(subject, source)
     if "resends" in subject.tolerates:
         has_jobs = any(workload.checker == job_effects.NAME for workload in subject.workloads.values())
-        require(has_jobs, path.name, "tolerates", 'has "resends", which needs the type job-queue')
+        require(has_jobs, source, "tolerates", 'has "resends", which needs the type job-queue')
     for index, name in enumerate(subject.unclaimed):
         claimed_by = why_claimed(subject, name)
         problem = f'gives up "{name}", but {claimed_by} claims it; remove one of the two'
-        require(not claimed_by, path.name, f"unclaimed[{index}]", problem)
+        require(not claimed_by, source, f"unclaimed[{index}]", problem)
     if subject.latency:
         problem = "is about the requests of an adapter's client, and a test command may send any number of them"
-        require(not subject.test_commands, path.name, "latency", problem)
-        subject.latency.check(path.name, len(subject.types), offers_leader="leader" in subject.offers)
-    check_tick_budgets(subject.ticks or {}, path.name)
+        require(not subject.test_commands, source, "latency", problem)
+        subject.latency.check(source, len(subject.types), offers_leader="leader" in subject.offers)
+    check_tick_budgets(subject.ticks or {}, source)
     if subject.quorum:
-        require(len(subject.roles) <= 1, path.name, "quorum", "needs equal nodes, and the file has several roles")
-        require(
-            bool(subject.types) and not subject.test_commands, path.name, "quorum", "needs types, whose writes stop"
-        )
+        require(len(subject.roles) <= 1, source, "quorum", "needs equal nodes, and the file has several roles")
+        require(bool(subject.types) and not subject.test_commands, source, "quorum", "needs types, whose writes stop")
     if subject.maelstrom:
         return subject
     if subject.adapter:
-        return _as_server(subject)
-    require(not choices, path.name, "options", "has choices, which are for an adapter, and there is none")
+        return _as_server(subject, written.get("adapter", ""), source)
+    require(not choices, source, "options", "has choices, which are for an adapter, and there is none")
     for key in ("ports", "user", "start_in_turn"):
-        require(not getattr(subject, key), path.name, key, "is for an adapter, and there is none")
+        require(not getattr(subject, key), source, key, "is for an adapter, and there is none")
     if not subject.command:
         return _as_process(subject)
     if not any(CONFIG in one for one in subject.command):
-        raise BadInput(path.name, "command", f"does not say where {CONFIG} goes")
+        raise BadInput(source, "command", f"does not say where {CONFIG} goes")
     return subject
 
 
@@ -499,14 +507,13 @@ def _as_maelstrom_program(subject: Subject, written: Collection[str], source: st
     )
 
 
-def _as_server(subject: Subject) -> Subject:
-    """Return the subject with the defaults for an adapter.  Raises BadInput."""
-    assert subject.file is not None
-    source = subject.file.name
+def _as_server(subject: Subject, top_adapter: str, source: str) -> Subject:
+    """Return the subject with the defaults for an adapter.  Roles may inherit `top_adapter`.  Raises BadInput."""
     takes = SERVER.takes if subject.takes == TAKES else subject.takes
     roles = {}
     for name, table in subject.roles.items():
-        has_start = _has_start(subject, table.adapter, source, "adapter" if subject.nodes else f"roles.{name}.adapter")
+        place = "adapter" if table.adapter == top_adapter else f"roles.{name}.adapter"
+        has_start = _has_start(subject, table.adapter, source, place)
         roles[name] = msgspec.structs.replace(table, is_asyncio=table.is_asyncio or has_start)
     is_asyncio = _has_start(subject, subject.adapter, source, "adapter") or subject.is_asyncio
     is_asyncio = all(table.is_asyncio for table in roles.values()) if roles else is_asyncio
@@ -535,10 +542,10 @@ def _as_process(subject: Subject) -> Subject:
     """
     assert subject.file is not None
     if not subject.python:
-        raise BadInput(subject.file.name, "", "names neither a command nor a Python class")
+        raise BadInput(subject.source, "", "names neither a command nor a Python class")
     for name, value in (("image", subject.image), ("offers", set(subject.offers).difference(CLASS.offers))):
         if value:
-            raise BadInput(subject.file.name, name, "is for a command, and there is none")
+            raise BadInput(subject.source, name, "is for a command, and there is none")
     return msgspec.structs.replace(subject, offers=("peers", "clock", *subject.offers), directory=ROOT)
 
 
@@ -548,7 +555,7 @@ def class_of(subject: Subject) -> type:
     try:
         return load_class(subject.python, subject.file.parent)
     except BadInput as error:
-        raise BadInput(subject.file.name, error.place, error.problem) from None
+        raise BadInput(subject.source, error.place, error.problem) from None
 
 
 def default_backend(subject: Subject) -> str:
@@ -578,7 +585,7 @@ def previous_of(subject: Subject) -> Subject:
     try:
         return read_subject(subject.file.parent / subject.previous)
     except BadInput as error:
-        raise BadInput(subject.file.name, "previous", str(error)) from None
+        raise BadInput(subject.source, "previous", str(error)) from None
 
 
 def why_claimed(subject: Subject, name: str) -> str:

@@ -1,6 +1,7 @@
 """Small modules that all others may use.
 
 errors.py             the exceptions, and the exit codes of the commands
+toml_file.py          gives an error in a TOML file its line, which toml_outline.py finds
 output.py             prints lines that may have text from files and from nodes
 progress.py           shows progress, and activity.py names work that reports none
 places.py             where our own files are

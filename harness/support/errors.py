@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from harness.support.toml_file import TomlFile
+
 EXIT_VALID = 0
 EXIT_INVALID = 1
 EXIT_UNKNOWN = 2
@@ -94,19 +96,23 @@ class Unsupported(Exception):
 
 
 class BadInput(Exception):
-    """Input that cannot be used.  The message is one line with the file, the place in it, and the problem."""
+    """Input that cannot be used.  The message is one line with the file, the place in it, and the problem.
+
+    If `source` is a TomlFile, the message also has the line and the table of `place`.
+    """
 
     def __init__(self, source: str, place: str, problem: str) -> None:
         problem = _storable(problem)
-        parts = [part for part in (source, place, " ".join(problem.split())) if part]
+        position, explained = source.explain(place, problem) if isinstance(source, TomlFile) else ("", problem)
+        parts = [part for part in (source, position, place, " ".join(explained.split())) if part]
         super().__init__(_storable(": ".join(parts)))
-        self.source = source
+        self.source = str(source)
         self.place = place
         self.problem = problem
 
     def __reduce__(self) -> tuple[type[BadInput], tuple[str, str, str], dict[str, object]]:
         """Make pickling possible, because a worker process sends this error to its parent process."""
-        return type(self), (self.source, self.place, self.problem), vars(self)
+        return type(self), (self.source, self.place, self.problem), {**vars(self), "args": self.args}
 
 
 class NotStarted(BadInput):

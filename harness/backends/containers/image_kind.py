@@ -50,7 +50,7 @@ def _obstacles(plan: Plan, subject: Subject) -> list[str]:
         if not version.image:
             return [f"{version.name} names no image for containers"]
         if problem := problem_here((version.image,)):
-            raise BadInput(version.name, "image", problem)
+            raise BadInput(version.source, "image", problem)
     return PROCESSES.obstacles(plan, subject)
 
 

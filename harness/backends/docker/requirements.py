@@ -39,7 +39,7 @@ def missing_here(plan: Plan, subject: Subject) -> list[str]:
         return [f"containers ({problem})"]
     problem = problem_here((subject.image,)) if subject.image else None
     if problem is not None:  # the user named this image, so this is wrong input
-        raise BadInput(subject.name, "image", problem)
+        raise BadInput(subject.source, "image", problem)
     if any("filter" in capabilities_needed(one) for one in plan.faults):
         problem = filter_problem_here()
     return [f"packet filter ({problem})"] if problem is not None else []

@@ -49,7 +49,7 @@ def check_ports(plan: Plan, subject: Subject) -> None:
     for fault in (planned.fault for planned in plan.faults):
         if isinstance(fault, PortToxic) and subject.ports and fault.port not in subject.ports:
             known = ", ".join(subject.ports)
-            raise BadInput(subject.name, "ports", f'has no "{fault.port}", which a toxic names; it has {known}')
+            raise BadInput(subject.source, "ports", f'has no "{fault.port}", which a toxic names; it has {known}')
 
 
 def proxied_ports(plan: Plan, subject: Subject) -> Mapping[str, int]:

@@ -43,7 +43,7 @@ class Invariants:
     """
 
     def __init__(self, plan: Plan, subject: Subject) -> None:
-        self.source = subject.file.name if subject.file else subject.name
+        self.source = subject.source
         self.running = ""
         self.problem: BadInput | None = None
         self._functions = [(name, _function(name, subject, self.source)) for name in plan.invariants]

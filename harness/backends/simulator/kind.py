@@ -27,7 +27,7 @@ def _of_class(plan: Plan, subject: Subject, artifacts: Path | None) -> Backend:
     try:
         invariants = guarded(lambda: Invariants(plan, subject)) if plan.invariants else None
     except Hung as error:
-        raise BadInput(subject.name, KEY, str(error)) from None
+        raise BadInput(subject.source, KEY, str(error)) from None
     return SimulatorBackend(plan, mesh, invariants=invariants)
 
 

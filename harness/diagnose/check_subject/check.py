@@ -131,7 +131,7 @@ def _check_contract(subject: Subject, transport: Transport | None) -> int:
     subject = msgspec.structs.replace(subject, types=tuple(types))
     chosen = transport or subject.transports[0]
     if chosen not in subject.transports:
-        raise BadInput(subject.name, "transports", f"lacks {chosen}")
+        raise BadInput(subject.source, "transports", f"lacks {chosen}")
     roster = str("stable" in subject.offers).lower()
     text = CAMPAIGN.format(roster=roster, transport=chosen, type=subject.types[0])
     plan = compile_campaign(parse_campaign(text.encode(), source="check-subject"), 0, source="check-subject")

@@ -97,7 +97,7 @@ class AsyncioRemote(Remote):
     def _spins(self, place: str) -> NoReturn:
         if self._invariant() or not self._backend.hosts:
             what = self._invariant() or "the import"
-            self._fail(BadInput(self._subject.name, KEY, f"{what} does not return ({place})"))
+            self._fail(BadInput(self._subject.source, KEY, f"{what} does not return ({place})"))
         life = cast(AsyncioNode, running.latest)
         if life.threads.started:
             fence.refuse(f"runs for {SPIN_S:g} s without a wait or a lock, perhaps until another thread acts")
