@@ -16,6 +16,7 @@ from typing import Any
 import msgspec
 from msgspec import inspect
 
+from checkers.words import clip
 from harness.support.toml_file import AT_THE_TOP, NAME_CHARACTERS_MAX, did_you_mean, nearest, spelt
 
 KeyPath = tuple[str | int, ...]
@@ -256,5 +257,5 @@ def _beyond_limit(problem: str, value: Any) -> str:
 
 
 def _shown(value: Any) -> str:
-    text = f"{value!s:.{NAME_CHARACTERS_MAX}}"
+    text = clip(str(value), NAME_CHARACTERS_MAX)
     return f'"{text}"' if isinstance(value, str) else text

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 
 from harness.support.errors import BadInput
 from harness.support.toml_file import TomlFile, position_of
@@ -38,4 +39,15 @@ def syntax_error(source: str, text: bytes, error: Exception) -> BadInput:
         problem += f" at column {found[2]}, in the value that begins on line {statement.line}"
         statement.line = len(lines)
     advice = "".join(f"; {advice}" for start, advice in _ADVICE.items() if message.startswith(start))
+    advice = _odd_character(lines[-1], int(found[2])) or advice
     return BadInput(source, position_of(statement), f"is not TOML: {problem}{advice}")
+
+
+def _odd_character(line: bytes, column: int) -> str:
+    """Return the end of the message if the parser has stopped at a character that is hard to tell in an editor."""
+    character = line.removesuffix(b"\r").decode()[column - 1 : column]
+    if character == "\r":
+        return "; lines must end with LF or CRLF, and not with CR"
+    if character.isascii():
+        return ""
+    return f"; it has U+{ord(character):04X} {unicodedata.name(character, '')}"

@@ -9,7 +9,7 @@ import msgspec
 
 from checkers.exposure.situations import SITUATIONS
 from faults.swarm import Swarm
-from harness.plan.campaign import parse_campaign
+from harness.plan.campaign import Campaign, parse_campaign
 from harness.plan.compiler import compile_campaign
 
 MANUAL = (Path(__file__).parents[2] / "docs" / "reference/campaigns.md").read_text()
@@ -31,7 +31,7 @@ def leaves(table, place=""):
     for key, value in table.items():
         if isinstance(value, dict) or key == "workloads":
             yield from leaves(value[0] if key == "workloads" else value, f"{place}{key}.")
-        elif key not in ("checks", "faults", "swarm", "is_bundled", "has_no_type"):
+        elif key not in ("checks", "faults", "swarm", "has_no_type", *Campaign.NOT_KEYS):
             yield place + key, value
 
 

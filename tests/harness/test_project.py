@@ -148,9 +148,12 @@ def test_testpaths_does_not_hide_the_campaigns(mesh, knhk):
 @pytest.mark.parametrize(
     ("table", "message"),
     [
-        ("subjekt = 'x'", "tool.knhk: Object contains unknown field `subjekt`; the keys are subject, "),
-        ("store = 7", "tool.knhk.store: Expected `str`"),
-        ("subject = 'subject.toml'\ncampaigns = ['gone']", "tool.knhk.campaigns: gone is no directory"),
+        ("subjekt = 'x'", 'line 2 in [tool.knhk]: tool.knhk.subjekt: unknown key; did you mean "subject"?'),
+        ("store = 7", "line 2 in [tool.knhk]: tool.knhk.store: must be a string"),
+        (
+            "subject = 'subject.toml'\ncampaigns = ['gone']",
+            "line 3 in [tool.knhk]: tool.knhk.campaigns: gone is no directory",
+        ),
     ],
 )
 def test_wrong_settings_are_one_line(mesh, knhk, table, message):

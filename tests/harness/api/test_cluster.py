@@ -118,7 +118,7 @@ def test_a_fault_without_an_effect_is_unknown():
         (lambda cluster: cluster[0].invoke("pop", type="gset"), 'no action "pop"; one of add, read'),
         (lambda cluster: cluster[0].invoke("add", b"", type="gset"), "not JSON"),
         (lambda cluster: cluster.partition([0], [9]), "partition: groups: no node 9"),
-        (lambda cluster: cluster.link(latency=1), "unknown field `latency`"),
+        (lambda cluster: cluster.link(latency=1), "latency: unknown key"),
         (lambda cluster: cluster.byzantine(1, strategy="forge"), "byzantine=[1]"),
         (lambda cluster: (cluster.kill(0), cluster.kill(0)), "dead already"),
         (lambda cluster: cluster.sleep(float("inf")), "limit of 3600 s"),

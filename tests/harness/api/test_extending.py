@@ -179,8 +179,8 @@ def test_a_wrong_checker_is_unknown(echo, checker):
     [
         ("PAIRS", "pairs", "workloads[0].type: my_code:pairs is no knhk.Workload"),
         ("my_code:small", "gone:small", "No module named 'gone'"),
-        ("limit", "limt", "checks[0].options: "),
-        ("0.2", '"x"', "faults[0].down_s: Expected `float`"),
+        ("limit", "limt", "checks[0].options.limt: unknown key"),
+        ("0.2", '"x"', "faults[0].down_s: must be a number"),
     ],
 )
 def test_a_wrong_name_or_field_is_one_line(right, wrong, message):

@@ -158,7 +158,7 @@ def test_a_backend_that_was_asked_for_and_is_not_there_fails_unless_skips_are_al
 
 def test_bad_input_is_one_line_that_names_the_place(run):
     code, output = run({"bad": HALVES.replace('shape = "halves"', 'shape = "halfs"')})
-    assert code == COLLECTION and 'bad.toml: faults[0].shape: unknown shape "halfs"' in output
+    assert code == COLLECTION and "bad.toml: line " in output and 'faults[0].shape: unknown shape "halfs"' in output
     assert "Traceback" not in output
 
 

@@ -200,7 +200,7 @@ def test_asyncio_nodes_share_no_module_that_the_invariants_import(subject):
     ],
 )
 def test_a_wrong_invariant_gets_one_line(subject, kind, body, options, line):
-    with pytest.raises(BadInput, match=f"^subject.toml: invariants.*{line}"):
+    with pytest.raises(BadInput, match=f"^subject.toml: line 4: invariants.*{line}"):
         run(subject(body, kind, **options))
 
 

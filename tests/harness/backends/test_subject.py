@@ -33,7 +33,7 @@ def test_without_a_file_it_is_the_reference_mesh() -> None:
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (GOOD + "colour = 1\n", "unknown field `colour`"),
+        (GOOD + "colour = 1\n", "line 4: colour: unknown key"),
         (GOOD.replace("[", '"', 1).replace('"]', '"', 1), "subject.toml"),
         (GOOD.replace("{config}", "node.toml"), "command: does not say where {config} goes"),
         (GOOD.replace('["gset"]', "[]"), "types: names none"),

@@ -132,38 +132,38 @@ type = "gset"
 @pytest.mark.parametrize(
     ("cluster", "rest", "says"),
     [
-        ("[cluster]\nnods = 4", "", "cluster: Object contains unknown field `nods`"),
-        ("[cluster]\nnodes = 'four'", "", "cluster.nodes: Expected `int`, got `str`"),
-        ("[cluster]\nnodes = 0", "", "cluster.nodes: Expected `int` >= 1"),
+        ("[cluster]\nnods = 4", "", "cluster.nods: unknown key; did you mean"),
+        ("[cluster]\nnodes = 'four'", "", "cluster.nodes: must be an integer, not a string"),
+        ("[cluster]\nnodes = 0", "", "cluster.nodes: must be at least 1, not"),
         ("[cluster]\nnodes = 4\nfaulty = 5", "", "cluster.faulty: 5 of 4 nodes"),
         ("[cluster]\nnodes = 6\nfaulty = 2", "", "cluster.faulty: 2 of 6 nodes"),
         ("[cluster]\nfanout = 9", "", "cluster.fanout: 9 is not in 1 .. 3"),
         (
             "[cluster]\nstrategy = 'best'",
             "",
-            "cluster.strategy: Invalid enum value 'best'; one of hybrid, nearest, random, region",
+            'cluster.strategy: unknown value "best"; one of hybrid, nearest, random, region',
         ),
         ("[cluster]\nregions = ['a']", "", "cluster.regions: names 1 of 4 nodes"),
         ("[cluster]\nstrategy = 'region'", "", 'cluster.strategy: "region" needs regions'),
         ("[cluster]\nstrategy = 'nearest'\nfanout = 1", "", 'cluster.fanout: under "nearest" is at least 2'),
         ("[cluster]\nregions = ['eu', ' ', 'us', 'us']", "", "cluster.regions: names 3 of 4 nodes"),
-        ("[cluster]\nframe_bytes_max = 100", "", "cluster.frame_bytes_max: Expected `int` >= 52000"),
-        ("[cluster]\ngossip_interval_ms = inf", "", "cluster.gossip_interval_ms: Expected `float` <= 60000"),
+        ("[cluster]\nframe_bytes_max = 100", "", "cluster.frame_bytes_max: must be at least 52000, not"),
+        ("[cluster]\ngossip_interval_ms = inf", "", "cluster.gossip_interval_ms: must be at most 60000, not"),
         ("", f"object = '{'x' * 300}'", "workloads[0].object: is empty, or has more than 256 bytes"),
-        ("[network]\nlatency_ms = -1.0", "", "network.latency_ms: Expected `float` >= 0"),
-        ("[network]\nloss = 1.5", "", "network.loss: Expected `float` < 1"),
+        ("[network]\nlatency_ms = -1.0", "", "network.latency_ms: must be at least 0, not"),
+        ("[network]\nloss = 1.5", "", "network.loss: must be below 1, not"),
         ("[network]\nbetween = [{source='a', target='b', latency_ms=1.0}]", "", "network.between[0].source"),
-        ("[load]\nduration_s = -3.0", "", "load.duration_s: Expected `float` >= 0.001"),
-        ("[load]\nduration_s = nan", "", "load.duration_s: Expected `float` >= 0.001"),
-        ("[load]\nduration_s = 1e-12", "", "load.duration_s: Expected `float` >= 0.001"),
-        ("[load]\noperation_timeout_ms = 1e-12", "", "load.operation_timeout_ms: Expected `float` >= 1"),
-        ("[load]\noperation_timeout_ms = nan", "", "load.operation_timeout_ms: Expected `float` >= 1"),
-        ("", "rate = 0.0", "workloads[0].rate: Expected `float` > 0"),
-        ("", "rate = inf", "workloads[0].rate: Expected `float` <= 100000"),
+        ("[load]\nduration_s = -3.0", "", "load.duration_s: must be at least 0.001, not"),
+        ("[load]\nduration_s = nan", "", "load.duration_s: must be at least 0.001, not"),
+        ("[load]\nduration_s = 1e-12", "", "load.duration_s: must be at least 0.001, not"),
+        ("[load]\noperation_timeout_ms = 1e-12", "", "load.operation_timeout_ms: must be at least 1, not"),
+        ("[load]\noperation_timeout_ms = nan", "", "load.operation_timeout_ms: must be at least 1, not"),
+        ("", "rate = 0.0", "workloads[0].rate: must be above 0, not"),
+        ("", "rate = inf", "workloads[0].rate: must be at most 100000, not"),
         (
             "",
             "object = 'a'\n[[workloads]]\ntype = 'list'",
-            "workloads[1].type: Invalid enum value 'list'; one of ewflag, gcounter, gset, ",
+            'workloads[1].type: unknown type "list"; one of ewflag, gcounter, gset, ',
         ),
         ("", "removes = 0.5", "workloads[0].removes: must be 0: a gset has no such operation"),
         ("", "nodes = [7]", "workloads[0].nodes: is [7]; name some of the correct nodes [0, 1, 2, 3]"),
@@ -196,11 +196,11 @@ type = "gset"
         ("", "[[faults]]\nfault='cut'\nshape='halves'\nstart_s=-1.0", "faults[0].start_s: is not in 0 .. "),
         ("", "[[faults]]\nfault='cut'\nshape='halves'\nstart_s=99.0", "faults[0].start_s: begins after the load"),
         ("", "[[faults]]\nfault='cut'\nshape='halves'\nduration_s=-1.0", "faults[0].duration_s"),
-        ("", f"[[faults]]\nfault='cut'\nshape='halves'\ntimes=1{'0' * 400}", "faults[0].times: Expected"),
+        ("", f"[[faults]]\nfault='cut'\nshape='halves'\ntimes=1{'0' * 400}", "faults[0].times: must be at most"),
         ("", "[[faults]]\nfault='pause'\nnodes=[4]", "faults[0].nodes: no node 4; nodes are 0 to 3"),
-        ("", "[[faults]]\nfault='kill'\nnodes=[0]\ndisk='melted'", "faults[0].disk: Invalid enum value 'melted'"),
+        ("", "[[faults]]\nfault='kill'\nnodes=[0]\ndisk='melted'", 'faults[0].disk: unknown value "melted"'),
         ("[cluster]\nnodes = 1", "[[faults]]\nfault='disconnect'\nnodes=[0]", "faults: disconnect-0 disconnects"),
-        ("", "[[faults]]\nfault='meteor'", "faults[0].fault: Invalid value 'meteor'; one of cut, link, pause, "),
+        ("", "[[faults]]\nfault='meteor'", 'faults[0].fault: unknown fault "meteor"; one of partition, cut, link, '),
         ("", "[[faults]]\nfault='byzantine'\nstrategy='lie'\nnodes=[0]", 'unknown strategy "lie"; one of'),
         (
             "",
@@ -220,7 +220,7 @@ type = "gset"
         ("", "[expect]\nvalidity='invalid'", "expect.anomalies: is empty"),
         ("", "[expect]\nanomalies=['diverged']", 'expect.anomalies: needs validity = "invalid"'),
         ("", "[requires]\ncapabilities=['cut', 'luck']", 'requires.capabilities[1]: unknown capability "luck"'),
-        ("[cluster]\nprobe_misses = 1", "", "cluster.probe_misses: Expected `int` >= 2"),
+        ("[cluster]\nprobe_misses = 1", "", "cluster.probe_misses: must be at least 2, not"),
         ("", "[[faults]]\nfault='byzantine'\nstrategy=[]\nnodes=[0]", "faults[0].strategy: names none"),
         (
             "",
@@ -239,6 +239,8 @@ def test_a_bad_campaign_is_one_line_that_names_the_place(tmp_path, capsys, clust
     output = capsys.readouterr()
     assert output.out == ""
     assert output.err.startswith("bad.toml: ") and says in output.err
+    is_about_absent_key = says.startswith(("assumes.", "expect.validity"))
+    assert output.err.startswith("bad.toml: line ") != is_about_absent_key
     assert output.err.count("\n") == 1 and "Traceback" not in output.err
     assert not (tmp_path / "store").exists(), "nothing is written half"
 
@@ -247,7 +249,7 @@ def test_a_name_that_no_directory_can_have_is_one_line(tmp_path, capsys):
     path = tmp_path / "bad.toml"
     path.write_text(CAMPAIGN.format(cluster="", rest="").replace('"x"', f'"{"x" * 300}"', 1))
     assert main(["run", str(path), "--store", str(tmp_path / "store")]) == EXIT_BAD_INPUT
-    assert capsys.readouterr().err == "bad.toml: name: is empty, or has more than 200 bytes\n"
+    assert capsys.readouterr().err == "bad.toml: line 2: name: is empty, or has more than 200 bytes\n"
 
 
 @pytest.mark.parametrize("command", ["replay", "check", "run"])
@@ -523,7 +525,8 @@ def test_a_campaign_says_who_it_is_and_what_it_shows(field, tmp_path, capsys):
     path = tmp_path / "bad.toml"
     path.write_text(CAMPAIGN.format(cluster="", rest="").replace(f'{field} = "', f'{field} = " "  # "'))
     assert main(["run", str(path), "--store", str(tmp_path / "store")]) == EXIT_BAD_INPUT
-    assert capsys.readouterr().err.startswith(f"bad.toml: {field}: is empty")
+    line = {"name": 2, "shows": 3}[field]
+    assert capsys.readouterr().err.startswith(f"bad.toml: line {line}: {field}: is empty")
 
 
 def test_a_bug_that_shows_on_real_nodes_alone_is_not_hunted_in_the_simulator(launcher, capsys):

@@ -164,7 +164,7 @@ def test_a_method_gets_the_object_and_the_value():
 
 @pytest.mark.parametrize("line", ['offers = ["events"]', 'takes = ["batches"]', "start_s = 0"])
 def test_a_key_that_an_adapter_cannot_serve_is_refused(tmp_path, line):
-    with pytest.raises(BadInput, match=f"subject.toml: {line.split()[0]}: "):
+    with pytest.raises(BadInput, match=f"subject.toml: line 4: {line.split()[0]}: "):
         a_server(tmp_path, toml=line)
 
 

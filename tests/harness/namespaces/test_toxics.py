@@ -86,7 +86,7 @@ def test_other_subjects_are_told_what_toxics_need(backend):
 @pytest.mark.parametrize(
     ("ports", "fields", "said"),
     [
-        ("peer = 1", 'type = "slice"', "is one of latency"),
+        ("peer = 1", 'type = "slice"', 'unknown toxic "slice"; one of latency'),
         ("peer = 1", 'type = "slicer"', "needs average_size above 0"),
         ("peer = 1", 'type = "timeout", attributes = { rate = 1 }', "has only timeout"),
         ("peer = 1", 'type = "timeout", attributes = { timeout = -1 }', "is not in 0"),

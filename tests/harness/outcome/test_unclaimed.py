@@ -155,7 +155,7 @@ def test_a_users_campaign_keeps_its_faults(cells):
     ],
 )
 def test_a_wrong_or_contradictory_word_is_refused(cells, keys, problem):
-    with pytest.raises(BadInput, match=rf"subject.toml: unclaimed\[0\]: .*{problem}"):
+    with pytest.raises(BadInput, match=rf"subject.toml: line 4: unclaimed\[0\]: .*{problem}"):
         cells(keys)
 
 

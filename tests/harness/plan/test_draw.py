@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.plan.campaign import parse_campaign
+from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import encode_plan
 from harness.support.errors import BadInput
@@ -61,21 +61,27 @@ def test_equal_seeds_give_equal_plans():
 @pytest.mark.parametrize(
     ("written", "instead", "said"),
     [
-        ("to = 6 }", "to = 1006 }", "cluster.nodes: Expected `int` <= 1000"),
+        ("to = 6 }", "to = 1006 }", "cluster.nodes: must be at most 1000, not"),
         ("to = 6 }", "too = 6 }", "cluster.nodes: a range is"),
         ("from = 4", "from = 6", "cluster.nodes: a range is"),
-        ('"hybrid"]', '"hybird"]', "cluster.one_of[1].strategy: Invalid enum value 'hybird'; one of hybrid, nearest"),
+        ('"hybrid"]', '"hybird"]', 'cluster.one_of[1].strategy: unknown value "hybird"; one of hybrid, nearest'),
         ("chance = 0.5", "chance = 5", "faults[0].chance: is a probability"),
-        ("pick = 2", "pick = 2.5", "one_of[1].faults[0].pick: Expected `int | null`"),
-        ("loss = 0.1", "loss = 1.1", "one_of[1].network.loss: Expected `float` < 1.0"),
-        ("latency_ms = 3", "latency_ms = -3", "one_of[1].network.between[0].latency_ms: Expected `float` >= 0.0"),
+        ("pick = 2", "pick = 2.5", "one_of[1].faults[0].pick: must be an integer, not a float"),
+        ("loss = 0.1", "loss = 1.1", "one_of[1].network.loss: must be below 1, not"),
+        ("latency_ms = 3", "latency_ms = -3", "one_of[1].network.between[0].latency_ms: must be at least 0, not"),
         ("pick = 2", "pick = 7", "one_of[1].faults[0].pick: 7 of "),
         ('"wipe", nodes', '"wipe", fault', "faults[1].one_of[1].fault: stands beside this one_of, too"),
         ('["gset", "orset"]', "[]", "workloads[0].type.one_of: is a list with one or more values"),
     ],
 )
-def test_a_mistake_is_one_line_with_its_place_in_the_file(written, instead, said):
+def test_a_mistake_is_one_line_with_its_place_in_the_file(written, instead, said, tmp_path):
     assert written in OPEN
+    path = tmp_path / "open.toml"
+    path.write_text(OPEN.replace(written, instead, 1))
     with pytest.raises(BadInput) as error:
-        plans(OPEN.replace(written, instead, 1), range(20))
-    assert str(error.value).startswith(f"open.toml: {said}")
+        campaign = read_campaign(path)
+        for seed in range(20):
+            compile_campaign(campaign, seed, source="open")
+    line = OPEN[: OPEN.index(written)].count("\n") + 1
+    file, position, rest = str(error.value).split(": ", 2)
+    assert file == "open.toml" and position.startswith(f"line {line} in [") and rest.startswith(said)

@@ -34,7 +34,7 @@ def test_a_copy_that_fits_itself_is_not_ours(tmp_path):
 
 @pytest.mark.parametrize("key", [{"is_bundled": True}, {"one_of": [{}, {"is_bundled": True}]}])
 def test_no_file_can_say_that_it_is_ours(key):
-    with pytest.raises(BadInput, match="unknown field `is_bundled`"):
+    with pytest.raises(BadInput, match="is_bundled: unknown key"):
         campaign_from(ONE_AWAY | key, source="mine.toml")
 
 

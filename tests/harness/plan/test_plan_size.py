@@ -39,7 +39,8 @@ def test_a_limit_of_the_process_gives_one_line(tmp_path):
     command = ["sh", "-c", 'ulimit -v 1000000; exec "$0" -m harness run large.toml', sys.executable]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
     [line] = done.stderr.splitlines()
-    assert done.returncode == 64 and line.startswith("large.toml: load.digest_interval_ms: plans 3,600,000 digests")
+    assert done.returncode == 64 and line.startswith("large.toml: line ")
+    assert "in [load]: load.digest_interval_ms: plans 3,600,000 digests" in line
 
 
 def test_more_open_values_need_no_more_draws_to_check_them():

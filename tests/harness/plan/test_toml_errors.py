@@ -126,6 +126,8 @@ def test_the_outline_has_what_the_parser_has():
         (ROLES + "faults = ['a'\nuser = 'b'", "line 10 in [roles.mailer]: is not TOML", "closing bracket is missing"),
         (ROLES + "user = '''\n\n[a]\n", "line 9 in [roles.mailer]: is not TOML", "at the end of the file"),
         (ROLES + "[roles.db]\n", "line 9: is not TOML", "[[double brackets]]"),
+        (ROLES + "user =\xa0'a'", "line 9 in [roles.mailer]: is not TOML", "U+00A0 NO-BREAK SPACE"),
+        (ROLES.replace("\n", "\r"), "line 1: is not TOML", "and not with CR"),
         (ROLES.encode() + b"# caf\xe9", "line 9: is not TOML", "save as UTF-8"),
         (TOP + '"a` - at `$.b" = 1', "Object contains", "$.b`"),
     ],
@@ -213,3 +215,9 @@ def test_a_key_of_the_subject_below_options_gets_one_note(capsys):
 )
 def test_a_real_option_gets_no_note(rest):
     assert not list(misplaced_keys(read_subject(written(TOP + rest))))
+
+
+def test_a_fault_that_only_the_plan_refuses_has_the_line_of_its_table(monkeypatch):
+    monkeypatch.setattr("harness.plan.check.fault_nodes", lambda planned: [9] if planned.id == "kill-1" else [])
+    first_in_time = written(FAULTS + "fault = 'kill'\nnodes = [1]\nstart_s = 1")
+    assert str(error_of(compiled, first_in_time)).startswith("file.toml: line 9 in [[faults]]: faults[1]: no node 9")

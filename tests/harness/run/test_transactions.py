@@ -114,7 +114,7 @@ def test_a_cycle_is_drawn_and_shrinking_starts_from_it(store):
 
 
 def test_an_unknown_model_is_refused_with_its_place(store):
-    with pytest.raises(BadInput, match=r'subject.toml: consistency: no consistency model "serial"; one of '):
+    with pytest.raises(BadInput, match=r'subject.toml: line 4: consistency: no consistency model "serial"; one of '):
         store("list-append", consistency="serial")
 
 

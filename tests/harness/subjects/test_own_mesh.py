@@ -134,7 +134,7 @@ def test_a_replay_finds_the_class_again_or_refuses(capsys, tmp_path, own):
 def test_a_class_that_cannot_be_used_is_one_line(capsys, tmp_path, own, text, said):
     code, told = run(capsys, tmp_path, tmp_path / "short.toml", own(text))
     assert code == 64 and told.count("\n") == 1
-    assert told.startswith(f"subject.toml: python: mesh_{tmp_path.name}:Node: ") and said in told
+    assert told.startswith(f"subject.toml: line 2: python: mesh_{tmp_path.name}:Node: ") and said in told
 
 
 def test_a_module_that_is_elsewhere_is_not_taken(capsys, tmp_path, own):
