@@ -158,6 +158,8 @@ class WorkloadSpec(Shares, frozen=True, kw_only=True):
     With `keep_evidence`, the load hides fewer losses, as `harness.plan.load` explains.
     """
 
+    NOT_KEYS: ClassVar = ("has_no_type",)
+
     type: str
     object: str = ""
     objects: Annotated[int, Meta(ge=1, le=1000)] = 3
