@@ -38,6 +38,7 @@ MODULES = {
     "harness.backends.simulator.aio.stack": "harness.backends.simulator.aio.net.stack",
     "harness.backends.simulator.aio.tcp": "harness.backends.simulator.aio.net.tcp",
     "harness.backends.simulator.aio.unsynced": "harness.backends.simulator.aio.disk.unsynced",
+    "harness.backends.simulator.lockstep.resolver": "harness.backends.simulator.tcpip.resolver",
     "harness.backends.simulator.lockstep.servers.network": "harness.backends.simulator.lockstep.network",
     "harness.bench": "harness.dev.bench",
     "harness.bench_docker": "harness.bench.docker",

@@ -17,7 +17,8 @@ from faults.kinds.in_middlebox import MiddleboxFault
 from faults.kinds.kind import LinksSpec, require
 from faults.middlebox.box import Policy
 from faults.middlebox.http_choice import ERRORS, Calls, Error
-from faults.middlebox.protocols import route_of
+from faults.middlebox.http_errors import HttpErrors
+from faults.middlebox.protocols import TOKEN, route_of
 from faults.words import on, phrase
 
 CALLS_MAX = 1_000_000
@@ -72,9 +73,6 @@ class HttpError(MiddleboxFault, frozen=True, tag="http-error"):
 
     @classmethod
     def policy(cls) -> type[Policy]:
-        # Only runs with this fault import h11.  The nodes of an asyncio program share what the harness has imported.
-        from faults.middlebox.http_errors import HttpErrors
-
         return HttpErrors
 
     @property
@@ -124,7 +122,7 @@ class HttpErrorSpec(LinksSpec, frozen=True, tag="http-error"):
     def _folded_route(self) -> str:
         if not self.route:
             return ""
-        is_route = re.fullmatch(r"[A-Z]+ /[!-~]*", self.route) is not None
+        is_route = re.fullmatch(rb"%b (/[!-~]*|\*)" % TOKEN, self.route.encode()) is not None
         require(is_route, 'route: a method and a path, such as "POST /orders/*/pay"')
         return route_of(*self.route.encode().split())
 

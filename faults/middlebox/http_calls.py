@@ -1,100 +1,142 @@
-"""Reads one HTTP/1 call from the bytes of its connection, and finds the places at which an error can hit it."""
+"""Pairs the requests of one HTTP/1 connection with its responses, and finds the places at which an error can hit."""
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterator
+from dataclasses import dataclass, field
+from http import HTTPStatus
 from typing import NamedTuple
 
-import h11
+from faults.middlebox.http_choice import Moment
+from faults.middlebox.http_framing import (
+    CannotFollow,
+    Content,
+    FinalStatus,
+    Framing,
+    Reader,
+    RequestHead,
+    ResponseHead,
+)
+from faults.middlebox.protocols import UNREADABLE, UPGRADED, route_of
 
-from faults.middlebox.protocols import route_of
-
-_STATUS_AT = len(b"HTTP/1.1 ")
-_FRAMING = (b"content-length", b"transfer-encoding")
-"""Without these headers, a body ends with its connection, and no caller could notice a cut."""
-
-
-class CannotFollow(Exception):
-    """The connection has another protocol, has changed to one, or has several calls at once."""
-
-
-class Progress(NamedTuple):
-    """What some bytes of a response have brought."""
-
-    begins: bool
-    """They are the first of the final response, so another response can still take its place."""
-    cut_at: int | None
-    """They have the beginning of a body.  A caller that gets only so many of them can tell that the rest is missing."""
-    has_passed: bool
-    """They have the last place at which the call can be hit."""
+PIPELINED_MAX = 10_000
+_WITHOUT_BODY = (HTTPStatus.NO_CONTENT, HTTPStatus.NOT_MODIFIED)
 
 
+@dataclass
 class Call:
-    """Each call has parsers of its own, so whether the connection is kept alive is left to its ends."""
+    method: bytes
+    route: str
+    lacks: set[Moment] = field(default_factory=lambda: {"before", "after", "body"})
+    """The moments that it has not had so far."""
+    has_successor: bool = False
+    """Whether the server has got a later request on the connection."""
+    has_passed: bool = False
+
+
+class Begun(NamedTuple):
+    """The head of the request is complete."""
+
+    call: Call
+    is_pipelined: bool
+
+
+class Chance(NamedTuple):
+    """An error can hit the call.  The caller must still get the response's new bytes up to the offset `at`."""
+
+    call: Call
+    moment: Moment
+    at: int = 0
+
+
+class Passed(NamedTuple):
+    """No error can hit the call any more."""
+
+    call: Call
+
+
+Step = Begun | Chance | Passed
+
+
+class Calls:
+    """Those of one connection.  Whether it is kept alive is left to its ends.  Both methods raise CannotFollow."""
 
     def __init__(self) -> None:
-        self.method = b""
-        self.route = ""
-        """It is known when the head of the request is complete."""
-        self._is_answered = False
-        self._request = h11.Connection(h11.SERVER)
-        self._response = h11.Connection(h11.CLIENT)
-        self._is_sent = False
-        self._has_passed = False
+        self.turned_into = ""
+        """After CannotFollow: the protocol that no error has hit, or "" if the connection has had no such calls."""
+        self._requests, self._responses = Reader(of_requests=True), Reader(of_requests=False)
+        self._unanswered: deque[Call] = deque()
+        self._is_within_request = False
+        self._is_interim = False
 
-    @property
-    def is_over(self) -> bool:
-        return self._is_sent and self._is_answered
+    def read_requests(self, data: bytes) -> Iterator[Step]:
+        # An error in place of these bytes would also take the rest of an earlier request, or overtake its response.
+        is_first = not self._is_within_request and not self._unanswered
+        for part in self._requests.read(data):
+            if isinstance(part, RequestHead):
+                call = self._begin(part)
+                yield Begun(call, is_pipelined=not is_first)
+                if is_first:
+                    yield _chance(call, "before")
+                is_first = False
+            elif not isinstance(part, Content):
+                self._is_within_request = False
 
-    def read_request(self, data: bytes) -> bool:
-        """Return whether these bytes complete the head.  Raises CannotFollow."""
-        had_head = bool(self.route)
-        if not had_head:  # h11 demands a Host header only in HTTP/1.1, and hand-written callers often send none
-            data = data.replace(b" HTTP/1.1\r\n", b" HTTP/1.0\r\n", 1)
-        for event in _events(self._request, data):
-            if isinstance(event, h11.Request):
-                self._begin(event)
-            elif isinstance(event, h11.EndOfMessage):
-                self._is_sent = True
-        return bool(self.route) and not had_head
-
-    def _begin(self, request: h11.Request) -> None:
-        if not request.http_version.startswith(b"1."):
+    def _begin(self, head: RequestHead) -> Call:
+        self.turned_into = UNREADABLE
+        framing = self._requests.declared_framing() or 0
+        if framing == "until-close" or len(self._unanswered) >= PIPELINED_MAX:
             raise CannotFollow
-        self.method = request.method
-        self.route = route_of(request.method, request.target)
-        # The method decides whether the response has a body.  No upgrade is offered, so h11 refuses the status 101.
-        self._response.send(h11.Request(method=request.method, target="/", headers=[("Host", "")]))
-        self._response.send(h11.EndOfMessage())
+        self._requests.expect_body(framing)
+        self._is_within_request = True
+        if self._unanswered:
+            self._unanswered[-1].has_successor = True
+        self._unanswered.append(Call(head.method, route_of(head.method, head.target)))
+        return self._unanswered[-1]
 
-    def read_response(self, data: bytes) -> Progress:
-        """Raises CannotFollow."""
-        if not self.route:
+    def read_responses(self, data: bytes) -> Iterator[Step]:
+        for part in self._responses.read(data):
+            if not self._unanswered:  # such as a 408, with which a server closes an idle connection
+                self.turned_into = ""
+                raise CannotFollow
+            call = self._unanswered[0]
+            if isinstance(part, FinalStatus):
+                yield _chance(call, "after", part.at)
+            elif isinstance(part, ResponseHead):
+                yield from self._read_head(call, part.status)
+            elif isinstance(part, Content):
+                if not call.has_passed:
+                    yield _chance(call, "body", part.at + part.length // 2)
+                    yield from _pass(call)
+            elif not self._is_interim:
+                yield from _pass(self._unanswered.popleft())
+
+    def _read_head(self, call: Call, status: int) -> Iterator[Step]:
+        is_tunnel = call.method == b"CONNECT" and 200 <= status < 300
+        if is_tunnel or status == HTTPStatus.SWITCHING_PROTOCOLS:
+            yield from _pass(call)
+            self.turned_into = UPGRADED
             raise CannotFollow
-        parser = self._response
-        is_at_start = parser.their_state is h11.SEND_RESPONSE and not parser.trailing_data[0]
-        is_final = data[_STATUS_AT : _STATUS_AT + 1] not in (b"", b"1")  # unlike "100 Continue"
-        had_passed, body_at, cut_at = self._has_passed, 0, None
-        for event in _events(parser, data):
-            if isinstance(event, h11.Response):
-                body_at = len(data) - len(parser.trailing_data[0])
-                self._has_passed = not any(name in _FRAMING for name, _ in event.headers)
-            elif isinstance(event, h11.Data) and not self._has_passed:
-                self._has_passed = True
-                cut_at = body_at + len(event.data) // 2
-            elif isinstance(event, h11.EndOfMessage):
-                self._is_answered = self._has_passed = True
-        return Progress(is_at_start and is_final, cut_at, self._has_passed and not had_passed)
+        self._is_interim = status < 200
+        framing = self._framing_of_response(call, status)
+        self._responses.expect_body(framing)
+        if framing == "until-close":  # no caller could notice a cut
+            yield from _pass(call)
+
+    def _framing_of_response(self, call: Call, status: int) -> Framing:
+        if self._is_interim or status in _WITHOUT_BODY or call.method == b"HEAD":
+            return 0
+        framing = self._responses.declared_framing()
+        return "until-close" if framing is None else framing
 
 
-def _events(parser: h11.Connection, data: bytes) -> Iterator[object]:
-    parser.receive_data(data)
-    try:
-        while (event := parser.next_event()) is not h11.NEED_DATA:
-            if event is h11.PAUSED:  # bytes follow the message, or another protocol may
-                if parser.trailing_data[0] or parser.their_state is h11.SWITCHED_PROTOCOL:
-                    raise CannotFollow
-                return
-            yield event
-    except h11.ProtocolError:
-        raise CannotFollow from None
+def _chance(call: Call, moment: Moment, at: int = 0) -> Chance:
+    call.lacks.discard(moment)
+    return Chance(call, moment, at)
+
+
+def _pass(call: Call) -> Iterator[Passed]:
+    if not call.has_passed:
+        call.has_passed = True
+        yield Passed(call)

@@ -92,14 +92,14 @@ class Choice:
             pair.to_spare = 1 + int(pair.random.random() * SPARED_MAX)
         return error
 
-    def passed(self, link: tuple[int, int], route: str) -> None:
-        """Count a call that has got its true response."""
+    def passed(self, link: tuple[int, int], route: str, lacked: Container[Moment]) -> None:
+        """Count a call that has got its true response.  It `lacked` these moments, as a 204 lacks a body."""
         pair = self._pair(link, route)
         if pair is None:
             return
         if pair.to_spare:
             pair.to_spare -= 1
-        elif pair.errors and pair.errors[0] == "cut-body":  # the route may never have a body
+        elif pair.errors and ERRORS[pair.errors[0]].moment in lacked:  # each call of the route may lack it
             pair.errors.rotate(-1)
 
     def _pair(self, link: tuple[int, int], route: str) -> _Pair | None:

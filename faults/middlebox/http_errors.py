@@ -8,32 +8,40 @@ sends, such as the rest of a large body.
 A call is hit in place of one of three segments:
 
     before    the one that completes the head of the request.  So the server never has a request to act on.
-    after     the first one of the final response
-    body      the one with the first bytes of the response's body.  The caller gets a part of that segment.
+    after     the one with the first digit of the final status
+    body      the one with the first bytes of the response's body
+
+In the last two cases, the caller gets the segment up to that place, so interim and earlier responses stay whole.
 
 A call is spared while its caller holds segments behind a gap, because those would mix with the forged ones.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from faults.fault import Proof
 from faults.middlebox.box import Middlebox, Policy
-from faults.middlebox.http_calls import Call, CannotFollow
+from faults.middlebox.http_calls import Begun, Call, Calls, Chance, Passed, Step
 from faults.middlebox.http_choice import ERRORS, HIT, HITS_TOLD_MAX, Choice, Error, Moment, Rule
-from faults.middlebox.http_responses import error_response
+from faults.middlebox.http_framing import CannotFollow
+from faults.middlebox.http_responses import VERSION, error_response
+from faults.middlebox.protocols import PIPELINED
 from faults.middlebox.tcp import WRAP, Flow, Kind, Segment, Stream, ack, remember, reset
 
 NOTHING_TO_HIT = "HTTP errors had nothing to hit: no plain HTTP/1.1 call passed their links"
+FORGED_BYTES_MAX = 8192
+"""In one segment."""
 
 
 class _Connection:
-    """`flow` leads from the caller to the server.  `call` is None once the connection cannot be followed."""
+    """`flow` leads from the caller to the server.  `calls` is None once the connection cannot be followed."""
 
     def __init__(self, syn: Segment) -> None:
         self.flow = syn.flow
         self.requests = Stream(syn)
         self.responses: Stream | None = None
-        self.call: Call | None = Call()
+        self.calls: Calls | None = Calls()
         self.forged_end = 0
 
 
@@ -84,48 +92,41 @@ class HttpErrors(Policy):
     def _follow(self, connection: _Connection, segment: Segment) -> list[Segment] | None:
         if segment.kind == "syn-ack" and connection.responses is None:
             connection.responses = Stream(segment)
-        call, responses = connection.call, connection.responses
-        if call is None or responses is None:
+        calls, responses = connection.calls, connection.responses
+        if calls is None or responses is None:
             return None
-        if call.is_over:
-            call = connection.call = Call()
         server_expects, caller_expects = connection.requests.expected, responses.expected
         may_hit = not responses.early
         is_request = segment.flow == connection.flow
         stream = connection.requests if is_request else responses
         data = stream.take(segment)
-        if stream.has_overflowed:
-            connection.call = None
-        if not data:
-            return None
-        read = self._read_request if is_request else self._read_response
         try:
-            answer = read(connection.flow, call, data, may_hit=may_hit)
+            if stream.has_overflowed:
+                raise CannotFollow
+            steps = calls.read_requests(data) if is_request else calls.read_responses(data)
+            answer = self._first_hit(connection.flow, steps, data, may_hit=may_hit)
         except CannotFollow:
-            connection.call = None
+            connection.calls = None
+            if calls.turned_into:
+                self.box.protocols.note_protocol(connection.flow.source, calls.turned_into)
             return None
         if answer is None:
             return None
         return [reset(connection.flow, server_expects), *self._take_over(connection, answer, caller_expects)]
 
-    def _read_request(self, flow: Flow, call: Call, data: bytes, *, may_hit: bool) -> bytes | None:
-        """Return the last bytes that the caller gets, if the call is hit."""
-        if not call.read_request(data):
-            return None
-        self.box.protocols.note_call(flow.source, call.route)
-        if may_hit and (error := self._hit(flow, call, "before")):
-            return error_response(ERRORS[error].status, call.method)
-        return None
-
-    def _read_response(self, flow: Flow, call: Call, data: bytes, *, may_hit: bool) -> bytes | None:
-        progress = call.read_response(data)
-        if may_hit and progress.begins and (error := self._hit(flow, call, "after")):
-            return error_response(ERRORS[error].status, call.method)
-        if may_hit and progress.cut_at is not None and self._hit(flow, call, "body"):
-            return data[: progress.cut_at]
-        if progress.has_passed:
-            for choice in self._in_force.values():
-                choice.passed(flow.link, call.route)
+    def _first_hit(self, flow: Flow, steps: Iterable[Step], data: bytes, *, may_hit: bool) -> bytes | None:
+        """Return the last bytes that the caller gets, if a call is hit at one of the steps that `data` brings."""
+        for step in steps:
+            call = step.call
+            if isinstance(step, Begun):
+                self.box.protocols.note_call(flow.source, call.route)
+                if step.is_pipelined:
+                    self.box.protocols.note_protocol(flow.source, PIPELINED)
+            elif isinstance(step, Passed):
+                for choice in self._in_force.values():
+                    choice.passed(flow.link, call.route, call.lacks)
+            elif may_hit and (error := self._hit(flow, call, step.moment)):
+                return _answer(step, error, data)
         return None
 
     def _hit(self, flow: Flow, call: Call, moment: Moment) -> Error | None:
@@ -143,17 +144,28 @@ class HttpErrors(Policy):
     def _take_over(self, connection: _Connection, answer: bytes, number: int) -> list[Segment]:
         """Return the segments for the caller, from `number` on."""
         remember(self._taken_over, connection.flow, self._followed.pop(connection.flow))
-        connection.call = None
-        parts: list[tuple[Kind, bytes]] = [("window", b""), ("data", answer), ("fin", b"")]
+        connection.calls = None
+        parts: list[tuple[Kind, bytes]] = [("window", b"")]
+        parts += [("data", answer[at : at + FORGED_BYTES_MAX]) for at in range(0, len(answer), FORGED_BYTES_MAX)]
+        parts.append(("fin", b""))
         forged = []
         for kind, data in parts:
-            if kind == "data" and not data:
-                continue
             end = (number + self.box.span(kind, data)) % WRAP
             forged.append(Segment(connection.flow.turned(), kind, number, end, connection.requests.expected, data))
             number = end
         connection.forged_end = number
         return forged
+
+
+def _answer(chance: Chance, error: Error, data: bytes) -> bytes:
+    """Return what the caller gets in place of the segment with this `data`."""
+    status, method = ERRORS[error].status, chance.call.method
+    if chance.moment == "before":
+        return VERSION + error_response(status, method)
+    if chance.moment == "body":
+        return data[: chance.at]
+    # "Connection: close" would promise that the server has acted on no later request (RFC 9112, 9.6).
+    return data[: chance.at] + error_response(status, method, announces_close=not chance.call.has_successor)
 
 
 def _swallow(connection: _Connection, segment: Segment) -> list[Segment]:

@@ -139,10 +139,10 @@ class Switch:
         """Without root, only this process has the right to set and read a node's rules."""
         return self.ports[port].nft(script)
 
-    def listen(self, port: int, address: tuple[str, int]) -> socket.socket:
-        """Return a UDP socket in the port's namespace.  Without root, only this process may enter there."""
+    def listen(self, port: int, address: tuple[str, int], type: int) -> socket.socket:
+        """Return a bound socket in the port's namespace.  Without root, only this process may enter there."""
         with inside(self.ports[port].namespace):
-            listener = socket.socket(type=socket.SOCK_DGRAM)
+            listener = socket.socket(type=type)
         listener.bind(address)
         return listener
 

@@ -13,7 +13,7 @@ from checkers.names import names_in
 from checkers.words import counted
 from faults.kinds.http_error import HTTP_ERRORS
 from faults.middlebox.http_choice import HIT
-from faults.middlebox.protocols import HTTP, HTTP2, TLS
+from faults.middlebox.protocols import HTTP, HTTP2, PIPELINED, TLS, UNREADABLE, UPGRADED
 from harness.subjects.subject import Subject
 
 USES_MAX = 1000
@@ -32,7 +32,7 @@ _ADVICE = {
     DNS: _Advice("dns", "look up names", "look-ups then fail or are late, and nodes return with new addresses"),
 }
 """For each protocol, the word of `tolerates` that brings its faults."""
-_UNREADABLE = {TLS: "TLS", HTTP2: "HTTP/2"}
+_UNREADABLE = {TLS: "TLS", HTTP2: "HTTP/2", UPGRADED: "upgraded connections", UNREADABLE: "unreadable HTTP"}
 
 Use = tuple[str, str]
 """A node, and the route or the host that it has asked for."""
@@ -59,6 +59,8 @@ class ProtocolUse(msgspec.Struct, kw_only=True):
             yield "HTTP errors hit", f"{words}; not {_examples(spared)}" if spared else words
         if unreadable := [name for protocol, name in _UNREADABLE.items() if protocol in self.seen]:
             yield "not tested with HTTP errors", f"{' and '.join(unreadable)} between the nodes"
+        if PIPELINED in self.seen:
+            yield "not tested with HTTP errors before the server acts", "requests behind others in a pipeline"
 
     def advice(self, subject: Subject) -> Iterator[str]:
         """Yield what each word of `tolerates` would add that the file lacks, if its faults have something to hit."""

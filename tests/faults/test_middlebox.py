@@ -141,10 +141,9 @@ def test_a_route_whose_body_cannot_be_cut_gets_the_next_error(response):
         (b"CONNECT b:80 HTTP/1.1\r\nHost: b\r\n\r\n", b"HTTP/1.1 200 OK\r\n\r\n"),
         (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", b""),
         (b"*1\r\n$4\r\nPING\r\n", b"+PONG\r\n"),
-        (GET + GET, OK),
     ],
 )
-def test_other_protocols_and_pipelines_pass_unchanged(request_, response):
+def test_other_protocols_pass_unchanged(request_, response):
     wire = Wire().send(UP, request_).send(DOWN, response).fail("503-before").send(UP, GET).send(DOWN, OK)
     assert (wire.data(UP), wire.data(DOWN)) == (request_ + GET, response + OK)
 
@@ -163,6 +162,8 @@ def test_so_many_calls_are_hit(calls, expected):
     [
         ("/v1/orders/17/pay?key=3", "/v1/orders/*/pay"),
         ("http://shop:80/users/a@b.org", "/users/*"),
+        ("HTTP://shop?all", "/"),
+        ("*", "*"),
         ("/jobs/0b9e4c1a-77aa-4c1e-9d7e-3f2a5b6c7d8e", "/jobs/*"),
     ],
 )

@@ -17,6 +17,7 @@ from harness.backends.containers.container import Container
 from harness.backends.containers.holders import joining_options, make_holder
 from harness.backends.containers.tools import SLEEP, namespace_of, tool_options
 from harness.backends.dns import settings
+from harness.backends.dns.messages import read_query
 from harness.backends.dns.resolver import Resolver
 from harness.backends.dns.settings import RESOLVER
 from harness.backends.dns.zone import answer, zone_of
@@ -52,11 +53,10 @@ def _dial_by_name(workshop: Workshop, stack: ExitStack) -> None:
     with inside(server_network):
         stack.enter_context(socket.create_server((SERVER_IP, PORT)))
 
-    zone = zone_of([SERVER], [SERVER_IP])
     with inside(client_network):
         listener = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
     listener.bind((settings.RESOLVER, settings.PORT))
-    resolver = stack.enter_context(closing(Resolver(lambda node, query, now: (answer(query, zone), 0))))
+    resolver = stack.enter_context(closing(Resolver(_reply)))
     resolver.serve(listener, 0)
 
     options = tool_options(workshop.client) | joining_options(workshop, holders[0])
@@ -66,6 +66,13 @@ def _dial_by_name(workshop: Workshop, stack: ExitStack) -> None:
     dialled = client.execute([sys.executable, "-S", "-c", DIAL], timeout_s=TIMEOUT_S)
     if dialled.code != 0:
         raise HostError(f"a container does not reach another by its name: {last_words(dialled.output)}")
+
+
+def _reply(asker: int, message: bytes, now: int, *, over_tcp: bool) -> tuple[bytes | None, int]:
+    query = read_query(message)
+    if query is None:
+        return None, 0
+    return answer(query, zone_of([SERVER], [SERVER_IP]), over_tcp=over_tcp), 0
 
 
 def _connect(client_network: int, server_network: int) -> None:

@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from ipaddress import IPv4Interface
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from checkers.exposure.protocols import DNS, USES
@@ -26,11 +27,12 @@ from faults.kinds.kind import BaseFault
 from faults.kinds.new_address import NewAddress
 from faults.switch import interface
 from harness.backends.adapter_calls import idle_nodes
-from harness.backends.dns.zone import NO_SUCH_NAME, SERVER_FAILURE, Zone, answer, question_of, zone_of
+from harness.backends.dns.messages import NO_SUCH_NAME, SERVER_FAILURE, read_query
+from harness.backends.dns.zone import Zone, answer, zone_of
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.plan import Plan
 from harness.subjects.adapter.adapter import Host
-from harness.subjects.adapter.addresses import AddressBook, movable
+from harness.subjects.adapter.addresses import AddressBook, FileBook, movable
 from harness.subjects.adapter.cluster import host_names
 from harness.subjects.subject import Subject, not_tolerated
 
@@ -147,11 +149,13 @@ class NameService:
                 fate = Fate(fate.code or CODES[fault.answer], max(fate.delay_ns, fault.delay_ms * MILLISECOND))
         return fate
 
-    def reply(self, asker: int, query: bytes, now: int) -> tuple[bytes | None, int]:
+    def reply(self, asker: int, message: bytes, now: int, *, over_tcp: bool) -> tuple[bytes | None, int]:
         """Return the answer to a message of DNS, if it gets one, and its delay."""
-        question = question_of(query)
-        fate = Fate() if question is None else self.look_up(asker, question.name, now)
-        return answer(query, self.zone, fate.code), fate.delay_ns
+        query = read_query(message)
+        if query is None:
+            return None, 0
+        fate = Fate() if query.error else self.look_up(asker, query.name, now)
+        return answer(query, self.zone, fate.code, over_tcp=over_tcp), fate.delay_ns
 
     def movable(self, nodes: Iterable[int]) -> list[int]:
         return [node for node in nodes if not self._why_kept(node)]
@@ -213,6 +217,15 @@ def service_of_nodes(plan: Plan, tell: Tell, book: AddressBook | None) -> NameSe
     if book is not None:
         service.expect_faults(book)
     return service
+
+
+def service_of_servers(plan: Plan, subject: Subject, tell: Tell, directory: Path) -> NameService | None:
+    """Return None if /etc/hosts is enough.  A program that tolerates faults of DNS may ask only DNS, in each run."""
+    if may_hit_names(plan, subject):
+        return service_of_nodes(plan, tell, FileBook(directory))
+    if TOLERANCE.word in subject.tolerates:
+        return service_of_nodes(plan, tell, None)
+    return None
 
 
 def ready_for_faults(service: NameService | None) -> NameService:

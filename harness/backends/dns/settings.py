@@ -8,6 +8,7 @@ from pathlib import Path
 RESOLVER, PORT = "127.0.0.11", 53
 """Where programs expect the resolver of a Docker network."""
 RESOLV_CONF = Path("/etc/resolv.conf")
+RESOLV_CONF_TEXT = f"nameserver {RESOLVER}\n"
 NSSWITCH_CONF = Path("/etc/nsswitch.conf")
 NSCD = Path("/var/run/nscd")
 
@@ -18,7 +19,7 @@ def resolver_files(directory: Path, *, without_daemons: bool) -> dict[Path, Path
     glibc may ask a daemon of this machine before any name server, such as nscd or systemd-resolved.  Those know no
     node.  So they must be left out, unless /etc/hosts has the names.
     """
-    texts = {RESOLV_CONF: f"nameserver {RESOLVER}\n"}
+    texts = {RESOLV_CONF: RESOLV_CONF_TEXT}
     if without_daemons and NSSWITCH_CONF.exists():
         texts[NSSWITCH_CONF] = re.sub(r"(?m)^\s*hosts:.*$", "hosts: files dns", NSSWITCH_CONF.read_text())
     for target, text in texts.items():

@@ -1,4 +1,4 @@
-"""The records A and PTR of a run's hosts, and the messages of DNS that ask for them (RFC 1035).
+"""The records A and PTR of a run's hosts.
 
 A name of several containers gives those that run, in a random order, as under Docker.  But a name whose containers are
 all dead still resolves, as a machine's name would.
@@ -8,17 +8,21 @@ from __future__ import annotations
 
 import random
 import socket
-import struct
 from collections.abc import Callable, Mapping, Sequence
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
-QUERY_BYTES_MAX = 4096
-HEADER = struct.Struct("!6H")
-TYPE_A, TYPE_PTR, CLASS_IN = 1, 12, 1
-ANSWER, SERVER_FAILURE, NO_SUCH_NAME = 0x8580, 2, 3
-"""The flags of an authoritative answer, and the codes that are added for errors."""
-NAME_OF_QUESTION = 0xC000 | HEADER.size
+from harness.backends.dns.messages import (
+    NO_SUCH_NAME,
+    TYPE_A,
+    TYPE_ANY,
+    TYPE_PTR,
+    Query,
+    Record,
+    encoded_name,
+    write_answer,
+)
+
 TTL_S = 600
 
 
@@ -36,16 +40,28 @@ class Zone(NamedTuple):
         """Return the address for each name of only one host."""
         return {name: self.ips[numbers[0]][0] for name, numbers in self.names.items() if len(numbers) == 1}
 
-    def records(self, name: str, type: int) -> list[bytes] | None:
-        """Return the data of each record, or None if there is no such name."""
-        if numbers := self.names.get(name):
-            chosen = list(filter(self.runs, numbers)) or list(numbers)
-            self.shuffle(chosen)
-            return [socket.inet_aton(self.ips[number][0]) for number in chosen] if type == TYPE_A else []
+    def addresses(self, name: str) -> list[str]:
+        numbers = self.names.get(name, ())
+        chosen = list(filter(self.runs, numbers)) or list(numbers)
+        self.shuffle(chosen)
+        return [self.ips[number][0] for number in chosen]
+
+    def hostname_at(self, name: str) -> str | None:
+        """`name` is that of a reverse lookup, such as "1.0.77.10.in-addr.arpa"."""
         for ips, hostname in zip(self.ips, self.hostnames, strict=True):
             if any(IPv4Address(ip).reverse_pointer == name for ip in ips):
-                return [_encoded(hostname)] if type == TYPE_PTR else []
+                return hostname
         return None
+
+    def records(self, name: str, type: int) -> list[Record] | None:
+        """Return None if there is no such name."""
+        if addresses := self.addresses(name):
+            records = [Record(TYPE_A, self.ttl_s, socket.inet_aton(ip)) for ip in addresses]
+        elif hostname := self.hostname_at(name):
+            records = [Record(TYPE_PTR, self.ttl_s, encoded_name(hostname))]
+        else:
+            return None
+        return [record for record in records if type in (record.type, TYPE_ANY)]
 
 
 def zone_of(hostnames: Sequence[str], interfaces: Sequence[str]) -> Zone:
@@ -54,39 +70,10 @@ def zone_of(hostnames: Sequence[str], interfaces: Sequence[str]) -> Zone:
     return Zone(names, [[own.partition("/")[0]] for own in interfaces], hostnames, runs=lambda number: True)
 
 
-def _encoded(name: str) -> bytes:
-    labels = [*name.encode().split(b"."), b""]
-    return b"".join(bytes([len(label)]) + label for label in labels)
-
-
-class Question(NamedTuple):
-    name: str
-    type: int
-    encoded: bytes
-
-
-def question_of(query: bytes) -> Question | None:
-    """Return the first question, or None if the query is malformed."""
-    labels, at = [], HEADER.size
-    try:
-        while length := query[at]:
-            labels.append(query[at + 1 : at + 1 + length].decode().lower())
-            at += 1 + length
-        type, _ = struct.unpack_from("!HH", query, at + 1)
-    except (IndexError, ValueError, struct.error):
-        return None
-    return Question(".".join(labels), type, query[HEADER.size : at + 5])
-
-
-def answer(query: bytes, zone: Zone, code: int = 0) -> bytes | None:
-    """Return the answer, or the error with this `code`.  A malformed query gets None."""
-    question = question_of(query)
-    if question is None:
-        return None
-    records = [] if code else zone.records(question.name, question.type)
+def answer(query: Query, zone: Zone, code: int = 0, *, over_tcp: bool = False) -> bytes:
+    """Return the answer, or the error with this `code`."""
+    code = query.error or code
+    records = [] if code else zone.records(query.name, query.type)
     if records is None:
         code, records = NO_SUCH_NAME, []
-    message = HEADER.pack(int.from_bytes(query[:2], "big"), ANSWER | code, 1, len(records), 0, 0) + question.encoded
-    for data in records:
-        message += struct.pack("!HHHIH", NAME_OF_QUESTION, question.type, CLASS_IN, zone.ttl_s, len(data)) + data
-    return message
+    return write_answer(query, code, records, over_tcp=over_tcp)

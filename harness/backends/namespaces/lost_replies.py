@@ -23,6 +23,7 @@ from faults.kinds.lost_reply import LostReply
 from faults.resets import EPHEMERAL, SPARED_NS
 from faults.switch.ports import find_tool
 from faults.switch.tcp_table import ports_of_others
+from harness.backends.dns.settings import RESOLVER
 from harness.backends.namespaces.control import AdapterControl
 from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.real.handler import Handler
@@ -86,6 +87,7 @@ def _table(fault: str) -> str:
 
 def _rules(table: str, *, every: int, spared_ports: Collection[int]) -> str:
     matches = ["iifname lo", "tcp flags psh", f"tcp dport {EPHEMERAL[0]}-{EPHEMERAL[-1]}"]  # a write ends with PSH
+    matches.append(f"ip saddr != {RESOLVER}")  # the answers of DNS have a fault of their own
     if spared_ports:
         matches.append(f"tcp dport != {{ {', '.join(map(str, sorted(spared_ports)))} }}")
     if every > 1:

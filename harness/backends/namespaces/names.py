@@ -1,4 +1,4 @@
-"""Gives real nodes each other's names: by /etc/hosts, or by our resolver in a compose project and under its faults."""
+"""Gives real nodes each other's names: by /etc/hosts, and by our resolver if the run has a name service."""
 
 from __future__ import annotations
 
@@ -8,11 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from harness.backends.dns.resolver import Resolver
-from harness.backends.dns.service import may_hit_names, service_of_nodes
+from harness.backends.dns.service import service_of_servers
 from harness.backends.dns.settings import PORT, RESOLVER, resolver_files
 from harness.backends.local.machines import LocalMachines
 from harness.subjects.adapter.adapter import Host
-from harness.subjects.adapter.addresses import FileBook
 from harness.subjects.subject import Subject
 
 
@@ -27,16 +26,18 @@ class Names:
     def start(self) -> None:
         """A compose project has made its name service already."""
         machines, plan = self._machines, self._machines.plan
-        if machines.dns is None and may_hit_names(plan, self._subject):
-            machines.dns = service_of_nodes(plan, machines.tell, FileBook(machines.directory))
+        if machines.dns is None:
+            machines.dns = service_of_servers(plan, self._subject, machines.tell, machines.directory)
         if machines.dns is not None:
             self._resolver = Resolver(machines.dns.reply)
             files = resolver_files(machines.directory, without_daemons=machines.dns.expects_faults)
             self._binds = {str(target): str(source) for target, source in files.items()}
 
     def serve(self, instance: int, node: int) -> None:
-        if self._resolver is not None:
-            listener: socket.socket = self._call("listen", instance, (RESOLVER, PORT))
+        if self._resolver is None:
+            return
+        for type in (socket.SOCK_DGRAM, socket.SOCK_STREAM):
+            listener: socket.socket = self._call("listen", instance, (RESOLVER, PORT), type)
             self._resolver.serve(listener, node)
 
     def binds(self, host: Host, home: Path) -> dict[str, str]:

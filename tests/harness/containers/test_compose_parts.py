@@ -13,7 +13,8 @@ from harness.backends.containers.compose.definitions import hostname_of, restart
 from harness.backends.containers.compose.names import addresses, names
 from harness.backends.containers.compose.storage import Storage
 from harness.backends.containers.process import NodeContainers, RestartPolicy
-from harness.backends.dns.zone import TYPE_A, TYPE_PTR, Zone, answer
+from harness.backends.dns.messages import TYPE_A, TYPE_PTR, read_query
+from harness.backends.dns.zone import Zone, answer
 from harness.subjects.compose.project import ComposeProject, Container
 from harness.subjects.compose.refusals import check_services
 from harness.support.errors import BadInput
@@ -68,8 +69,7 @@ def ask(name, type, *, running=(0, 1)):
     zone = Zone({"db": [0, 1]}, [["10.0.0.1"], ["10.0.0.2"]], ["one", "two"], running.__contains__)
     labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
     query = struct.pack("!6H", 7, 0x100, 1, 0, 0, 0) + labels + struct.pack("!BHH", 0, type, 1)
-    message = answer(query, zone)
-    assert all(answer(query[:length], zone) is None for length in range(len(query)))
+    message = answer(read_query(query), zone)
     records, rest = [], message[len(query) :]
     while rest:
         end = 12 + int.from_bytes(rest[10:12], "big")

@@ -39,7 +39,7 @@ from harness.backends.simulator.aio.disk import databases, file_calls
 from harness.backends.simulator.aio.host import call_apart
 from harness.backends.simulator.aio.launcher import WITH_SPARES
 from harness.backends.simulator.aio.modules import Finder, run_at_once
-from harness.backends.simulator.aio.net import authorities, descriptor_calls, openssl, tls
+from harness.backends.simulator.aio.net import authorities, c_ares, descriptor_calls, openssl, tls
 from harness.backends.simulator.aio.patching import undo_corrections
 from harness.backends.simulator.aio.remote import AsyncioRemote
 from harness.backends.simulator.aio.spares import Spares
@@ -115,6 +115,7 @@ def install_patches(plan: Plan, subject: Subject, root: Path, spares: Spares) ->
     for part in (ambient, thread_calls, logs, file_calls, descriptor_calls, fence, finder, native, openssl, tls):
         part.install()
     macos.install()
+    c_ares.install()
     for part in (processes, procfs, native_waits, databases):  # last, since `undo_corrections` removes later patches
         part.install()
 

@@ -42,6 +42,7 @@ from harness.backends.simulator.listing_order import listing_order_of
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.storm import Work
 from harness.backends.simulator.tcpip.frames import UDP, content_of, refusal_of
+from harness.backends.simulator.tcpip.resolver import serve_names
 from harness.backends.simulator.tcpip.stack import Lan
 from harness.backends.simulator.tcpip.tcp import ConnectionKey
 from harness.backends.simulator.view import ThreadsView
@@ -323,6 +324,7 @@ class AsyncioMesh(Mesh):
         place = replace(cluster[number], data=host.disk.path, _joined=joined)
         host.life = AsyncioNode(host, self.dns.for_adapter(place), random, self._agents)
         host.life.stack.before_look_up = partial(meet_faults, self.dns, host.life)
+        host.life.stack.start_resolver = partial(serve_names, host.life.stack, self.dns)
         if host.make_tap is not None:
             host.life.stack.tap = host.make_tap(host.life)
         return Calls(host.life, subject, self._turns, self._plan, patient=foreign)

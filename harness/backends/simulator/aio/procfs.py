@@ -3,6 +3,8 @@
 Real sizes and times differ between two runs of a seed, and a program may send them or act on them.  So the files with
 such figures are made up: a process has a fixed size, and has used no processor time.  They are written to a directory
 of the run, and each call that names one gets that path.  The other files are those of the run's real process.
+
+/etc/resolv.conf is made up in the same way, so that a resolver that is written in Python asks ours.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from harness.backends.dns.settings import RESOLV_CONF, RESOLV_CONF_TEXT
 from harness.backends.simulator.aio import processes
 from harness.backends.simulator.aio.node import AsyncioNode
 from harness.backends.simulator.aio.patching import correct, outside
@@ -26,6 +29,7 @@ PAGE_KIB = os.sysconf("SC_PAGE_SIZE") // 1024
 TICK_NS = 10**9 // os.sysconf("SC_CLK_TCK")
 NOWHERE = "/proc/0"
 """No process has this directory."""
+_RESOLV_CONF_SPELLINGS = (str(RESOLV_CONF), RESOLV_CONF)
 
 
 def _thread_ids(life: AsyncioNode, pid: int) -> list[int]:
@@ -148,11 +152,13 @@ def _real_path(node: AsyncioNode, parts: tuple[str, ...]) -> str:
 
 def _redirected(real: Callable[..., Any], keyword: str, node: AsyncioNode, *args: Any, **options: Any) -> Any:
     path = args[0] if args else options.get(keyword)
-    parts = _parts(path)
-    if not parts:
+    if parts := _parts(path):
+        real_path = _real_path(node, parts)
+    elif path in _RESOLV_CONF_SPELLINGS:
+        real_path = _file_with(node, RESOLV_CONF_TEXT)
+    else:
         return real(*args, **options)
     options.pop(keyword, None)
-    real_path = _real_path(node, parts)
     return real(os.fsencode(real_path) if isinstance(path, bytes) else real_path, *args[1:], **options)
 
 

@@ -14,8 +14,8 @@ from harness.backends.dns.service import Move
 from harness.backends.simulator.lockstep.kernel.interfaces import NetworkNamespace
 from harness.backends.simulator.lockstep.kernel.machine.socket_pairs import Pairs
 from harness.backends.simulator.lockstep.kernel.machine.wires import Wires
-from harness.backends.simulator.lockstep.resolver import serve_names
 from harness.backends.simulator.loop import Loop
+from harness.backends.simulator.tcpip.resolver import serve_names
 from harness.backends.simulator.tcpip.stack import LOOPBACK_NS, Lan, Stack
 from harness.subjects.adapter.adapter import Host
 

@@ -7,5 +7,6 @@ Asyncio programs (`..aio`) and supervised programs (`..lockstep`) both use it, a
     stack.py, ports.py        the way of a frame to its socket
     tcp.py, pieces.py         one end of a connection, and where its bytes are split
     frames.py, addresses.py   the formats
+    resolver.py               the name server at 127.0.0.11
     socket_words.py           names a socket for a person
 """

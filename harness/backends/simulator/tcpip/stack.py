@@ -28,6 +28,7 @@ from typing import Protocol
 from faults.client_toxics import ClientToxics
 from faults.resets import EPHEMERAL, Resets
 from harness.backends.dns.service import Move, NameService
+from harness.backends.dns.settings import RESOLVER
 from harness.backends.simulator.storm import KIB_BITS
 from harness.backends.simulator.tcpip.addresses import (
     ANY,
@@ -150,6 +151,9 @@ class Stack:
         self.tap: SocketTap | None = None
         self.before_look_up: Callable[[str], None] | None = None
         """Gets each name of a node that `resolve` is asked for.  It may take time, and raise an error."""
+        self.start_resolver: Callable[[], None] | None = None
+        """Called before the first query.  Until then, the port of DNS is free for the program."""
+        self.name_service = lan.dns
         self.ip = node.place.ip
         self._retired = lan.dns.retired if lan.dns else set()
         self.strict = lan.strict
@@ -185,10 +189,17 @@ class Stack:
             endpoint.release()
 
     def resolve(self, name: str, family: int = socket.AF_INET) -> str:
+        if name not in self._names:
+            name = self._as_known(name)
         is_known_name = self._names.get(name, name) != name
         if is_known_name and self.before_look_up is not None:
             self.before_look_up(name)
         return resolve(self._names, name, family)
+
+    def _as_known(self, name: str) -> str:
+        """Return a node's name as it is spelled here.  DNS ignores the case, and a last dot."""
+        wanted = name.lower().removesuffix(".")
+        return next((known for known in self._names if wanted and known.lower() == wanted), name)
 
     def follow(self, move: Move) -> None:
         """This node or a peer has a new address."""
@@ -236,6 +247,9 @@ class Stack:
         raise os_error(errno.EADDRNOTAVAIL)
 
     def check_route(self, ip: str) -> None:
+        if ip == RESOLVER and self.start_resolver is not None:
+            start, self.start_resolver = self.start_resolver, None
+            start()
         is_on_network = ip.startswith(SUBNETS) or ip in self.agents or ip in self._retired
         if not (is_on_network or self.is_own(ip) or is_for_all(ip)):
             raise os_error(errno.ENETUNREACH)

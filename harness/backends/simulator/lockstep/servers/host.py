@@ -33,7 +33,7 @@ from faults.switch import interface
 from harness.backends import adapter_calls
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S, ATTEMPT_SECONDS, HARNESS, NOT_RUNNING, Call
 from harness.backends.backend import Answer, Op
-from harness.backends.dns.service import NameService, may_hit_names, service_of_nodes
+from harness.backends.dns.service import NameService, service_of_servers
 from harness.backends.lookups import find_program, identity_of
 from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.file_sites import site_name
@@ -69,7 +69,6 @@ from harness.plan.settings import chosen_options
 from harness.subjects.adapter import LISTENS
 from harness.subjects.adapter.adapter import JOIN, READY, RECOVER, RECOVER_SECONDS, first_to_prepare
 from harness.subjects.adapter.adapter import Host as Place
-from harness.subjects.adapter.addresses import FileBook
 from harness.subjects.adapter.cluster import cluster_of
 from harness.subjects.adapter.recipe import Recipe
 from harness.subjects.start_turns import StartTurns
@@ -486,9 +485,7 @@ class ServerMesh(LockstepMesh):
         return interface(number)
 
     def _make_name_service(self) -> NameService | None:
-        if not may_hit_names(self.plan, self.subject):
-            return None
-        return service_of_nodes(self.plan, self._tell, FileBook(self.directory))
+        return service_of_servers(self.plan, self.subject, self._tell, self.directory)
 
     def _tell(self, node: int, name: str, data: dict[str, Any]) -> None:
         self.backend.hosts[node].tell(name, data)
