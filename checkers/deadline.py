@@ -45,10 +45,14 @@ SHOWN_BY_THE_END = {"convergence": ("late",), "log": ("lost-entry",), "queue": (
 LONG_STILL = 0.5
 """Answers have long stood still if they did not change for this share of the wait."""
 WHERE = "`deadline_s` in the subject's file (if your own campaign sets it in [cluster]: there, and run it again)"
+AFTER_A_MOVE = (
+    "a node has got a new address; if the nodes tell each other their addresses, let them tell node.name in place of "
+    "node.ip"
+)
 
 
 def deadline_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[str]:
-    """Return one note if a longer wait after the heal could have changed one of the anomalies."""
+    """Return a note if a longer wait after the heal could have changed an anomaly, and one if a node has moved."""
     anomalies = [(found.checker, anomaly) for found in results for anomaly in found.anomalies]
     if not anomalies or (due := _due(evidence)) is None:
         return []
@@ -65,7 +69,12 @@ def deadline_notes(evidence: Evidence, results: Sequence[CheckResult]) -> list[s
             requests = [late_lines[line] for line in anomaly.events if line in late_lines]
         if requests:
             shown_by.setdefault(f"{checker}/{anomaly.name}", requests)
-    return [_note(evidence, shown_by)] if shown_by else []
+    if not shown_by:
+        return []
+    notes = [_note(evidence, shown_by)]
+    if any("addresses" in event.evidence for _, event in evidence.faults):
+        notes.append(AFTER_A_MOVE)
+    return notes
 
 
 def _note(evidence: Evidence, shown_by: dict[str, list[Operation]]) -> str:

@@ -58,7 +58,10 @@ class ProtocolUse(msgspec.Struct, kw_only=True):
             words = f"{len(self.http_hits)} of {pairs} of caller and route"
             yield "HTTP errors hit", f"{words}; not {_examples(spared)}" if spared else words
         if unreadable := [name for protocol, name in _UNREADABLE.items() if protocol in self.seen]:
-            yield "not tested with HTTP errors", f"{' and '.join(unreadable)} between the nodes"
+            words = f"{' and '.join(unreadable)} between the nodes"
+            if TLS in self.seen:
+                words += "; switch TLS off for the test, if you can"
+            yield "not tested with HTTP errors", words
         if PIPELINED in self.seen:
             yield "not tested with HTTP errors before the server acts", "requests behind others in a pipeline"
 

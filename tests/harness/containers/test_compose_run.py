@@ -44,6 +44,7 @@ AS_UNDER_COMPOSE = {
     ADDRESSES.format("supplier"): "127.0.0.9",
     ADDRESSES.format("till front-desk checkout the-till"): "172.29.3.10",
     ADDRESSES.format("clerk") + " | wc -l": "2",
+    "export RES_OPTIONS=use-vc; " + ADDRESSES.format("clerk") + " | wc -l": "2",  # over TCP
     "grep nameserver /etc/resolv.conf": "nameserver 127.0.0.11",
     "cut -d' ' -f1 /board/till": "172.29.3.10",
 }

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import socket
+import struct
 import sys
 import time
 from contextlib import closing, suppress
@@ -10,6 +11,7 @@ from pathlib import Path
 
 PORT = 7000
 CACHED_S = 30
+TYPE_A, TYPE_AAAA = 1, 28
 
 
 class Store:
@@ -25,6 +27,25 @@ class Store:
         return [int(word) for word in path.read_text().split()]
 
 
+async def ask_over_tcp(name):
+    """Send two queries at once, as glibc does, but split within the first length.  Only DNS is asked."""
+    reader, writer = await asyncio.open_connection(Path("/etc/resolv.conf").read_text().split()[1], 53)
+    with closing(writer):
+        data = b""
+        for type in (TYPE_AAAA, TYPE_A):
+            query = struct.pack(f"!6H{len(name) + 1}pxHH", type, 0x100, 1, 0, 0, 0, name.encode(), type, 1)
+            data += len(query).to_bytes(2) + query
+        writer.write(data[:1])
+        await asyncio.sleep(0.001)
+        writer.write(data[1:])
+        writer.write_eof()
+        for _ in range(2):
+            answer = await reader.readexactly(int.from_bytes(await reader.readexactly(2)))
+            if int.from_bytes(answer[:2]) == TYPE_A and not answer[3] & 15:
+                return socket.inet_ntoa(answer[-4:])
+    raise OSError("the lookup has failed")
+
+
 class Caller:
     def __init__(self, store, variant):
         self.store, self.variant = store, variant
@@ -37,6 +58,8 @@ class Caller:
             raise OSError("there is no store")
         if self.variant == "keeps-address" or (self.variant == "caches" and time.monotonic() < self.expires):
             return self.ip
+        if self.variant == "over-tcp":
+            return await ask_over_tcp(self.store)
         try:
             found = await asyncio.get_running_loop().getaddrinfo(self.store, PORT, family=socket.AF_INET)
         except socket.gaierror as error:
@@ -75,6 +98,8 @@ def arguments(node):
     variant, store = node.options["variant"], node.nodes[0]
     if node == store:
         return "", variant
+    if variant == "other-spelling":
+        return f"{store.name.upper()}.", variant
     is_by_address = variant == "by-address" or (variant == "mixed" and node.number == 2)
     return store.ip if is_by_address else store.name, variant
 

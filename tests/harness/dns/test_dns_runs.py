@@ -6,6 +6,7 @@ import pytest
 
 import knhk
 from checkers.evidence.load import NO_PROCESSOR
+from checkers.deadline import AFTER_A_MOVE
 from faults.kinds import TOLERANCES
 from faults.kinds.dns import Dns
 from harness.backends.dns.service import NO_LOOK_UPS
@@ -61,6 +62,27 @@ def test_a_caller_that_looks_up_again_passes(tmp_path, adapter, backend):
 
 
 @everywhere
+def test_lookups_over_tcp_meet_the_faults(tmp_path, adapter, backend):
+    late = '{ fault = "dns", nodes = [1], start_s = 0.6, duration_s = 0.3, answer = "late", delay_ms = 20 }'
+    subject = subject_of(tmp_path, "over-tcp", adapter)
+    outcome = run(subject, f"{FAIL}, {late}", nodes=2, seconds=1, backend=backend)
+    assert not anomalies(outcome)
+    assert all(proof["bites"] for proof in proofs(outcome).values())
+    assert {op.ok for op in outcome.evidence.operations if op.node == 1} == {True, False}
+
+
+@everywhere
+def test_the_resolver_also_answers_in_a_run_without_its_faults(tmp_path, adapter, backend):
+    outcome = run(subject_of(tmp_path, "over-tcp", adapter), nodes=2, seconds=0.2, backend=backend, repeat=False)
+    assert {op.ok for op in outcome.evidence.operations if op.node == 1} == {True}
+
+
+def test_a_name_may_have_capitals_and_a_last_dot(tmp_path):
+    outcome = run(subject_of(tmp_path, "other-spelling"), FAIL, nodes=2, backend="sim", repeat=False)
+    assert not anomalies(outcome) and proofs(outcome)["dns-0"]["bites"] > 0
+
+
+@everywhere
 def test_a_caller_that_keeps_the_address_is_found(tmp_path, no_caches, adapter, backend):
     subject = subject_of(tmp_path, "keeps-address", adapter)
     # The load must first show that both nodes serve.  On a busy machine, few requests end in the first second.
@@ -69,6 +91,7 @@ def test_a_caller_that_keeps_the_address_is_found(tmp_path, no_caches, adapter, 
     if outcome.verdict.validity == "unknown" and outcome.evidence.starved:
         pytest.skip(f"{NO_PROCESSOR}, so the run cannot tell a stuck node from a late one")
     assert "not-recovered" in anomalies(outcome)
+    assert AFTER_A_MOVE in outcome.verdict.notes
 
 
 @pytest.mark.parametrize(("answer", "is_found"), [("no-such-name", True), ("temporary-failure", False)])

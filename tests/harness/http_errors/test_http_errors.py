@@ -122,7 +122,11 @@ def test_the_summary_names_what_no_error_has_hit():
     use.merge(ProtocolUse(seen={"http2": []}, http_hits=[("a", "GET /")]))
     assert dict(use.findings()) == {
         "HTTP errors hit": "1 of 2 pairs of caller and route; not GET / of b",
-        "not tested with HTTP errors": "TLS and HTTP/2 between the nodes",
+        "not tested with HTTP errors": "TLS and HTTP/2 between the nodes; switch TLS off for the test, if you can",
+    }
+    assert dict(ProtocolUse(seen={"upgraded": [], "pipelined": []}).findings()) == {
+        "not tested with HTTP errors": "upgraded connections between the nodes",
+        "not tested with HTTP errors before the server acts": "requests behind others in a pipeline",
     }
 
 

@@ -17,6 +17,15 @@ def test_a_peer_and_the_service_itself_see_the_new_address(project):
         assert line in log_of(run)
 
 
+def test_a_lookup_over_tcp_meets_the_fault(project):
+    query = r"\0\27\0\1\1\0\0\1\0\0\0\0\0\0\5store\0\0\1\0\1"
+    asks = f"while sleep 0.1; do printf '{query}' | nc 127.0.0.11 53 | xxd -p -c 99; done"
+    project.write({"worker": script(asks), "store": STORE})
+    log = log_of(project.run(FAIL))
+    assert "0001858300010000" in log  # the header for "no such name"
+    assert "0001858000010001" in log  # that of an answer with one record
+
+
 def test_a_fixed_address_stays(project):
     project.write({"worker": WORKER, "store": STORE | {"networks": {"default": {"ipv4_address": "10.77.0.9"}}}})
     run = project.run(MOVE)

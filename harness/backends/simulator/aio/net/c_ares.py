@@ -126,7 +126,7 @@ class Channel:
             is_ipv6 = ":" in ip
             own_family = socket.AF_INET6 if is_ipv6 else socket.AF_INET
             address = (ip.encode(), number, 0, 0) if is_ipv6 else (ip.encode(), number)
-            fields = {"ttl": answer.ttl_s, "flags": 0, "socktype": type, "protocol": proto}
+            fields = {"ttl": answer.ttl_s, "flags": 0, "socktype": int(type), "protocol": int(proto)}
             nodes.append(self._make("AddrInfoNode", family=own_family, addr=address, **fields))
         self._deliver(answer, self._make("AddrInfoResult", cnames=[], nodes=nodes), callback)
 
