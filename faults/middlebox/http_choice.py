@@ -14,6 +14,8 @@ from typing import Literal, NamedTuple, Protocol
 from faults.streams import light_stream
 
 PAIRS_MAX = 200
+FEW_PAIRS = 16
+"""Further pairs begin with each error in turn.  Their routes may hold words as ids, and so be called only once."""
 SPARED_MAX = 3
 HIT = "http-error"
 """The event of a caller whose call was hit.  Its data has `fault`, `server`, `route`, and the error that it `gets`.
@@ -107,5 +109,7 @@ class Choice:
         if fault.route not in ("", route) or link not in fault.links:
             return None
         if (caller, route) not in self.pairs and len(self.pairs) < PAIRS_MAX:
-            self.pairs[caller, route] = _Pair(fault, caller, route)
+            pair = self.pairs[caller, route] = _Pair(fault, caller, route)
+            if len(self.pairs) > FEW_PAIRS:
+                pair.errors.rotate(FEW_PAIRS - len(self.pairs))
         return self.pairs.get((caller, route))

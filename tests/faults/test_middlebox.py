@@ -4,6 +4,7 @@ import ssl
 from contextlib import suppress
 from http.client import HTTPResponse, IncompleteRead
 from io import BytesIO
+from string import ascii_lowercase
 from types import SimpleNamespace
 
 import pytest
@@ -155,6 +156,14 @@ def test_so_many_calls_are_hit(calls, expected):
         wire.connect(first)
         statuses.append(wire.send(UP, GET).send(DOWN, OK).response().status)
     assert statuses == expected
+
+
+def test_routes_that_are_called_only_once_get_each_error():
+    wire, statuses = Wire().fail("429", "500-after", "502-after"), set()
+    for number, word in enumerate(ascii_lowercase):
+        wire.connect(1000 * number)
+        statuses.add(wire.send(UP, GET.replace(b"/a", b"/users/" + word.encode())).send(DOWN, OK).response().status)
+    assert statuses == {429, 500, 502}
 
 
 @pytest.mark.parametrize(

@@ -83,7 +83,8 @@ def read_query(message: bytes) -> Query | None:
 
 def _read_name(message: bytes, start: int, *, may_point: bool) -> tuple[list[bytes], int]:
     """Return the labels up to any pointer, and where the name ends."""
-    labels, at = [], start
+    labels: list[bytes] = []
+    at = start
     while length := message[at]:
         if may_point and length >= POINTER:
             return labels, at + 2

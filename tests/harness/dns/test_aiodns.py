@@ -47,6 +47,8 @@ def test_the_stand_in_answers_as_c_ares(tmp_path, name_server, fault, options, o
 
 
 def test_the_stand_in_does_not_answer_for_a_name_server_of_the_subject(tmp_path):
-    with pytest.raises(NotStarted, match=r"asks the name server at 10\.77\.0\.1"):
-        with knhk.Cluster(nodes=2, subject=subject_of(tmp_path, "", "aiodns").file, store=tmp_path) as cluster:
-            cluster[1].client.observe({"nameservers": ["10.77.0.1"]})
+    with (
+        pytest.raises(NotStarted, match=r"asks the name server at 10\.77\.0\.1"),
+        knhk.Cluster(nodes=2, subject=subject_of(tmp_path, "", "aiodns").file, store=tmp_path) as cluster,
+    ):
+        cluster[1].client.observe({"nameservers": ["10.77.0.1"]})

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 import knhk
-from checkers.evidence.load import NO_PROCESSOR
 from checkers.deadline import AFTER_A_MOVE
+from checkers.evidence.load import NO_PROCESSOR
 from faults.kinds import TOLERANCES
 from faults.kinds.dns import Dns
 from harness.backends.dns.service import NO_LOOK_UPS
@@ -71,6 +71,7 @@ def test_lookups_over_tcp_meet_the_faults(tmp_path, adapter, backend):
     assert {op.ok for op in outcome.evidence.operations if op.node == 1} == {True, False}
 
 
+@pytest.mark.nightly
 @everywhere
 def test_the_resolver_also_answers_in_a_run_without_its_faults(tmp_path, adapter, backend):
     outcome = run(subject_of(tmp_path, "over-tcp", adapter), nodes=2, seconds=0.2, backend=backend, repeat=False)

@@ -69,9 +69,7 @@ def test_both_transports_meet_the_fault(name_server, transport, fault, code):
     assert name_server.service.lift("f")["bites"] == 1
 
 
-@pytest.mark.parametrize(
-("payload", "bytes_max"), [(None, 512), (100, 512), (1232, 1232)]
-)
+@pytest.mark.parametrize(("payload", "bytes_max"), [(None, 512), (100, 512), (1232, 1232)])
 def test_an_answer_that_is_too_long_is_truncated(name_server, payload, bytes_max):
     answer = ask(name_server, "udp", message.make_query("many", "A", payload=payload))
     assert answer.flags & flags.TC
