@@ -89,6 +89,7 @@ class Channel:
         timeout: float | None = None,
         tries: int | None = None,
         *,
+        udp_port: int | None = None,
         servers: Iterable[str | bytes] | None = None,
         **options: Any,
     ) -> None:
@@ -97,13 +98,14 @@ class Channel:
         self._is_version_4 = not hasattr(self._pycares, "DNSResult")
         self._pending: dict[object, _Pending] = {}
         self._is_closed = False
+        self._port = udp_port or PORT
         self.servers = servers or [RESOLVER]
 
     @property
     def servers(self) -> list[str]:
         if self._is_version_4:
             return list(self._servers)
-        return [server if ":" in server else f"{server}:{PORT}" for server in self._servers]
+        return [server if ":" in server else f"{server}:{self._port}" for server in self._servers]
 
     @servers.setter
     def servers(self, servers: Iterable[str | bytes]) -> None:
@@ -224,10 +226,11 @@ class Channel:
         """Our answers must not pass for those of a node.  Any server outside the cluster stands for our resolver."""
         stack = _life().stack
         for server in self._servers:
-            ip, _, port = server.rpartition(":") if server.count(":") == 1 else (server, "", PORT)
+            ip, _, port = server.rpartition(":") if server.count(":") == 1 else (server, "", self._port)
             if ip == RESOLVER or numeric(ip) is None:
                 continue
-            if ip in stack.agents or ip == stack.ip or (is_loopback(ip) and int(port) != PORT):
+            is_served_here = is_loopback(ip) and any(bound.covers(ip) for bound in stack.udp.get(int(port), ()))
+            if ip in stack.agents or ip == stack.ip or is_served_here:
                 fence.refuse(f"asks the name server at {server} through the native code of c-ares")
 
     def _deliver(self, answer: _Answer, result: Any, callback: Callback) -> None:
