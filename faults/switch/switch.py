@@ -28,7 +28,7 @@ from faults.link import LinkPolicy
 from faults.middlebox.box import Middlebox
 from faults.middlebox.protocols import greeting_at
 from faults.resets import Resets
-from faults.switch import interface
+from faults.switch import interface, tcp_table
 from faults.switch.datagrams import PAYLOAD, fragment_of, is_datagram, with_payload
 from faults.switch.loopback import LoopbackResets
 from faults.switch.loopback_toxics import LoopbackToxics
@@ -257,6 +257,11 @@ class Switch:
         routes = self._routes[port].values()
         packets, sent = sum(route.packets for route in routes), sum(route.bytes for route in routes)
         return {"packets": packets, "bytes": sent, "lost": self._lost[port]}
+
+    def listeners(self, port: int) -> list[tuple[str, int]]:
+        """Return the IP addresses and TCP ports on which programs listen in the port's namespace."""
+        with inside(self.ports[port].namespace):
+            return tcp_table.listeners()
 
     def reached_from(self, port: int) -> list[int]:
         """Return the nodes to which the port has sent a packet."""

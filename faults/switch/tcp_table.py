@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from ipaddress import ip_address
 from pathlib import Path
 from typing import NamedTuple
 
@@ -16,6 +18,8 @@ class _Socket(NamedTuple):
     state: str
     port: int
     peer_port: int
+    address: str
+    """Its own, as /proc prints it."""
 
 
 def ports_of_others(pids: Sequence[int]) -> set[int]:
@@ -39,6 +43,18 @@ def listening_ports() -> set[int]:
     return {entry.port for entry in _sockets(["self"]) if entry.state == LISTEN}
 
 
+def listeners() -> list[tuple[str, int]]:
+    """Return the IP address and the port of each listening socket in the namespace of the calling thread."""
+    return [(_ip_of(entry.address), entry.port) for entry in _sockets(["thread-self"]) if entry.state == LISTEN]
+
+
+def _ip_of(printed: str) -> str:
+    """/proc prints an address as words of 32 bits in the machine's byte order."""
+    words = [int(printed[at : at + 8], 16) for at in range(0, len(printed), 8)]
+    address = ip_address(struct.pack(f"={len(words)}I", *words))
+    return str(getattr(address, "ipv4_mapped", None) or address)
+
+
 def _sockets(pids: Sequence[int | str]) -> Iterator[_Socket]:
     if not pids:
         return
@@ -47,7 +63,7 @@ def _sockets(pids: Sequence[int | str]) -> Iterator[_Socket]:
             for line in Path(f"/proc/{pids[0]}/net", table).read_text().splitlines()[1:]:
                 fields = line.split()
                 port, peer_port = (int(address.rpartition(":")[2], 16) for address in fields[1:3])
-                yield _Socket(f"socket:[{fields[9]}]", fields[3], port, peer_port)
+                yield _Socket(f"socket:[{fields[9]}]", fields[3], port, peer_port, fields[1].partition(":")[0])
 
 
 def _open_files(pids: Sequence[int]) -> Iterator[str]:

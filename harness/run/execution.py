@@ -41,6 +41,7 @@ from harness.run.header import header_for
 from harness.run.histograms import latency_log
 from harness.run.log import log_lines
 from harness.run.nemesis import FaultObstacles
+from harness.run.programs.command_advice import command_advice
 from harness.run.recorder import HistoryFull, Recorder
 from harness.run.rehearsal import why_lies_do_not_count
 from harness.run.repeat import SAMPLE, SparesDiffer, blame_spares, check_spares, difference_of_second_run
@@ -267,6 +268,8 @@ def _execute(
         choices = "".join(f"with {setting.words}: " for setting in plan.settings if not setting.is_usual)
         error.args = (choices + names_in(header).in_error(str(error)),)
         for note in ignored_keys_notes(header):  # there is no verdict, and such a key may be the cause
+            error.add_note(note)
+        for note in command_advice(subject, plan.cluster.nodes, error):
             error.add_note(note)
         raise error.as_bad_input(plan.campaign, backend) from None
     finally:

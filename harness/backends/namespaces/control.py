@@ -17,6 +17,7 @@ from faults.kinds.skew import Skew
 from harness.backends import adapter_calls
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S, ATTEMPT_SECONDS, HARNESS, NOT_RUNNING
 from harness.backends.backend import Answer, Op
+from harness.backends.listeners import listener_advice
 from harness.backends.local.growing_log import GrowingLog
 from harness.backends.local.machines import LOG, LocalMachines
 from harness.backends.local.processes import Process
@@ -62,7 +63,7 @@ class AdapterControl(NodeControl):
         plan = machines.plan
         self.network_name = f"run-{secrets.token_hex(8)}"
         self._machines, self._nodes, self._launch = machines, plan.cluster.nodes, launch or self._launch_here
-        self._place = network.place
+        self._place, self._listeners = network.place, network.listeners
         self.joined: dict[int, tuple[int, ...]] = {}
         """For each node that was added to the running cluster, the members at that time."""
         self._timeout_s = plan.operation_timeout_ns / 1e9
@@ -293,7 +294,9 @@ class AdapterControl(NodeControl):
                 return
             if time.monotonic() > until and not self._may_need_longer(node):
                 said = f"node {node} is not ready after {seconds:g} s (raise start_s to wait longer): {problem}"
-                raise NotReady(said, self._machines.processes[node].log_tail())
+                listeners = await asyncio.to_thread(self._listeners, node)
+                advice = listener_advice(listeners, problem, in_compose=bool(self._machines.subjects[node].compose))
+                raise NotReady("; ".join([said, *advice]), self._machines.processes[node].log_tail())
             await asyncio.sleep(ATTEMPT_EVERY_S)
 
     def _may_need_longer(self, node: int) -> bool:

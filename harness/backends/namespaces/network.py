@@ -19,6 +19,7 @@ from checkers.exposure.protocols import USES
 from faults.fault import Proof
 from faults.kinds.cut import Cut
 from faults.kinds.link import Link
+from harness.backends.listeners import Listener
 from harness.backends.local.machines import LocalMachines
 from harness.backends.local.processes import Process
 from harness.backends.middlebox import early_kinds
@@ -151,6 +152,9 @@ class SwitchNetwork(Network):
     def traffic(self, instance: int) -> Traffic:
         """The switch knows no connections, so it counts no answers."""
         return Traffic(sent=self.call("counts", instance)["bytes"], answered=0)
+
+    def listeners(self, instance: int) -> list[Listener]:
+        return cast(list[Listener], self.call("listeners", self._seat(instance)))
 
     def received(self, node: int) -> int:
         return cast(int, self.call("received", node))

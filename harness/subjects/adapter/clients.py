@@ -21,7 +21,7 @@ from checkers import client_errors
 from faults.switch.tcp_table import listening_ports
 from harness.plan.method_calls import is_method_call
 from harness.subjects import decisions
-from harness.subjects.adapter import LISTENS, SPARE, method_calls, stopwatch
+from harness.subjects.adapter import LISTENS, SERVER_PORTS, SPARE, method_calls, stopwatch
 from harness.subjects.adapter.adapter import Host, Refused, WrongAdapter, method_for, outcome_of
 from harness.subjects.adapter.addresses import count_moves, for_clients
 from harness.subjects.adapter.backoff import Backoff
@@ -32,8 +32,6 @@ THREADS_MAX = 2000
 CLOSE_SECONDS = 1.0
 SPARE_IDLE_S = 1.0
 """After a burst, hundreds of spare clients would otherwise keep all connections that a server allows."""
-SERVER_PORTS = range(54, 61000)
-"""Our own name server and proxies listen on other ports."""
 LOOK_EVERY_S = 0.005
 """How often the first client in the line asks whether it may connect."""
 

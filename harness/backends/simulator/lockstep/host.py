@@ -68,6 +68,10 @@ class LockstepHost(Host):
         """The load begins when no host has a reason."""
         raise NotImplementedError
 
+    def advice_on_start(self) -> list[str]:
+        """Return clauses with the likely mistake of a node that has crashed during the set-up, or is not ready."""
+        return []
+
     def adopt(self, program: Supervised | None) -> None:
         """Call this with the program of a new life, before it runs."""
         self.program = program

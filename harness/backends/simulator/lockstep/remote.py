@@ -75,7 +75,7 @@ class LockstepRemote(Remote):
         host.log_account()
         account = host.account()
         failure = FailedStart(
-            "; ".join([f"node {host.number} {what}", *account.clauses()]),
+            "; ".join([f"node {host.number} {what}", *host.advice_on_start(), *account.clauses()]),
             log[-LOG_LINES_SHOWN:],
             node=host.number,
             problem=what,

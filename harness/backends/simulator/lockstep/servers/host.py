@@ -34,6 +34,7 @@ from harness.backends import adapter_calls
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S, ATTEMPT_SECONDS, HARNESS, NOT_RUNNING, Call
 from harness.backends.backend import Answer, Op
 from harness.backends.dns.service import NameService, service_of_servers
+from harness.backends.listeners import listener_advice
 from harness.backends.lookups import find_program, identity_of
 from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.file_sites import site_name
@@ -56,7 +57,7 @@ from harness.backends.simulator.lockstep.servers.disk import Directory
 from harness.backends.simulator.lockstep.servers.group import ProgramGroup
 from harness.backends.simulator.lockstep.servers.names import publish_names
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
-from harness.backends.simulator.lockstep.servers.server import Server
+from harness.backends.simulator.lockstep.servers.server import SUCCESS, Server
 from harness.backends.simulator.lockstep.servers.twin_disk import twin_path
 from harness.backends.simulator.lockstep.servers.wall_start import WallStart
 from harness.backends.simulator.tcpip.frames import content_of
@@ -351,6 +352,16 @@ class ServerHost(LockstepHost):
 
     def why_not_ready(self) -> str | None:
         return self._problem
+
+    def advice_on_start(self) -> list[str]:
+        in_compose = bool(self._subject.compose)
+        if self.crash is None:
+            bound = (socket for sockets in self._interface.stack.tcp.values() for socket in sockets)
+            listeners = [socket.address for socket in bound if socket.listening]
+            return listener_advice(listeners, self._problem or "", in_compose=in_compose)
+        if self.crash.startswith(SUCCESS) and not in_compose:
+            return ["a server must stay in the foreground here, so turn off its option to run as a daemon"]
+        return []
 
     def _look_after(self, span_ns: int, server: ProgramGroup) -> None:
         self._loop.at(self._loop.now + span_ns, self._look, server)
