@@ -284,7 +284,7 @@ def _check_project(project: ComposeProject, source: str) -> None:
         from harness.backends.containers.compose.binds import bind_refusals  # other systems cannot import it
 
         refusals += bind_refusals(project, source, only_sizes=True)
-    refuse(refusals)
+    refuse(refusals, project)
 
 
 def _overrides_left_out(files: Sequence[Path]) -> list[str]:

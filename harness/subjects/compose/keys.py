@@ -24,6 +24,8 @@ class Effect(Enum):
 
 
 HONOURED, BY_COMPOSE, NO_EFFECT, NAMED, REFUSED = Effect
+UNUSED = "profiles: [unused]"
+"""No run has this profile, so it leaves a service out."""
 
 
 class Row(NamedTuple):
@@ -37,12 +39,14 @@ class Row(NamedTuple):
     """For a refused key.  `{key}` stands for its name."""
     harmless: tuple[object, ...] = (False,)
     """With these values, the key is neither named nor refused."""
+    override: str = UNUSED
+    """For a refused key: what a further compose file sets for the service, in YAML.  `{key}` stands for its name."""
 
     def effect(self, *, simulated: bool) -> Effect:
         return self.sim if simulated else self.docker
 
 
-LEAVE_OUT = "leave the service out by `profiles: [unused]`"
+LEAVE_OUT = f"leave the service out by `{UNUSED}`"
 SERVICE = "services.*."
 
 _PROJECT = (
@@ -74,6 +78,7 @@ _LIFE = (
         "healthcheck.start_period healthcheck.start_interval",
         HONOURED,
         HONOURED,
+        "a real container is also checked early, once it listens",
     ),
     Row("restart deploy.restart_policy", HONOURED, HONOURED, "the delay is always 0.5 s"),
     Row("deploy.restart_policy.condition deploy.restart_policy.max_attempts", HONOURED, HONOURED),
@@ -123,6 +128,7 @@ _NETWORK = (
         "gives the service no network of its own for faults to hit",
         "write `network_mode: bridge` and reach other services by their names",
         harmless=("bridge", "default"),
+        override="network_mode: bridge",
     ),
 )
 
@@ -155,6 +161,7 @@ _FILES = (
         REFUSED,
         "hides which volumes the service has, so a run cannot replace them",
         "name them under `volumes` and write `volumes_from: !reset []`",
+        override="volumes_from: !reset []",
     ),
 )
 
@@ -172,6 +179,7 @@ _LIMITS = (
         "is shared, and each node must live and die alone",
         "write `{key}: !reset null`",
         harmless=("private", "shareable", "none"),
+        override="{key}: !reset null",
     ),
     Row(
         "privileged",
@@ -179,9 +187,15 @@ _LIMITS = (
         REFUSED,
         "lets the service reach this machine's disks and network",
         "write `privileged: false` and add what it needs by `cap_add`",
+        override="privileged: false",
     ),
     Row(
-        "devices", REFUSED, REFUSED, "are this machine's own, and a run cannot copy them", "write `devices: !reset []`"
+        "devices",
+        REFUSED,
+        REFUSED,
+        "are this machine's own, and a run cannot copy them",
+        "write `devices: !reset []`",
+        override="devices: !reset []",
     ),
     Row("use_api_socket", REFUSED, REFUSED, "lets the service start containers that no fault reaches", LEAVE_OUT),
 )

@@ -10,19 +10,26 @@ from ipaddress import IPv4Address
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from harness.subjects.compose.keys import LEAVE_OUT, REFUSED
+from harness.subjects.compose.keys import LEAVE_OUT, REFUSED, UNUSED
 from harness.subjects.compose.project import ComposeProject, Container
 from harness.subjects.compose.used_keys import uses_in
 from harness.support.errors import BadInput
 
 ENGINE_SOCKETS = tuple(map(PurePosixPath, ("/var/run/docker.sock", "/run/docker.sock")))
 KERNEL_DIRECTORIES = ("/dev", "/proc", "/sys")
+FURTHER_FILE = (
+    "to change this only for the test, save these lines as test.yaml, and add that file to `compose` in the subject "
+    "file, or to `init` by a second --compose:"
+)
 
 
 class Refusal(NamedTuple):
     place: str
     problem: str
     way_out: str
+    service: str = ""
+    override: str = ""
+    """What a further compose file can set for `service`, in YAML."""
 
     @property
     def message(self) -> str:
@@ -31,27 +38,50 @@ class Refusal(NamedTuple):
 
 def check_services(project: ComposeProject, source: str) -> None:
     """Raise BadInput for all that no run can have."""
-    refuse(service_refusals(project, source))
+    refuse(service_refusals(project, source), project)
 
 
-def refuse(refusals: Iterable[BadInput]) -> None:
-    """Raise the first refusal, with each other one as a note, so that the user can mend them all in one go."""
+def refuse(refusals: Iterable[BadInput], project: ComposeProject | None = None) -> None:
+    """Raise the first refusal, with each other one as a note, so that the user can mend them all in one go.
+
+    With `project`, the last notes are a further compose file that overrides the refused keys.
+    """
     distinct = list({str(refusal): refusal for refusal in refusals}.values())  # copies of a service have the same
     if not distinct:
         return
     first, *others = distinct
     for other in others:
         first.add_note(str(other))
+    for line in _further_file(_refusals_in(project)) if project else ():
+        first.add_note(line)
     raise first
 
 
+def _further_file(refusals: Iterable[Refusal]) -> list[str]:
+    overrides: dict[str, dict[str, None]] = {}
+    for refusal in refusals:
+        if refusal.override:
+            overrides.setdefault(refusal.service, {})[refusal.override] = None
+    if not overrides:
+        return []
+    lines = [FURTHER_FILE, "  services:"]
+    for service, own in overrides.items():
+        lines.append(f"    {service}:")
+        lines += [f"      {override}" for override in ([UNUSED] if UNUSED in own else own)]
+    return lines
+
+
 def service_refusals(project: ComposeProject, source: str) -> Iterator[BadInput]:
+    for refusal in _refusals_in(project):
+        yield BadInput(source, refusal.place, refusal.message)
+
+
+def _refusals_in(project: ComposeProject) -> list[Refusal]:
     owners: dict[IPv4Address, str] = {}
     refusals = list(_refused_keys(project, simulated=False))
     for container in (*project.nodes, *project.jobs):
         refusals += [*_refused_binds(container), *_wrong_addresses(container, owners)]
-    for refusal in refusals:
-        yield BadInput(source, refusal.place, refusal.message)
+    return refusals
 
 
 def why_not_simulated(project: ComposeProject) -> Iterator[str]:
@@ -68,7 +98,8 @@ def _refused_keys(project: ComposeProject, *, simulated: bool) -> Iterator[Refus
     for place, value, row in uses_in(project):
         if row is not None and row.effect(simulated=simulated) is REFUSED:
             problem = f'"{value}" {row.remark}' if isinstance(value, str) else row.remark
-            yield Refusal(".".join(place), problem, row.way_out.format(key=place[-1]))
+            way_out, override = (text.format(key=place[-1]) for text in (row.way_out, row.override))
+            yield Refusal(".".join(place), problem, way_out, place[1], override if place[0] == "services" else "")
 
 
 def _refused_binds(container: Container) -> Iterator[Refusal]:
@@ -76,7 +107,8 @@ def _refused_binds(container: Container) -> Iterator[Refusal]:
         if mount["type"] != "bind":
             continue
         if why := why_no_bind(Path(mount["source"]), read_only=bool(mount.get("read_only"))):
-            yield Refusal(f"services.{container.service}.volumes", why, f"remove that entry or {LEAVE_OUT}")
+            place = f"services.{container.service}.volumes"
+            yield Refusal(place, why, f"remove that entry or {LEAVE_OUT}", container.service, UNUSED)
 
 
 def _wrong_addresses(container: Container, owners: dict[IPv4Address, str]) -> Iterator[Refusal]:

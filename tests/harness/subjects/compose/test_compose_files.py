@@ -18,6 +18,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.commands import DIRECTORY
 from harness.plan.plan import nodes_under
 from harness.project import find_project
+from harness.subjects.compose.refusals import FURTHER_FILE
 from harness.subjects.compose.secret_values import secrets_of
 from harness.subjects.compose.template import BLANK
 from harness.subjects.subject import read_subject
@@ -173,7 +174,11 @@ def test_all_refusals_of_a_file_come_at_once(tmp_path, monkeypatch, capsys):
         "db": service(pid="host", volumes=[{"type": "bind", "source": str(tmp_path), "target": "/data"}]),
     }
     assert main(["init", str(tmp_path), "--compose", str(hand_in(services, tmp_path, monkeypatch))]) == EXIT_BAD_INPUT
-    places = [line.split(": ")[1] for line in capsys.readouterr().err.splitlines()]
+    refusals, further_file = capsys.readouterr().err.split(FURTHER_FILE)
+    assert further_file.split() == (
+        ["services:", "db:", "pid:", "!reset", "null", "api:", "network_mode:", "bridge", "privileged:", "false"]
+    )
+    places = [line.split(": ")[1] for line in refusals.splitlines()]
     assert sorted(places) == [
         f"services.{key}" for key in ("api.network_mode", "api.privileged", "db.pid", "db.volumes")
     ]
