@@ -104,8 +104,11 @@ def shrink(path: Path, *, budget_s: float, longest_s: float | None = 0.0, as_jso
     """Search for the smallest schedule that shows what a stored run has found, and print it.
 
     `find_smallest` explains the limits.  They count work, unless `longest_s` is given.  Return 2 if there is no such
-    schedule.  With `as_json`, print the schedule's size instead, and always return 0.
+    schedule.  With `as_json`, print the schedule's size instead, and always return 0.  Of a store, take the run that
+    `show` explains.
     """
+    with json_output(as_json):
+        path = run_to_explain(path)
     counts_work = longest_s is None
     plan, where, _ = read_replay(path, backend=None, subject=None)
     stored = find(path, VERDICT)
@@ -320,6 +323,8 @@ def keep(path: Path, bug: str, *, accept: str | None = None) -> int:
         raise BadInput(str(run), "", problem)
     file = corpus.keep(run, bug, accept or "")
     say(f"kept: {file}")
+    if run != path and (presented := presented_failure(path, newest=run)) and presented.resolve() != run.resolve():
+        say(f"that is the newest failure. To keep the one that the last sweep printed: {knhk('keep', presented)}")
     if accept:
         say(f"accepted: {file}", *_cover_lines(file))
     for line in corpus.measure(file):

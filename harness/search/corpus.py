@@ -143,6 +143,8 @@ def measure(path: Path) -> Iterator[str]:
         else:
             yield f"  replay {number}: does not show the bug ({verdict.validity})"
     yield f"its test fails if one of {entry.runs} runs shows the bug; {_odds(entry)}"
+    if not entry.shown:
+        yield "if you have fixed the bug already, delete that file, and keep the failure again with the old code"
 
 
 def caveat(entry: Entry, where: Where = SIMULATOR) -> str | None:

@@ -33,6 +33,14 @@ def runs(monkeypatch):
 
 
 @pytest.mark.linux("for the backend local")
+def test_a_failure_that_no_replay_shows_may_have_been_fixed_too_early(runs, tmp_path):
+    path = tmp_path / "bug.json"
+    path.write_bytes(msgspec.json.encode(REAL))
+    runs += "....."
+    assert "fixed the bug already" in [*corpus.measure(path)][-1]
+
+
+@pytest.mark.linux("for the backend local")
 def test_replays_are_counted_and_decide_the_number_of_runs(runs, tmp_path):
     path = tmp_path / "bug.json"
     path.write_bytes(msgspec.json.encode(REAL))
