@@ -82,6 +82,10 @@ FOR_FEW_ANSWERS = (
 )
 UNCOUNTED = "uncounted"
 """A key in the evidence of a fault on TCP links whose effect neither the relay nor a node reports."""
+FOR_DIFFERENT_RUNS = (
+    "look for native code that reads the real clock or real randomness; or give up exact replays by "
+    "deterministic = false in the subject's file"
+)
 POWER_LOSSES = ("lose-unsynced", "torn")
 LOAD_SHARE = 0.1
 """A proof rests on a few looks.  So outside load for this share of the fault's time can spoil it."""
@@ -129,6 +133,7 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
             notes.append(f"a replay may go otherwise: the trace of a second run differs {difference}")
         else:
             unknown.append(f"the program is not deterministic: the trace of a second run differs {difference}")
+            notes.append(FOR_DIFFERENT_RUNS)
     faults = _faults_of(evidence)
     reasons_of_faults, notes_of_faults = _judge_faults(faults, evidence, options)
     unknown += reasons_of_faults

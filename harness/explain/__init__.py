@@ -10,6 +10,7 @@
     copies.py         the messages that may have repeated an element
     job_trail.py      follows one job of a queue through the services
     undone_words.py   what a power loss has undone
+    client_hints.py   the mistakes of a client that could explain a failure
     probes.py         tells the stored probes of `check-subject` from failures
 
 Sentences name nodes by their numbers.  `checkers.names` puts in the names of the nodes afterwards.

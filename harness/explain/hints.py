@@ -19,6 +19,7 @@ from checkers.transactions import isolation
 from checkers.transactions.models import DEFAULT
 from checkers.values import decisions
 from checkers.verdict import CheckResult, Verdict
+from harness.explain.client_hints import client_hints
 from harness.plan.workloads.weak import WEAK
 from harness.subjects.sans_io.shared_state import SHARED_STATE
 from harness.support.named import is_reference
@@ -38,6 +39,7 @@ def hint_lines(evidence: Evidence, verdict: Verdict) -> list[str]:
         if result.anomalies:
             rule = _about_own_checker if is_reference(result.checker) else _RULES.get(result.checker)
             hints += rule(evidence, result) if rule else ()
+    hints += client_hints(evidence, verdict)
     return [f"hint: {hint}" for hint in dict.fromkeys(hints)]
 
 

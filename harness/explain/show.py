@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
+from checkers.deadline import deadline_notes
 from checkers.history import FIRST_LINE, Element, History
 from checkers.verdict import Anomaly, CheckResult, Verdict
 from checkers.words import clip, counted, nodes
@@ -87,6 +88,9 @@ def explanation(
                 what = "the run" if one.checker == "run" else one.checker
                 head = f"there may be more anomalies, because {what} could not be judged in full:"
             yield from ("", head, *(f"  {note}" for note in one.notes))
+    for note in deadline_notes(words.evidence, verdict.results):
+        if note in verdict.notes:  # a longer wait may have replaced it
+            yield f"note: {note}"
     if verdict.validity == "unknown" and verdict.notes:  # the clients' most frequent error is often the cause
         yield from ("", *(f"note: {clip(note, 2000)}" for note in verdict.notes))
     if remedy := remedy_lines(verdict):

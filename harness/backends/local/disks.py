@@ -30,7 +30,12 @@ DISK_ERROR = re.compile(rb"no space left on device|disk is full|file too large|\
 
 
 def why_no_power_loss() -> str | None:
-    return None if disk_images().ok else f"power loss needs disk images: {disk_images().seen}"
+    if disk_images().ok:
+        return None
+    reason = f"power loss needs disk images: {disk_images().seen}"
+    if os.geteuid() == 0:
+        return reason
+    return f'{reason}; put `sudo env "PATH=$PATH"` before the command, or try --backend sim'
 
 
 def disk_support(*, spared: bool = False) -> Support:

@@ -31,7 +31,7 @@ from faults.roles import names_of
 from harness.api.cluster import CheckFailed, Cluster
 from harness.backends.namespaces.control import CLIENT_LOG
 from harness.backends.registry import has_virtual_time
-from harness.diagnose.check_subject import absence, data, hooks, pace, words
+from harness.diagnose.check_subject import absence, data, duplicates, hooks, pace, words
 from harness.diagnose.check_subject.steps import Note, record_step, say_step, tell
 from harness.diagnose.check_subject.trial import Trial, is_lock, read_action
 from harness.explain.probes import CHECK_SUBJECT, PROBES, store_of_probes
@@ -331,6 +331,8 @@ class _Check:
             probes["new leader"] = absence.leader
         else:
             probes.update(self._pace_probe(readable=readable))
+        if duplicates.applies_to(subject):
+            probes[duplicates.PROBE] = duplicates.hidden_duplicates
         if readable and subject.kind.needs_command:  # a compose project has only the volumes of this run
             probes[data.PLACE] = data.outside_data
         return probes

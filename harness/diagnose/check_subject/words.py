@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from checkers.words import counted
+from harness.diagnose.check_subject import duplicates
 from harness.diagnose.check_subject.data import PLACE
 from harness.explain.maelstrom_words import words_of_workload
 from harness.subjects.maelstrom.workloads import NAMES
@@ -19,6 +20,7 @@ QUESTIONS = {
     "dialled nodes": "do the clients use more than one node?",
     "new leader": "how soon is a killed leader replaced? Campaigns time their faults by that (round_s)",
     "pace": "how soon does a write reach all nodes? Campaigns time their faults by that (round_s)",
+    duplicates.PROBE: "can effects list a job twice?",
     PLACE: "is all data on the node's own disk, where faults reach it?",
     "errors show": "does a request fail if the system cannot serve it?",
 }

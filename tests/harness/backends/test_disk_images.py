@@ -113,7 +113,9 @@ input(f"{home}\\n")
 def test_without_root_a_power_loss_is_skipped_with_the_reason(monkeypatch):
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     monkeypatch.setattr(disks, "disk_images", disk_images.__wrapped__)
-    assert fault_support(Where("local"))["power loss"] == "power loss needs disk images: only root can mount them"
+    reason, remedy = fault_support(Where("local"))["power loss"].split("; ")
+    assert reason == "power loss needs disk images: only root can mount them"
+    assert 'sudo env "PATH=$PATH"' in remedy
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")

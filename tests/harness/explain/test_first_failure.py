@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from checkers.compose import check
 from checkers.history import FaultEvent, History, NodeEvent, SubjectEntry
 from harness.backends.simulator.messages import Message, Messages
 from harness.cli.parser import main
@@ -21,6 +22,7 @@ from harness.run.execution import execute
 from harness.run.store import PRESENTED, VERDICT, RunDirectory, note_presented, passed_since
 from harness.shrink.smallest import where_messages_are
 from tests.checkers.histories import Book, header
+from tests.checkers.test_deadline import read_after
 
 KILLS = [{"fault": "kill", "nodes": [1], "start_s": 0.01 + 0.02 * n, "duration_s": 0.01} for n in range(15)]
 
@@ -117,3 +119,13 @@ def test_a_time_out_is_no_refusal_and_a_busy_machine_is_no_report_of_the_node():
     words = EventWords(History(book.history.header, [invoke, timed_out, starved]))
     assert words.say(3).endswith("no answer within 1 s")
     assert words.say(4).endswith("the harness saw no idle processor on its machine for 224 ms")
+
+
+@pytest.mark.parametrize(("waited_ms", "is_named"), [(300, False), (1500, True)])
+def test_show_names_the_deadline_if_a_lost_write_may_only_be_late(waited_ms, is_named):
+    book = Book(header(nodes=1, s="gset"))
+    book.add(0, 7)
+    read_after(book, waited_ms, [], "s")
+    history = book.history
+    lines = show.explanation(history, check(history, names=["durability"]))
+    assert any("`deadline_s`" in line for line in lines) == is_named
