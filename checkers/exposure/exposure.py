@@ -132,8 +132,8 @@ def check(evidence: Evidence, options: ExposureOptions) -> CheckResult:
         elif repeated.data.get("may_differ"):
             notes.append(f"a replay may go otherwise: the trace of a second run differs {difference}")
         else:
-            unknown.append(f"the program is not deterministic: the trace of a second run differs {difference}")
-            notes.append(FOR_DIFFERENT_RUNS)
+            reason = f"the program is not deterministic: the trace of a second run differs {difference}"
+            unknown.append(with_remedy(reason, FOR_DIFFERENT_RUNS))
     faults = _faults_of(evidence)
     reasons_of_faults, notes_of_faults = _judge_faults(faults, evidence, options)
     unknown += reasons_of_faults

@@ -4,7 +4,7 @@ import pytest
 
 from checkers.compose import FOR_NO_ANSWER, check
 from checkers.exposure.exposure import FOR_FEW_ANSWERS, FOR_NO_EFFECT
-from checkers.history import FaultEntry
+from checkers.history import FaultEntry, NodeEvent
 from checkers.service.progress import FOR_FAILING_ACTIONS, FOR_STALLS
 from checkers.verdict import Anomaly, Doubt, Load, Verdict, no_final_read, result
 from harness.explain.remedy import FOR_LOAD, remedy_lines
@@ -72,3 +72,11 @@ def test_a_leading_reason_without_a_remedy_does_not_get_that_of_its_consequence(
 def test_a_full_machine_has_the_remedy_for_whose_load_it_was(load: Load) -> None:
     late = result("convergence", [], unknown=[Doubt(load, "late")])
     assert remedy_lines(Verdict("unknown", [late], load=load)) == [f"what to do: {FOR_LOAD[load]}"]
+
+
+def test_runs_that_differ_name_the_key_that_allows_it() -> None:
+    book = Book(header(s="gset"))
+    book.add(0, 7)
+    book.read(0, [7])
+    book.events.append(NodeEvent(node=0, t=0, monotonic=0, wall=0, name="repeated", data={"difference": "at 0.1 s"}))
+    assert "deterministic = false" in remedy_of(book, "exposure")
