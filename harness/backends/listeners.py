@@ -1,4 +1,4 @@
-"""Says what the listening TCP sockets of a node mean: whether it is open to others, and why a client cannot connect."""
+"""Tells from the listening TCP sockets of a node why a client cannot connect."""
 
 from __future__ import annotations
 
@@ -10,11 +10,6 @@ from harness.subjects.adapter import SERVER_PORTS
 Listener = tuple[str, int]
 """An IP address and a port."""
 LISTENERS_SHOWN = 6
-
-
-def is_open_to_others(listeners: Iterable[Listener]) -> bool:
-    """Whether another node could connect to one of the node's programs."""
-    return not all(map(_is_local, _of_programs(listeners)))
 
 
 def listener_advice(listeners: Iterable[Listener], problem: str, *, in_compose: bool) -> list[str]:

@@ -13,6 +13,7 @@ from harness.plan.campaign import Transport
 from harness.project import Project
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, HostError
 from harness.support.output import say
+from harness.support.runner_directories import RUNNER_VARIABLE
 
 
 def init(
@@ -30,7 +31,6 @@ def init(
 
 def say_what_ci_lacks(project: Project) -> None:
     """Print a note if the project's CI jobs are older than its needs.  The runner container leaves that to its host."""
-    from harness.backends.docker.leftovers import RUNNER_VARIABLE
     from harness.cli.ci.jobs import outdated_lines
 
     if RUNNER_VARIABLE not in os.environ:

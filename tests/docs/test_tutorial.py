@@ -142,7 +142,7 @@ def test_the_tutorial_of_a_server(follow, tmp_path):
     swarm.write_text(SHORT_SWARM)
     page = (ROOT / "docs/tutorials/server.md").read_text()
     quick = page.replace("sweep --for", "sweep swarm-gossip --for").replace("--for 2m", "--for 3s")
-    assert follow(quick.replace("store/CAMPAIGN/", "store/swarm-gossip/")) == [0, 0, 1, 0, 0, 0, 0]
+    assert follow(quick) == [0, 0, 1, 0, 0, 0, 0]
     assert "socket.create_connection" in (tmp_path / "my-project/adapter.py").read_text()
 
 
@@ -162,7 +162,7 @@ def test_the_tutorial_of_a_compose_project(follow, tmp_path):
     page = (ROOT / "docs/tutorials/compose.md").read_text()
     quick = page.replace("$ knhk sweep --for", "$ knhk sweep swarm-gossip --for")
     quick = quick.replace("--for 2m", "--for 3s")
-    assert follow(quick.replace("store/CAMPAIGN/", "store/swarm-gossip/")) == [0, 0, 1, 0, 0, 0, 0]
+    assert follow(quick) == [0, 0, 1, 0, 0, 0, 0]
 
 
 def test_the_tutorial_of_an_asyncio_program(follow, tmp_path):

@@ -32,6 +32,7 @@ from harness.api.cluster import CheckFailed, Cluster
 from harness.backends.namespaces.control import CLIENT_LOG
 from harness.backends.registry import has_virtual_time
 from harness.diagnose.check_subject import absence, data, duplicates, hooks, pace, words
+from harness.diagnose.check_subject.slow_checks import slow_check_notes
 from harness.diagnose.check_subject.steps import Note, record_step, say_step, tell
 from harness.diagnose.check_subject.trial import Trial, is_lock, read_action
 from harness.explain.probes import CHECK_SUBJECT, PROBES, store_of_probes
@@ -166,9 +167,9 @@ class _Check:
         return EXIT_BAD_INPUT, f"the hooks of {self.own} are wrong"
 
     def _tell_services(self, project: ComposeProject) -> None:
-        roles = self._subject.roles
-        record_step("services", [Note(line) for line in (*role_lines(project, roles), *project.notes)])
-        say_step("services", [Note(line) for line in (*service_lines(project, roles), *project.notes)])
+        roles, notes = self._subject.roles, [*project.notes, *slow_check_notes(project)]
+        record_step("services", [Note(line) for line in (*role_lines(project, roles), *notes)])
+        say_step("services", [Note(line) for line in (*service_lines(project, roles), *notes)])
 
     def _conclude_operator(self) -> Conclusion | None:
         """Try each of the operator's actions on each node, because some work only on the leader."""

@@ -78,7 +78,6 @@ _LIFE = (
         "healthcheck.start_period healthcheck.start_interval",
         HONOURED,
         HONOURED,
-        "a real container is also checked early, once it listens",
     ),
     Row("restart deploy.restart_policy", HONOURED, HONOURED, "the delay is always 0.5 s"),
     Row("deploy.restart_policy.condition deploy.restart_policy.max_attempts", HONOURED, HONOURED),

@@ -8,9 +8,10 @@ from pathlib import Path
 import pytest
 
 from faults.switch import tcp_table
-from harness.backends.listeners import is_open_to_others, listener_advice
+from harness.backends.listeners import listener_advice
 from harness.cli.parser import main
 from harness.diagnose.check_subject import adapter
+from harness.diagnose.check_subject.slow_checks import slow_check_notes
 from harness.explain.hints import hint_lines
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import read_campaign
@@ -19,6 +20,7 @@ from harness.run.execution import execute
 from harness.run.programs.command_advice import command_advice
 from harness.run.store import RunDirectory, note_presented
 from harness.search import corpus
+from harness.subjects.compose.project import ComposeProject
 from harness.subjects.subject import read_subject
 from harness.support.errors import NotReady
 from tests.harness.diagnose.test_mistakes import on_both_backends
@@ -158,8 +160,6 @@ def test_the_ports_are_named_only_if_the_client_cannot_connect():
     [advice] = listener_advice(listeners, "read: ConnectionRefusedError", in_compose=True)
     assert "[::]:8000" in advice and "not a published port" in advice and ":53" not in advice
     assert listener_advice(listeners, "read: no quorum", in_compose=True) == []
-    assert is_open_to_others(listeners)
-    assert not is_open_to_others([("10.77.0.1", 53), ("::1", 8000), ("127.0.0.11", 40000)])
 
 
 @pytest.mark.linux("for /proc")
@@ -214,3 +214,22 @@ def test_keep_says_when_the_sweep_has_printed_another_failure(project, knhk, mon
     note_presented(Path("store").resolve(), printed)
     assert f"keep store/short/{printed.name}" in knhk("keep", code=0)
     assert "last sweep" not in knhk("keep", str(printed), code=0)
+
+
+@pytest.mark.parametrize(
+    ("times", "condition", "wait"),
+    [
+        ({}, "service_healthy", "30 s"),
+        ({"interval": "1m0s"}, "service_healthy", "60 s"),
+        ({"interval": "2s"}, "service_healthy", None),
+        ({"start_period": "1m0s", "start_interval": "1s"}, "service_healthy", None),
+        ({}, "service_started", None),
+    ],
+)
+def test_a_health_check_that_holds_up_each_run_is_named(times, condition, wait):
+    services = {
+        "db": {"healthcheck": {"test": ["CMD", "true"], **times}},
+        "app": {"depends_on": {"db": {"condition": condition}}},
+    }
+    notes = list(slow_check_notes(ComposeProject(name="shop", config={"services": services}, nodes=(), jobs=())))
+    assert [f"waits {wait} for the first health check of db" in note for note in notes] == [True] * bool(wait)
