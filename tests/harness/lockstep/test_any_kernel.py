@@ -161,3 +161,7 @@ def test_an_unscheduled_call_takes_no_turn_unless_it_is_in_a_long_row(monkeypatc
         return supervised.program.held_calls
 
     assert turns_with(0) == turns_with(10) < turns_with(30)
+
+
+def test_abseil_finds_the_rate_of_the_cycle_counter_and_need_not_measure_it(as_server):
+    assert as_server('print(int(open("/sys/devices/system/cpu/cpu0/tsc_freq_khz").read()))') == ["2000000"]

@@ -38,6 +38,9 @@ OF_THE_MACHINE = {
     "/proc/loadavg": "0.00 0.00 0.00 1/1 1\n",
     "/proc/cpuinfo": PROCESSOR.cpu_info,
     **{f"/sys/devices/system/cpu/{name}": f"0-{PROCESSORS - 1}\n" for name in ("online", "possible", "present")},
+    # Few kernels have this file.  Without it, Abseil, which gRPC uses, measures the real cycle counter against virtual
+    # sleeps until two measurements agree.  The number of those sleeps would differ between runs.
+    "/sys/devices/system/cpu/cpu0/tsc_freq_khz": "2000000\n",
     "/proc/sys/kernel/random/boot_id": f"{UUID(int=0)}\n",
     "/proc/mounts": MOUNTS,
     "/proc/diskstats": "",
