@@ -18,12 +18,13 @@ from checkers.byzantine import acceptance, accountability, resources, selection
 from checkers.checker import Checker, ObjectOptions, Options
 from checkers.cost import footprint, leaks, ticks, traffic, work
 from checkers.deadline import deadline_notes
-from checkers.evidence.emptied_files import emptied_files_notes
 from checkers.evidence.evidence import Evidence
+from checkers.evidence.interrupted_calls import interrupted_call_notes
 from checkers.evidence.load import OWN_LOAD, lasted
 from checkers.evidence.spans import Span
 from checkers.exposure import exposure
 from checkers.exposure.certificate_dates import certificate_notes
+from checkers.exposure.disk_causes import disk_notes
 from checkers.exposure.half_closes import half_close_notes
 from checkers.exposure.ignored_keys import ignored_keys_notes
 from checkers.exposure.spared_files import spared_files, spared_words
@@ -185,7 +186,7 @@ def check(history: History, *, names: Sequence[str] | None = None, custom: Mappi
     notes += [*_never_sent(evidence), *_without_checker(evidence), *_told_breaches(evidence)]
     validity = worst(found.validity for found in results)
     if validity == "invalid":
-        notes = [*emptied_files_notes(evidence), *notes]
+        notes = [*disk_notes(evidence, results), *interrupted_call_notes(evidence), *notes]
     if validity != "valid":
         notes = [*certificate_notes(evidence), *notes]
     notes = [*half_close_notes(evidence), *notes]

@@ -134,6 +134,8 @@ accepted.
         disk-undone {fault, names, files, more_names, more_files}: what that power loss has undone. names is [{change,
                     path, source, replaced}]. files is [{path, size_before, size_after, writes, written_bytes, offset,
                     is_torn, failed_pages}]. A key is missing if its value is empty, 0 or false
+        never-written  {path, offset}: that file has lost bytes that a failed sync had left in the cache alone, the
+                    first at `offset`. It is recorded when the node's program ends
         disk-idle   {}: the node never wrote to its disk after the set-up, but another node did
         disk-unseen {why}: a fault waited for a write of this node, and the backend cannot see all of its writes
         exited      {error, starting}: a service has ended, and its restart policy starts it again. starting: the

@@ -14,7 +14,9 @@ from contextlib import suppress
 from pathlib import Path
 
 UNUSED = "disk-unused"
-"""The event, at the end of a run, of a node that has lost power and has never written to its disk."""
+"""The event, at the end of a run, of a node that has lost power and has never written to its disk.
+
+In the simulator, all nodes get it also after plain kills, if none has written."""
 IDLE = "disk-idle"
 """The event, at the end of a run with faults of disks, of a node that has never written although another node has."""
 UNSEEN = "disk-unseen"

@@ -12,6 +12,7 @@ import msgspec
 from checkers.client_errors import TIME_OUT
 from checkers.evidence.emptied_files import FILES_EMPTIED
 from checkers.evidence.evidence import Evidence
+from checkers.evidence.failed_syncs import NEVER_WRITTEN, NeverWritten
 from checkers.evidence.liars_writes import SIGNED
 from checkers.evidence.operations import Operation
 from checkers.exposure.lies import BELIEVED, HOOK_FAILED, HOOK_UNCONFIRMED, LIED
@@ -43,7 +44,7 @@ from harness.backends.undone import UNDONE, Undone
 from harness.explain.ending_words import ENDING_WORDS
 from harness.explain.maelstrom_words import words_of_run
 from harness.explain.scenes import tells_a_scene
-from harness.explain.undone_words import in_brief, on_nodes, undone_by_fault
+from harness.explain.undone_words import in_brief, never_written_words, on_nodes, undone_by_fault
 from harness.explain.values import effects_words, set_of, set_words, value_words
 from harness.plan.plan import WOKE_LATE
 
@@ -255,6 +256,8 @@ class EventWords:
             return "lets its event loop wake late for the first time"
         if name == FILES_EMPTIED:
             return f"loses the unsynced content of {clip(', '.join(data['paths']), 160)}"
+        if name == NEVER_WRITTEN:
+            return never_written_words(msgspec.convert(data, NeverWritten))
         if name == UNDONE:
             return f"loses its power, which undoes {in_brief(msgspec.convert(data, Undone))}"
         if name == "starved":

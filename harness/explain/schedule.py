@@ -9,6 +9,7 @@ from math import inf
 from msgspec.structs import replace
 
 from checkers.compose import traits_of
+from checkers.evidence.failed_syncs import never_written
 from checkers.names import NodeNames, roles_by_node
 from checkers.service.crashes import TASK_FAILED
 from checkers.service.requests import MORE_LOAD
@@ -43,7 +44,7 @@ from harness.plan.plan import WOKE_LATE, Plan, PlannedOperation
 
 EVENTS_SHOWN = 20
 MOMENT_NS = 50_000
-CITED_SHOWN, LEADERS_SHOWN = 3, 6
+CITED_SHOWN, LEADERS_SHOWN, LOSSES_SHOWN = 3, 6, 3
 
 
 def targets(anomalies: Sequence[str], verdict: Verdict | None = None) -> list[str]:
@@ -154,6 +155,9 @@ def _lines_with_numbers(
                 begun[line] = begun[line]._replace(text=_what(replace(aimed[event.fault], what=run.fault(event.fault))))
             if undone := run.undone(event.fault):
                 begun[line] = begun[line]._replace(text=f"{begun[line].text}: {undone}")
+    for line in list(never_written(run.evidence))[:LOSSES_SHOWN]:
+        at_ns = run.event(line).t - run.begin_ns
+        begun[line] = Step(at_ns, f"({run.say(line)})", "lost bytes", stands_alone=True)
     begun |= played_steps(run.evidence, cited, begin_ns=run.begin_ns)
     for lie in told_lies(run.evidence):
         if (injected_at := lines_of_lies.get(lie.fault)) is not None:  # it is a step from the moment when it is told

@@ -1,4 +1,4 @@
-"""Says which changes of names and which writes a power loss has undone."""
+"""Says which changes of names and which writes a power loss has undone, and which bytes a failed sync has cost."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from contextlib import suppress
 import msgspec
 
 from checkers.evidence.evidence import Evidence
+from checkers.evidence.failed_syncs import NeverWritten
 from checkers.words import clip, counted, listed, nodes
 from harness.backends.undone import UNDONE, LostContent, LostName, Undone
 
@@ -84,3 +85,8 @@ def content_words(file: LostContent) -> str:
     if file.size_after != file.size_before:
         details.append(f"its size goes from {file.size_before:,} to {file.size_after:,}")
     return f"{what} ({'; '.join(details)})" if details else what
+
+
+def never_written_words(lost: NeverWritten) -> str:
+    """Complete "node 0"."""
+    return f"has lost {lost.words}: their sync had failed, and Linux never retries such a write"

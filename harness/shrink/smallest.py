@@ -20,6 +20,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from checkers.exposure.disk_causes import disk_notes
 from checkers.history import HistoryError, read_history
 from checkers.verdict import Anomaly, Verdict
 from checkers.words import clip, counted
@@ -356,6 +357,7 @@ def found_lines(found: Smallest) -> list[str]:
     lines += final_lines(words, anomaly.events, followed_job(words.evidence, anomaly))
     message = anomaly_text(found.outcome.history.header, anomaly.message)
     lines.append(f"    {anomaly.name}: {clip(message, MESSAGE_SHOWN)}")
+    lines += [f"    note: {note}" for note in disk_notes(words.evidence, found.outcome.verdict.results)]
     if trail := trail_of(words, anomaly, read_log(found.outcome.history), messages, count=TRAIL_ROWS):
         lines += trail_lines(trail)
     lines += relevant_lines(found.outcome.history, anomaly)

@@ -12,6 +12,7 @@ from typing import Any, Protocol
 from checkers.exposure.protocols import USES
 from faults.fault import Proof
 from faults.kinds.join import Join
+from faults.kinds.kill import Kill
 from faults.kinds.leave import Leave
 from faults.kinds.old_messages import OldMessages
 from faults.kinds.restart import Restart
@@ -432,18 +433,27 @@ class SimulatorBackend:
         if self._wiretap is not None:
             self._wiretap.forget()
 
+    def _keeps_all_in_memory(self) -> bool:
+        """Return whether the plan kills nodes that claim durability, and no node has written to its data directory."""
+        has_kills = any(isinstance(planned.fault, Kill) for planned in self._plan.faults)
+        if not has_kills or self._plan.spares_disks or not self._plan.machines.must_write:
+            return False
+        return all(host.disk.directory() is not None and not host.disk.written() for host in self.hosts)
+
     def hear(self, done: Callable[[], None]) -> None:
         """Record the traffic of each node, and the work of each node that counts it.  Then call `done`.
 
         All other events were recorded when they happened.
         """
+        in_memory = self._keeps_all_in_memory()
         for host in self.hosts:
             host.tell_work()
             traffic: dict[str, Any] = {"bytes": self._traffic[host.number]}
             if len(self._plan.roles) > 1:
                 traffic["to"] = self.network.reached_from(host.number)
             host.tell("traffic", traffic)
-            if self._plan.machines.must_write and host.number in self.faults.lost_power and not host.disk.written():
+            needs_disk = self._plan.machines.must_write and host.number in self.faults.lost_power
+            if in_memory or (needs_disk and not host.disk.written()):
                 host.tell(UNUSED, {})
         for node, data in self._middlebox.protocols.listed():
             self._tell(node, USES, data)

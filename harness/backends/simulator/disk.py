@@ -24,6 +24,7 @@ from zlib import crc32
 
 import msgspec
 
+from checkers.evidence.failed_syncs import NeverWritten
 from faults.streams import stream
 from harness.backends.simulator.view import AFTER_POWER_LOSS, AS_IT_IS, DiskView
 from harness.backends.undone import LostContent, Undone
@@ -47,6 +48,8 @@ class Lost(NamedTuple):
     undone: Undone = Undone()
     replacements: Sequence[str] = ()
     """The files that had replaced an older content without a sync, and have lost the new one."""
+    never_written: Sequence[NeverWritten] = ()
+    """The files that have lost bytes of a failed sync, now or since the program's start."""
 
 
 class Delay(NamedTuple):

@@ -17,6 +17,7 @@ from random import Random
 from typing import Any, Protocol
 
 from checkers.evidence.emptied_files import FILES_EMPTIED, emptied_files
+from checkers.evidence.failed_syncs import NEVER_WRITTEN
 from faults.client_toxics import ClientToxics
 from faults.resets import Resets
 from faults.streams import stream
@@ -280,6 +281,8 @@ class Host:
         lost = self.disk.crash("keep" if spares_disk else fate)
         if lost.replacements:
             self.tell(FILES_EMPTIED, emptied_files(list(lost.replacements), were_replaced=True))
+        for file in lost.never_written:
+            self.tell(NEVER_WRITTEN, {"path": file.path, "offset": file.offset})
         return lost
 
     def _ask(self, call: Callable[..., list[Effect]], *arguments: Any) -> list[Effect]:

@@ -43,6 +43,11 @@ class Snapshots:
         return list(self.numbers)
 
 
+class InMemory(Snapshots):
+    def add(self, key, number):
+        self.numbers.append(number)
+
+
 class SyncsDataAfterTheRename(Snapshots):
     def publish(self, draft):
         os.fsync(draft)
@@ -139,6 +144,34 @@ class TruncatesBeforeItExits(TrustsItsLog):
         except OSError:
             os.ftruncate(self.file, len(self.numbers) * PAGE)
             os._exit(1)
+
+
+class InSqlite:
+    """SQLite trusts its log.  An error ends the program at once, so it does not close the database."""
+
+    def __init__(self):
+        import sqlite3  # only here, because the import is slow in virtual time
+
+        self.database = sqlite3.connect("set.db", isolation_level=None)
+        self.database.execute("pragma journal_mode = wal")
+        self.database.execute("pragma synchronous = full")
+        self.database.execute("create table if not exists numbers (number unique)")
+
+    def add(self, key, number):
+        try:
+            self.database.execute("insert into numbers values (?)", [number])
+        except self.database.OperationalError as error:
+            print(error, flush=True)
+            os._exit(1)
+
+    def read(self, key):
+        return [number for (number,) in self.database.execute("select number from numbers")]
+
+
+class CheckpointsAtItsStart(InSqlite):
+    def __init__(self):
+        super().__init__()
+        self.database.execute("pragma wal_checkpoint(truncate)")
 
 
 async def start(node):

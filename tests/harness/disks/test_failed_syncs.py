@@ -11,10 +11,17 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from msgspec import UNSET
+from msgspec.structs import replace
 
+from checkers.evidence.failed_syncs import never_written
 from harness.backends.local import disk_image
+from harness.explain.event_words import EventWords
+from harness.explain.schedule import schedule_lines
+from harness.run.execution import execute
 from tests.harness.disks import ways_to_write
 from tests.harness.disks.nodes import HERE, KINDS, an_image, needs_images, needs_servers
+from tests.harness.disks.test_stores import FAILING_SYNCS, POWER_LOSS, anomalies, plan_of
 
 sys.modules.setdefault("ways_to_write", ways_to_write)  # by this name, nodes import it
 
@@ -118,3 +125,56 @@ def test_without_a_power_loss_only_a_program_that_goes_on_can_lose_the_page(requ
 
     assert {left_after("nothing") for _ in range(3)} == {"a=oldone"}
     assert "a=old_two" in (left_after("append_another_page") for _ in range(TRIES_MAX))
+
+
+class TestSqliteOnExt4:
+    """A commit fails in its sync.  The next process finds it in the cache, and appends its own commits to it."""
+
+    @staticmethod
+    def run_on(image, store, line):
+        """The process ends without closing the database, which would make a checkpoint."""
+        program = f"import os, stores; store = stores.{store}(); print(flush=True); input(); {line}; os._exit(0)"
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        command = [sys.executable, "-SBuc", program]
+        process = subprocess.Popen(command, cwd=image.data, env={**os.environ, "PYTHONPATH": HERE}, text=True, **pipes)
+        process.stdout.readline()
+        return process
+
+    @needs_images
+    @pytest.mark.parametrize(("store", "left"), [("InSqlite", [0]), ("CheckpointsAtItsStart", [0, 1, 2, 3])])
+    def test_it_loses_the_later_commits_unless_it_checkpoints(self, image, store, left):
+        def output(process):
+            return process.communicate("\n", timeout=60)[0]
+
+        for file in image.data.glob("set.db*"):
+            file.unlink()
+        output(self.run_on(image, store, "store.add('', 0)"))
+        failing = self.run_on(image, "InSqlite", "store.add('', 1)")
+        with failing_data_blocks(image):
+            assert "disk I/O error" in output(failing)
+        going_on = self.run_on(image, store, "store.add('', 2); store.add('', 3); print(store.read(''))")
+        assert output(going_on) == "[0, 1, 2, 3]\n"
+        assert image.lose_power()
+        assert output(self.run_on(image, store, "print(store.read(''))")) == f"{left}\n"
+
+
+class TestSqliteOnASimulatedDisk:
+    pytestmark = needs_servers
+
+    @staticmethod
+    def simulate(directory, store):
+        plan, where = plan_of(directory, "server", store, [FAILING_SYNCS | {"once": True}, POWER_LOSS])
+        plan = replace(plan, recovery=replace(plan.recovery, long_wait=UNSET))
+        return execute(plan, backend=where.backend, subject=where.subject, repeat=False)
+
+    def test_it_loses_the_later_commits_and_the_failure_says_why(self, tmp_path):
+        run = self.simulate(tmp_path, "InSqlite")
+        assert "lost-write" in anomalies(run.verdict)
+        ((node, lost),) = never_written(run.evidence).values()
+        assert (node, lost.path) == (0, "set.db-wal")
+        assert "wal_checkpoint(TRUNCATE)" in run.verdict.notes[0]
+        assert any(lost.words in line for line in schedule_lines(run.plan, EventWords(run.history)))
+
+    def test_a_checkpoint_at_the_start_saves_them(self, tmp_path):
+        run = self.simulate(tmp_path, "CheckpointsAtItsStart")
+        assert run.verdict.validity == "valid", run.verdict

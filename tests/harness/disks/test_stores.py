@@ -66,6 +66,14 @@ def test_only_a_store_with_a_mistake_loses_writes(tmp_path, kind, store, faults,
     else:
         assert "lost-write" in anomalies(verdict), verdict
     assert any(NO_DEFAULT_EXT4 in note for note in verdict.notes) == (store == "RenamesWithoutASync")
+    assert any("whose sync had failed" in note for note in verdict.notes) == (store == "TrustsItsLog")
+
+
+@pytest.mark.parametrize(("store", "disk"), [("InMemory", "keep"), ("RenamesWithoutASync", "lose-unsynced")])
+def test_only_a_store_that_never_writes_is_told_of_the_key_durable(tmp_path, store, disk):
+    verdict = verdict_of(*plan_of(tmp_path, "program", store, [POWER_LOSS | {"disk": disk}]))
+    assert "lost-write" in anomalies(verdict), verdict
+    assert any("durable = false" in note for note in verdict.notes) == (store == "InMemory")
 
 
 @needs_images

@@ -7,6 +7,9 @@ append.  A new write to any byte of the page makes the whole page dirty again.
 The cache may also drop a clean page at any time.  Here that happens only to a program that goes on using the file after
 the failure, and only at two moments: just before it writes to that page, and when it ends.  So a program that ignores
 the error loses data even without a power loss.  A program that exits at once finds all its pages in the cache again.
+
+The bytes that a drop has changed are remembered until the program replaces them.  Those that are left when it ends are
+reported, so that a failure can name its cause.
 """
 
 from __future__ import annotations
@@ -18,6 +21,8 @@ from harness.backends.simulator.undo_logs.changes import PAGE_BYTES, Change, Kin
 
 DROPPED_FROM_CACHE = 0.75
 """The probability that the cache drops the pages of a failed sync, if the program goes on."""
+LOST_RANGES_MAX = 256
+"""They serve only the explanation, and each write looks at all of them."""
 
 
 class FailedPages:
@@ -25,6 +30,8 @@ class FailedPages:
 
     def __init__(self) -> None:
         self._on_disk: dict[int, bytes] = {}  # without the zeros at the end
+        self.lost: list[range] = []
+        """The offsets at which a drop has changed the file, and which the program has not replaced since."""
         self.may_be_dropped = False
         self.has_gone_on = False
         """Whether the program has changed or synced the file since the failure."""
@@ -55,10 +62,27 @@ class FailedPages:
         return content
 
     def drop(self, descriptor: int, pages: Iterable[int] | None = None) -> None:
-        """Let reads show the disk's content of these pages, or of all."""
+        """Let reads show the disk's content of these pages, or of all.  `descriptor` must also be readable."""
         size = posix.fstat(descriptor).st_size
         for page in list(self._on_disk) if pages is None else pages:
-            posix.pwrite(descriptor, self.take(page, size), page)
+            on_disk = self.take(page, size)
+            changed = _difference(posix.pread(descriptor, len(on_disk), page), on_disk, page)
+            if changed and len(self.lost) < LOST_RANGES_MAX:
+                self.lost.append(changed)
+            posix.pwrite(descriptor, on_disk, page)
+
+    def note_replaced(self, start: int, end: int) -> None:
+        """Note that the program has written these bytes again, or has cut them off."""
+        before = [range(lost.start, min(lost.stop, start)) for lost in self.lost]
+        after = [range(max(lost.start, end), lost.stop) for lost in self.lost]
+        self.lost = [lost for lost in (*before, *after) if lost][:LOST_RANGES_MAX]
+
+
+def _difference(cached: bytes, on_disk: bytes, page: int) -> range:
+    """Return the offsets in the file from the first byte that differs to the last."""
+    bits = int.from_bytes(cached, "big") ^ int.from_bytes(on_disk, "big")
+    differing = bits.to_bytes(len(on_disk), "big")
+    return range(page + len(differing) - len(differing.lstrip(b"\0")), page + len(differing.rstrip(b"\0")))
 
 
 def _before(descriptor: int, dirty: Iterable[Change]) -> dict[int, bytearray]:

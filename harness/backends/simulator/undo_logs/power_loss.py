@@ -1,19 +1,23 @@
-"""Undoes what the logs of a disk have: first the changes of names, and then the writes."""
+"""Undoes what the logs of a disk have: first the changes of names, and then the writes.
+
+A program's end without a power loss takes at most the pages of a failed sync.
+"""
 
 from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
+from checkers.evidence.failed_syncs import NeverWritten
 from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.undo_logs.file_names import NameChange, Names
 from harness.backends.simulator.undo_logs.unsynced import Unsynced
-from harness.backends.undone import LostContent, LostName, Undone, path_text
+from harness.backends.undone import LISTED_MAX, LostContent, LostName, Undone, path_text
 
 
 class Logs(NamedTuple):
@@ -24,12 +28,37 @@ class Logs(NamedTuple):
     files: Callable[[], list[tuple[Path, Unsynced]]]
 
 
+def end_program(logs: Logs, records: Iterable[Unsynced]) -> Lost:
+    """Let the cache drop failed pages.  `records` are all logs of the disk, so that most ends list no directory."""
+    records = list(records)
+    dropped = [record for record in records if record.end_program()]
+    if not dropped and not any(record.failed_pages.lost for record in records):
+        return Lost()
+    files = logs.files()
+    for path, record in files:
+        if record in dropped:
+            with writable(path) as descriptor:
+                record.failed_pages.drop(descriptor)
+                os.utime(descriptor, ns=(record.modified, record.modified))
+    return Lost(never_written=_take_never_written(logs.data, files))
+
+
+def _take_never_written(data: Path, files: list[tuple[Path, Unsynced]]) -> list[NeverWritten]:
+    found = []
+    for path, record in files:
+        if lost := record.failed_pages.lost:
+            found.append(NeverWritten(_from(data, path), min(offsets.start for offsets in lost)))
+            lost.clear()
+    return found[:LISTED_MAX]
+
+
 def lose_power(logs: Logs, now: int, *, keeps_some_names: bool, tear: Random | None, sector_bytes: int = 1) -> Lost:
     """`Unsynced.lose` explains `tear` and `sector_bytes`."""
     lost_names = logs.names.lose(now, logs.files, keeps_some=keeps_some_names)
     changes = len(lost_names)
     files, replacements = [], []
-    for path, record in logs.files():
+    logged = logs.files()
+    for path, record in logged:
         record.forget_safe(now)
         if not record.changes and not record.failed_pages:
             continue
@@ -51,7 +80,7 @@ def lose_power(logs: Logs, now: int, *, keeps_some_names: bool, tear: Random | N
                 )
             )
     names = [_lost_name(logs.data, change) for change in lost_names]
-    return Lost(changes, Undone(names, files), replacements)
+    return Lost(changes, Undone(names, files), replacements, _take_never_written(logs.data, logged))
 
 
 def _lost_name(data: Path, change: NameChange) -> LostName:

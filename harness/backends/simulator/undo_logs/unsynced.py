@@ -80,6 +80,8 @@ class Unsynced:
 
     def add(self, change: Change) -> None:
         self.failed_pages.has_gone_on = True
+        if self.failed_pages.lost:
+            self.failed_pages.note_replaced(change.offset, change.size if change.kind is Kind.RESIZE else change.end)
         if self.failed_pages:
             # A change beyond the end also touches the last page, because ext4 fills that page with zeros.
             end = change.size if change.kind is Kind.RESIZE else change.end

@@ -28,7 +28,7 @@ from harness.backends.simulator.disk import SYNC_NS_MAX, Disk, Lost
 from harness.backends.simulator.listing_order import ListingOrder
 from harness.backends.simulator.undo_logs.copies import CopiedRecords, copy_as_it_is, copy_both_ways
 from harness.backends.simulator.undo_logs.file_names import Names, Naming
-from harness.backends.simulator.undo_logs.power_loss import Logs, lose_power, writable
+from harness.backends.simulator.undo_logs.power_loss import Logs, end_program, lose_power
 from harness.backends.simulator.undo_logs.unsynced import Unsynced
 from harness.backends.simulator.view import AS_IT_IS, DiskView
 from harness.plan.limits import SECOND
@@ -173,11 +173,10 @@ class Files(Disk):
             self._renew_files([] if fate == "wipe" else self.copy())
             return Lost()
         self.handles.close()
-        self._drop_failed_pages()
-        if fate == "keep":
-            return Lost()
-        tear = self._random if fate == "torn" else None
         logs = Logs(self.path, self.names, self._files)
+        if fate == "keep":
+            return end_program(logs, self.inodes.values())
+        tear = self._random if fate == "torn" else None
         return lose_power(logs, self._power_ends_at(), keeps_some_names=True, tear=tear)
 
     def _renew_files(self, entries: list[Entry]) -> None:
@@ -191,16 +190,6 @@ class Files(Disk):
         self._renew_files(self.copy())
         for path, record in logs.items():
             self.inodes[path.stat().st_ino] = record
-
-    def _drop_failed_pages(self) -> None:
-        dropped = [unsynced for unsynced in self.inodes.values() if unsynced.end_program()]
-        if not dropped:
-            return
-        for path, unsynced in self._files():
-            if unsynced in dropped:
-                with writable(path) as number:
-                    unsynced.failed_pages.drop(number)
-                    os.utime(number, ns=(unsynced.modified, unsynced.modified))
 
     def _power_ends_at(self) -> int:
         return max(self.now(), self._powered_until, self.step_at)

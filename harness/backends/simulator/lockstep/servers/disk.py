@@ -36,7 +36,7 @@ from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.undo_logs.changes import Change, Kind, is_in_hole
 from harness.backends.simulator.undo_logs.copies import CopiedRecords, copy_as_it_is, copy_both_ways
 from harness.backends.simulator.undo_logs.file_names import Names, Naming
-from harness.backends.simulator.undo_logs.power_loss import Logs, lose_power
+from harness.backends.simulator.undo_logs.power_loss import Logs, end_program, lose_power
 from harness.backends.simulator.undo_logs.sparse import read_sparse
 from harness.backends.simulator.undo_logs.unsynced import OLD_BYTES_MAX, Unsynced
 from harness.backends.simulator.view import AS_IT_IS, DiskView
@@ -135,7 +135,7 @@ class Directory(Disk):
 
     def _drop(self, file: OpenFile, record: Unsynced, failed_pages: list[int]) -> None:
         if failed_pages and file.status.st_ino not in self._mapped:  # the cache keeps a page that is in use
-            with opened(file.link, os.O_WRONLY) as writable:
+            with opened(file.link, os.O_RDWR) as writable:
                 record.failed_pages.drop(writable, failed_pages)
 
     def _log(self, file: OpenFile, record: Unsynced, change: Change, end: int) -> None:
@@ -271,24 +271,14 @@ class Directory(Disk):
             self._log_mapped_writes(inode)
             self._mapped.pop(inode).close()
         self.watch.stopped(wiped=fate == "wipe")
-        self._drop_failed_pages()
         if fate == "wipe":
             self._flush()
             confined.remove(self.path)
             self.path.mkdir(mode=0o700)
         if fate not in POWER_LOSSES:
-            return Lost()
+            return end_program(Logs(self.path, self._names, self._files), self._records.values())
         self.watch.before_power_loss()
         return self._lose(self._random if fate == "torn" else None)
-
-    def _drop_failed_pages(self) -> None:
-        dropped = [record for record in self._records.values() if record.end_program()]
-        if not dropped:
-            return
-        for path, record in self._files():
-            if record in dropped:
-                with opened(str(path), os.O_WRONLY) as writable:
-                    record.failed_pages.drop(writable)
 
     def _lose(self, tear: Random | None) -> Lost:
         logs = Logs(self.path, self._names, self._files)
