@@ -30,7 +30,7 @@ BEGUN = re.compile(rb"\w*sync\w*\(")
 WAIT_S = 5.0
 DETACH_S = 0.3
 """strace may hang on a killed process.  After this time it is killed, too, and the kernel detaches it."""
-WHAT = "strace"
+WHAT, NOT_THERE = "strace", "not there"
 PTRACE_SCOPE = Path("/proc/sys/kernel/yama/ptrace_scope")
 """With 1, which is Ubuntu's default, only root may trace a process that is not its descendant.  With 2, only root may
 trace at all.  With 3 nobody may, and the value stays until a reboot."""
@@ -62,14 +62,18 @@ class SlowSyncs:
 
 
 def why_no_slow_disk() -> str | None:
-    return None if strace().ok else f"a slow disk needs strace: {strace().seen}"
+    found = strace()
+    if found.ok:
+        return None
+    reason = f"a slow disk needs strace: {found.seen}"
+    return reason if found.seen == NOT_THERE else f"{reason}; {found.remedy}"
 
 
 @cache
 def strace() -> Finding:
     """Find out whether strace can delay a sync here, by delaying one of a process that is not its child."""
     if shutil.which("strace") is None:
-        return Finding(False, WHAT, "not there", "install the package strace for slow disks")
+        return Finding(False, WHAT, NOT_THERE, "install the package strace for slow disks")
     program = "import os, sys; sys.stdin.read(); os.fsync(0)"  # a pipe refuses the call, after the delay
     with (
         tempfile.TemporaryDirectory() as directory,

@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 import knhk
-from harness.backends.local.slow_syncs import SlowSyncs, strace
+from harness.backends.local.slow_syncs import SlowSyncs, strace, why_no_slow_disk
 from harness.fit.fit import Where
 from harness.fit.obstacles import fault_support
 from harness.support.errors import BadInput, HostError
@@ -104,6 +104,8 @@ def test_doctor_names_the_setting_that_forbids_tracing(tmp_path, monkeypatch, sc
     finding = strace.__wrapped__()
     assert not finding.ok
     assert remedy in finding.remedy
+    monkeypatch.setattr("harness.backends.local.slow_syncs.strace", lambda: finding)
+    assert remedy in why_no_slow_disk()
 
 
 def test_our_jobs_without_root_allow_tracing():
