@@ -26,6 +26,7 @@ accepted.
       checks      [{name, options}]
       left_out    {name: reason} of the checks that were not possible
       ignored_keys  [{key, service, unknown}] of a compose project that the run did not honour; absent if none
+      missing_policies  [{nodes, place, could_wait, is_service}]: where nodes without a restart policy could get one
       network     {latency_ms, loss} without faults: the greatest one-way latency, including jitter, and the greatest
                   loss
       faults      [{id, fault, required, what, links, nodes, strategy, latency_ms, loss, rate_kb_s}]: `links` or `nodes`
@@ -138,9 +139,9 @@ accepted.
                     first at `offset`. It is recorded when the node's program ends
         disk-idle   {}: the node never wrote to its disk after the set-up, but another node did
         disk-unseen {why}: a fault waited for a write of this node, and the backend cannot see all of its writes
-        exited      {error, starting}: a service has ended, and its restart policy starts it again. starting: the
-                    service had not been ready yet
-        stays-down  {error}: after the run, such a service still ended each time that it was started
+        exited      {error, starting}: a node has ended, and its restart policy starts it again. starting: the
+                    node had not been ready yet
+        stays-down  {error}: after the run, such a node still ended each time that it was started
         clock       {}: `t` and `monotonic` were read at the same moment. So the times of the node's other events can be
                     converted to the harness's clock. Without a clock event, `t` is exact (simulator)
 
@@ -355,6 +356,17 @@ class IgnoredKey(msgspec.Struct, frozen=True):
     unknown: bool = False
 
 
+class MissingPolicy(msgspec.Struct, frozen=True):
+    """Nodes without a restart policy, and the `place` in the user's files where they could get one."""
+
+    nodes: tuple[int, ...]
+    place: str
+    could_wait: bool = False
+    """Whether `depends_on` could also let them wait at the start."""
+    is_service: bool = False
+    """Whether the place is in a compose file."""
+
+
 class SubjectEntry(msgspec.Struct, frozen=True):
     """The mesh under test, and the file that describes it; "" for the reference mesh.
 
@@ -430,6 +442,7 @@ class Header(msgspec.Struct, frozen=True, kw_only=True, tag="header", tag_field=
     checks: list[CheckEntry] = []
     left_out: dict[str, str] = {}
     ignored_keys: list[IgnoredKey] | msgspec.UnsetType = msgspec.UNSET
+    missing_policies: list[MissingPolicy] | msgspec.UnsetType = msgspec.UNSET
     network: NetworkEntry = NetworkEntry()
     faults: list[FaultEntry] = []
     telemetry: dict[str, Any] = {}

@@ -16,12 +16,13 @@ These exits are no crash:
     - A node ends while it is no longer a member, or while a fault has damaged its files.
     - A node refuses to restart until the harness has called the adapter's `recover`.
     - A node ends while its clock is skewed, and the subject does not claim to tolerate wrong clocks.
-    - A service with a restart policy ends under faults.  It is a crash if a ready service ends before the first fault,
+    - A node with a restart policy ends under faults.  It is a crash if a ready node ends before the first fault,
       or still keeps ending after the heal.
 
 Cannot see: a node that hangs (see `availability`), or one that a supervisor restarts before the backend looks.
 
-For maintainers: Each anomaly has data["cause"], which tells different crashes apart (`causes`).  The backend reports
+For maintainers: Each anomaly has data["cause"], which tells different crashes apart (`causes`).  It has
+data["advice"] if a restart policy or `depends_on` may be all that the node lacks.  The backend reports
 the events "crashed", "start-failed" and "files-lost".  No other checker judges a run with "start-failed".
 `checkers.evidence.excuses` and `restarts` decide which exits are allowed.  Complexity: O(1) an event.
 """
@@ -37,7 +38,7 @@ from checkers.evidence.evidence import Evidence, Told
 from checkers.evidence.stops import STOPPED
 from checkers.history import NodeEvent
 from checkers.service.causes import cause
-from checkers.service.restarts import Unexplained, restart_notes, unexplained_exits
+from checkers.service.restarts import EXITED, Unexplained, crash_advice, restart_notes, unexplained_exits
 from checkers.traits import Traits
 from checkers.verdict import Anomaly, CheckResult, result
 from checkers.words import counted, nodes
@@ -91,13 +92,14 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     """Invalid with any crash.  Unknown if no node was seen to start."""
     losses = [*evidence.told(FILES_LOST)]
     ends = (*evidence.crashes, *evidence.told("bad-exit"))
-    anomalies = [_anomaly(end, losses) for end in ends if end.node in evidence.correct]
+    anomalies = [_anomaly(end, losses, crash_advice(evidence, end)) for end in ends if end.node in evidence.correct]
     anomalies += (_unexplained(found) for found in unexplained_exits(evidence) if found.exit.node in evidence.correct)
     anomalies += map(_storm, evidence.told(STORM))
     of_correct_nodes = (told for told in evidence.told(*PROGRAM_EVENTS) if told.node in evidence.correct)
     exceptions = (told for told in of_correct_nodes if told.number not in evidence.excused_ends)
     stops = [*evidence.told(STOPPED)]
-    raised = unhandled([(told.number, told.event) for told in exceptions if not _is_exit_of(stops, told)])
+    exits = [*stops, *evidence.told(EXITED)]
+    raised = unhandled([(told.number, told.event) for told in exceptions if not _is_exit_of(exits, told)])
     anomalies += [_failed_task(found) for found in raised if found.is_anomaly]
     notes = [f"exception in {found.where}: {found.error}" for found in raised if not found.is_anomaly]
     notes += restart_notes(evidence)
@@ -137,7 +139,7 @@ def lost_files(loss: Told) -> str:
     return f"what it had written outside node.data ({named})"
 
 
-def _anomaly(end: Told, losses: Sequence[Told]) -> Anomaly:
+def _anomaly(end: Told, losses: Sequence[Told], advice: str | None) -> Anomaly:
     name, how = ENDS[end.name]
     error = str(end.data.get("error", "no reason is known"))
     events = [end.number]
@@ -149,6 +151,8 @@ def _anomaly(end: Told, losses: Sequence[Told]) -> Anomaly:
     data = {"node": end.node, "cause": cause(error)}
     if end.data.get("hangs"):
         data["hangs"] = True
+    if advice:
+        data["advice"] = advice
     return Anomaly(name, f"node {end.node} {how}: {error}", events, data)
 
 

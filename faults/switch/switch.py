@@ -36,6 +36,7 @@ from faults.switch.middlebox import frame_of, segment_of, span
 from faults.switch.ports import Port, inside, mac_of
 from faults.switch.retransmissions import TICK_NS, Retransmissions
 from faults.switch.segments import data_offset, data_segment, header_of, refusal_of, reset_frame
+from faults.switch.tcp_table import is_any_server_listening
 
 MTU = 1500
 HEADER_BYTES = 28
@@ -138,6 +139,11 @@ class Switch:
     def nft(self, port: int, script: str) -> str:
         """Without root, only this process has the right to set and read a node's rules."""
         return self.ports[port].nft(script)
+
+    def has_server(self, port: int) -> bool:
+        """Return whether a program listens in the port's namespace."""
+        with inside(self.ports[port].namespace):
+            return is_any_server_listening()
 
     def listen(self, port: int, address: tuple[str, int], type: int) -> socket.socket:
         """Return a bound socket in the port's namespace.  Without root, only this process may enter there."""

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from ipaddress import ip_address
 from pathlib import Path
 from typing import NamedTuple
 
 ESTABLISHED, LISTEN = "01", "0A"
+SERVER_PORTS = range(54, 61000)
+"""Our own name server and proxies listen on other ports."""
+UDP_SERVER_PORTS = range(54, 32768)
+"""The kernel gives the higher ones to clients."""
 
 
 class _Socket(NamedTuple):
@@ -55,10 +59,21 @@ def _ip_of(printed: str) -> str:
     return str(getattr(address, "ipv4_mapped", None) or address)
 
 
-def _sockets(pids: Sequence[int | str]) -> Iterator[_Socket]:
+def is_any_server_listening() -> bool:
+    """Return whether a program in the calling thread's namespace waits for connections or datagrams."""
+    here = ["thread-self"]
+    tcp_ports = {entry.port for entry in _sockets(here) if entry.state == LISTEN}
+    return has_server_port(tcp_ports, {entry.port for entry in _sockets(here, ("udp", "udp6"))})
+
+
+def has_server_port(tcp_ports: Iterable[int], udp_ports: Iterable[int]) -> bool:
+    return any(port in SERVER_PORTS for port in tcp_ports) or any(port in UDP_SERVER_PORTS for port in udp_ports)
+
+
+def _sockets(pids: Sequence[int | str], tables: Sequence[str] = ("tcp", "tcp6")) -> Iterator[_Socket]:
     if not pids:
         return
-    for table in ("tcp", "tcp6"):
+    for table in tables:
         with suppress(OSError):
             for line in Path(f"/proc/{pids[0]}/net", table).read_text().splitlines()[1:]:
                 fields = line.split()

@@ -21,6 +21,7 @@ Simulated and real backends share these parts:
                   and a reactive fault listens to all
     warm_up.py    waits before the load until one write has gone through the whole system
     undone.py     what a power loss has undone
+    supervision/  the order of the start, and restart policies
     dns/          look-ups of names, and new addresses
     processors/   all that depends on the processor
 """

@@ -62,6 +62,8 @@ def explanation(
         count = result.figures.get("anomalies", {}).get(anomaly.name, 1)
         times = f" ({count} times, this is the first)" if count > 1 else ""
         yield from ("", f"{anomaly.name}{times}: {clip(anomaly_text(history.header, anomaly.message), 2000)}")
+        if advice := anomaly.data.get("advice"):
+            yield f"  {advice}."
         if demanded := rule(result.checker):
             yield f"  the rule of {result.checker}: {demanded}."
         same = explained.setdefault(tuple(around(words, anomaly.events)), anomaly.name)

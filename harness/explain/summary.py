@@ -254,3 +254,5 @@ def _invalid(verdict: Verdict, header: Header) -> Iterator[str]:
             yield _head(result, clip(", ".join(counts.values()), MESSAGE_SHOWN))
             for anomaly in (first[name] for name in examples if name.startswith(f"{result.checker}/")):
                 yield f"{_INDENT}{anomaly.name}: {clip(anomaly_text(header, anomaly.message), MESSAGE_SHOWN)}"
+                if advice := anomaly.data.get("advice"):
+                    yield _note(str(advice), _INDENT)

@@ -19,6 +19,7 @@ from checkers.exposure.ignored_keys import ignored_keys_notes
 from checkers.exposure.lies import HOOK_FAILED, LIED
 from checkers.history import History, HistoryWriter, NodeEvent
 from checkers.names import names_in
+from checkers.service.restarts import start_advice
 from checkers.surrogates import storable
 from checkers.verdict import Verdict
 from faults.kinds.custom import Custom
@@ -49,7 +50,7 @@ from harness.run.store import RETRY_WORDS, Retried, RetryReason, RunDirectory
 from harness.subjects.sans_io.shared_state import SHARED_STATE, changed_variables
 from harness.subjects.subject import REFERENCE, Subject, class_of
 from harness.support.activity import doing, working_on
-from harness.support.errors import BadInput, CannotFollow, FailedStart, HostError, RunBroken
+from harness.support.errors import BadInput, CannotFollow, FailedStart, HostError, NotReady, RunBroken
 from harness.support.named import search_in
 from harness.support.output import say
 
@@ -267,6 +268,8 @@ def _execute(
             directory.write_log(log_lines(recorder.history))
         choices = "".join(f"with {setting.words}: " for setting in plan.settings if not setting.is_usual)
         error.args = (choices + names_in(header).in_error(str(error)),)
+        if isinstance(error, NotReady) and (advice := start_advice(header, error.ended_node)):
+            error.add_note(advice)
         for note in ignored_keys_notes(header):  # there is no verdict, and such a key may be the cause
             error.add_note(note)
         for note in command_advice(subject, plan.cluster.nodes, error):

@@ -26,6 +26,7 @@ from harness.run.programs.record import programs_on
 from harness.run.recorder import fault_entry
 from harness.run.versions import versions
 from harness.subjects.compose.used_keys import ignored_keys
+from harness.subjects.exit_advice import missing_policies
 from harness.subjects.subject import REFERENCE, Subject
 
 OFFERS = {
@@ -74,6 +75,7 @@ def header_for(
         checks=[check for check in plan.checks if check.name not in left_out],
         left_out=left_out,
         ignored_keys=ignored or msgspec.UNSET,
+        missing_policies=missing_policies(subject, plan.cluster.nodes) or msgspec.UNSET,
         network=network_entry(plan),
         faults=[fault_entry(one) for one in plan.faults],
         capabilities=list(capabilities),

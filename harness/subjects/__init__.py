@@ -4,6 +4,7 @@
     kinds.py         one row for each kind of subject.  `harness.backends.registry` says what runs it
     claims.py        one row for each claim: when a file makes it, its short runs, and the evidence that counts
     decisions.py     gives each kind's answer about its decisions one form
+    restart_policy.py, exit_advice.py   the key `restart`, and where a failure says that it is missing
     start_turns.py   the order of nodes that start in turn
 
     adapter/         hosts an adapter.  That word means only the user's file that starts a server or an asyncio program

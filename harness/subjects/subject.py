@@ -61,6 +61,7 @@ from harness.subjects.maelstrom.workloads import NAMES as MAELSTROM_WORKLOADS
 from harness.subjects.maelstrom.workloads import stand_ins as maelstrom_stand_ins
 from harness.subjects.option_choices import Choices, read_choices
 from harness.subjects.quorum import QuorumClaim
+from harness.subjects.restart_policy import RestartPolicy, check_restart, policy_named
 from harness.subjects.roles import ONLY_ROLE, RoleTable, check_roles, numbered
 from harness.subjects.sans_io.node_class import load_class
 from harness.subjects.tick_budgets import TickBudgets, check_tick_budgets
@@ -109,6 +110,7 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
     options: dict[str, Any] = {}
     start_s: Annotated[float, msgspec.Meta(gt=0, le=3600)] = 30.0
     start_in_turn: bool = False
+    restart: str = ""
     members_s: Annotated[float, msgspec.Meta(gt=0, le=3600)] | None = None
     timeout_s: Annotated[float, msgspec.Meta(ge=0, le=60)] = 0.0
     ports: dict[str, Annotated[int, msgspec.Meta(ge=1, le=60_999)]] = {}
@@ -184,10 +186,17 @@ class Subject(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=T
         return tuple(msgspec.structs.replace(role, names=tuple(names[node] for node in role.nodes)) for role in roles)
 
     def on_node(self, node: int) -> Subject:
-        """Return the subject with the adapter and the user of the node's role."""
+        """Return the subject with the adapter, the user and the restart policy of the node's role."""
         if (table := self.roles.get(role_of(self.layout, node))) is None:
             return self
-        return msgspec.structs.replace(self, adapter=table.adapter, is_asyncio=table.is_asyncio, user=table.user)
+        return msgspec.structs.replace(
+            self, adapter=table.adapter, is_asyncio=table.is_asyncio, user=table.user, restart=table.restart
+        )
+
+    @property
+    def restart_policy(self) -> RestartPolicy:
+        """Ask the result of `on_node`.  The policies of a compose project are in its services."""
+        return policy_named(self.restart)
 
     @property
     def python_path(self) -> tuple[str, ...]:
@@ -374,6 +383,7 @@ def read_subject(path: Path | None) -> Subject:
     if subject.compose:
         subject = _with_services(subject, source)
     require(bool(subject.compose) or not subject.jobs, source, "jobs", "is for compose, and there is none")
+    check_restart(subject.restart, source, "restart")
     subject = _with_roles(subject, source)
     require(bool(subject.types or subject.adapter), source, "types", "names none")
     require(bool(subject.transports), source, "transports", "names none")
@@ -410,7 +420,7 @@ def read_subject(path: Path | None) -> Subject:
     if subject.adapter:
         return _as_server(subject, written.get("adapter", ""), source)
     require(not choices, source, "options", "has choices, which are for an adapter, and there is none")
-    for key in ("ports", "user", "start_in_turn"):
+    for key in ("ports", "user", "start_in_turn", "restart"):
         require(not getattr(subject, key), source, key, "is for an adapter, and there is none")
     if not subject.command:
         return _as_process(subject)
@@ -444,7 +454,7 @@ def _check_operator_actions(subject: Subject, source: str) -> None:
 
 def _with_services(subject: Subject, source: str) -> Subject:
     """Return the subject with its compose project, whose services are its roles.  Raises BadInput."""
-    for key in ("image", "user", "nodes", "start_in_turn"):
+    for key in ("image", "user", "nodes", "start_in_turn", "restart"):
         require(not getattr(subject, key), source, key, "stands beside compose; the compose file says that")
     project, roles = arrange(read_config(subject.compose_files), subject.roles, source, jobs=subject.jobs)
     check_services(project, ", ".join(file.name for file in subject.compose_files))
@@ -474,6 +484,7 @@ def _with_roles(subject: Subject, source: str) -> Subject:
             table,
             adapter=table.adapter or subject.adapter,
             user=table.user or subject.user,
+            restart=table.restart or subject.restart,
             is_asyncio=table.is_asyncio or (subject.is_asyncio and not table.adapter),
         )
     adapter = subject.adapter or next(table.adapter for table in roles.values() if table.load)

@@ -36,9 +36,16 @@ class HostError(Exception):
 class NotReady(HostError):
     """A node was started, but it ended or does not answer.  The message is one line.  The notes are its log's end."""
 
+    ended_node: int | None = None
+    """The node that has ended by itself, if that is the cause."""
+
     def __init__(self, message: str, log: Sequence[str] = ()) -> None:
         super().__init__(message + LOG_FOLLOWS if log else message)
         self.__notes__ = [f"  | {_storable(line)}" for line in log]
+
+    def after_exit_of(self, node: int) -> NotReady:
+        self.ended_node = node
+        return self
 
 
 class FailedStart(NotReady):
@@ -62,6 +69,7 @@ class FailedStart(NotReady):
         self.node = node
         self.problem = problem
         self.timed_out = timed_out
+        self.ended_node = None if timed_out else node
         self.absent_calls = absent_calls
 
 

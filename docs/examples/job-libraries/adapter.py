@@ -2,7 +2,6 @@
 
 import shlex
 import sys
-import time
 from http.client import HTTPConnection
 from pathlib import Path
 
@@ -11,8 +10,6 @@ from redis import Redis
 from knhk import http_request
 
 HERE = Path(__file__).parent
-# Starts the program again whenever it ends, as systemd does with Restart=always.
-SUPERVISOR = ["sh", "-c", 'while true; do "$@"; sleep 1; done', "supervisor"]
 
 
 def redis_host(node):
@@ -27,10 +24,7 @@ def command(node):
     if node.role == "redis":
         return f"redis-server --bind {node.ip} --protected-mode no --appendonly yes --appendfsync always --save ''"
     places = {"python": sys.executable, "here": HERE, "redis": redis_host(node)}
-    words = [word.format(**places) for word in shlex.split(node.options[node.role])]
-    if node.role == "worker" and node.options.get("supervised"):
-        return SUPERVISOR + words
-    return words
+    return [word.format(**places) for word in shlex.split(node.options[node.role])]
 
 
 class Client:
@@ -38,12 +32,6 @@ class Client:
         self.redis = Redis(redis_host(node), socket_timeout=5, retry=None, decode_responses=True)
         self.shop = HTTPConnection(node.ip, 8000, timeout=30)
         self.shop.connect()
-
-    def setup(self):
-        """Wait until a worker has started.  On real nodes, a short fault could otherwise end before that."""
-        self.submit("start", f"probe-{time.time_ns()}")
-        time.sleep(0.5)
-        return bool(self.effects("start"))
 
     def submit(self, queue, job):
         http_request(self.shop, "POST", f"/{queue}/{job}")

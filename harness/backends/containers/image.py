@@ -26,6 +26,7 @@ from harness.backends.local.machines import LOG
 from harness.backends.namespaces.network import host_of
 from harness.backends.namespaces.programs import Launch
 from harness.backends.real.configuration import DATA
+from harness.backends.supervision.exits import OnRestart
 from harness.support import confined
 
 
@@ -61,16 +62,16 @@ class ImageContainers:
             _make_private(data)
         return self._volumes[instance]
 
-    def launch(self, instance: int, launch: Launch) -> NodeContainers:
+    def launch(self, instance: int, launch: Launch, on_restart: OnRestart) -> NodeContainers:
         former = self._lives.pop(instance, None)
         was_wiped = instance in self._machines.wiped
         self._machines.wiped.discard(instance)
         if former is None:
-            return self._start(instance, launch)
+            return self._start(instance, launch, on_restart)
         on_disk = written_since(former.began_ns, {"/": self._machines.home(instance) / DATA})
         with ThreadPoolExecutor() as pool:  # each call of the engine takes a while
             retiring = pool.submit(self._retire, former, was_wiped=was_wiped)
-            process = self._start(instance, launch)
+            process = self._start(instance, launch, on_restart)
         # The node may crash at once for want of these files.  That is seen only after we return, so our event is first.
         if lost := loss(retiring.result(), on_disk):
             self._machines.tell(instance, FILES_LOST, lost)
@@ -83,7 +84,7 @@ class ImageContainers:
             container.remove()
         return outside
 
-    def _start(self, instance: int, launch: Launch) -> NodeContainers:
+    def _start(self, instance: int, launch: Launch, on_restart: OnRestart) -> NodeContainers:
         machines, began_ns = self._machines, time.time_ns()
         host, home, image = host_of(machines, instance), machines.home(instance), machines.subjects[instance].image
         binds = {"/etc/hosts": home / "hosts", str(host.shared): host.shared}
@@ -106,7 +107,10 @@ class ImageContainers:
             [
                 machines.adopt(container.id, name=name, log=home / LOG)
                 for container, name in zip(made, names, strict=True)
-            ]
+            ],
+            policy=machines.restart_policy(instance),
+            on_restart=on_restart,
+            is_exempt=lambda: instance in machines.leaving,
         )
         process.start()
         self._lives[instance] = _Life(process, began_ns, [self._places(container, host.data) for container in made])

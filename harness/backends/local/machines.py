@@ -21,6 +21,7 @@ from harness.backends.local.file_limits import limit_files
 from harness.backends.local.growing_log import GrowingLog
 from harness.backends.local.leftovers import make_run_directory, remove_leftovers, remove_run_directory
 from harness.backends.local.processes import LOG_BYTES_MAX, Process, resident_bytes, started_at, stop_or_continue
+from harness.backends.local.restarting import Restarting
 from harness.backends.local.slow_syncs import SlowSyncs
 from harness.backends.real import collector
 from harness.backends.real.configuration import DATA
@@ -28,6 +29,7 @@ from harness.backends.real.hosts import for_all, keep_file, node_directory
 from harness.backends.real.machines import Machines
 from harness.backends.real.shortage import Shortage, too_few_files
 from harness.plan.plan import Plan
+from harness.subjects.restart_policy import NEVER, RestartPolicy
 from harness.subjects.subject import Subject
 from harness.support import confined
 from harness.support.errors import HostError, RunBroken
@@ -155,6 +157,10 @@ class LocalMachines(Machines):
         self.processes[instance] = process
         self.killed.discard(instance)
 
+    def restart_policy(self, instance: int) -> RestartPolicy:
+        """A twin or a stranger has none."""
+        return self.subjects[instance].restart_policy if instance < self._cluster.nodes else NEVER
+
     def runs(self, instance: int) -> bool:
         return instance not in self.killed and self.processes[instance].exit_code() is None
 
@@ -172,6 +178,9 @@ class LocalMachines(Machines):
     def broken(self) -> str | None:
         if lacking := self.shortage.look(self._directory) or self._unending:
             return lacking
+        for process in self.processes.copy().values():
+            if isinstance(process, Restarting) and process.problem:
+                return process.problem
         for name, process in self.services.items():
             if (code := process.exit_code()) is not None:
                 return f"the {name} has ended by itself (exit {code}): {process.last_words()}"

@@ -181,6 +181,11 @@ class Process:
         """Return the child's exit code: None while it runs, negative for a signal."""
         return self._child.poll()
 
+    def wait(self) -> int:
+        """Block until the child has ended, and return its exit code."""
+        self._child.wait()
+        return self.exit_code() or 0
+
     def members(self) -> list[int]:
         """Return the ids of the child and of all processes that it has started, if they are alive."""
         alive = [self.pid] if self._child.poll() is None else []

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+import sys
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
 from checkers.exposure.lies import HOOK_UNCONFIRMED
+from checkers.service.restarts import EXITED, STAYS_DOWN
 from faults.kinds.skew import Skew
 from harness.backends import adapter_calls
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S, ATTEMPT_SECONDS, HARNESS, NOT_RUNNING
@@ -21,14 +23,18 @@ from harness.backends.listeners import listener_advice
 from harness.backends.local.growing_log import GrowingLog
 from harness.backends.local.machines import LOG, LocalMachines
 from harness.backends.local.processes import Process
+from harness.backends.local.restarting import Restarting
 from harness.backends.lookups import find_program
 from harness.backends.namespaces.client import ClientProcess
 from harness.backends.namespaces.network import SwitchNetwork, host_of
 from harness.backends.namespaces.programs import Launch, Programs
+from harness.backends.namespaces.restarted_programs import RestartedPrograms
 from harness.backends.namespaces.server_clocks import LocalClock, ServerClock, why_no_skew
 from harness.backends.real.answers import NoAnswer
 from harness.backends.real.configuration import DATA
 from harness.backends.real.hosts import ASK_SECONDS, NodeControl, for_all
+from harness.backends.supervision.exits import BETWEEN_STARTS, Exit, Exits, LastLook, OnRestart
+from harness.backends.supervision.role_start import NOT_LISTENING, RoleStart, health_method
 from harness.plan.bundled import CHECK_SUBJECT
 from harness.plan.method_calls import is_method_call
 from harness.plan.plan import nodes_at_risk
@@ -38,9 +44,10 @@ from harness.subjects.adapter.cluster import host_names
 from harness.subjects.adapter.log import PRINT, Log
 from harness.subjects.adapter.recipe import Recipe
 from harness.subjects.hooks import AssumedHooks
-from harness.subjects.start_turns import StartTurns
+from harness.subjects.restart_policy import NEVER
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError, NotReady
+from harness.support.output import say
 
 CLIENT_LOG = "client.log"
 UNFINISHED = "unfinished"
@@ -57,13 +64,15 @@ class AdapterControl(NodeControl):
         machines: LocalMachines,
         network: SwitchNetwork,
         subject: Subject,
-        launch: Callable[[int, Launch], Process] | None = None,
+        launch: Callable[[int, Launch, OnRestart], Process] | None = None,
         make_clock: Callable[[int], ServerClock] | None = None,
     ) -> None:
         plan = machines.plan
         self.network_name = f"run-{secrets.token_hex(8)}"
         self._machines, self._nodes, self._launch = machines, plan.cluster.nodes, launch or self._launch_here
-        self._place, self._listeners = network.place, network.listeners
+        self._place, self._switch = network.place, network.call
+        self.exits = Exits()
+        self._listeners = network.listeners
         self.joined: dict[int, tuple[int, ...]] = {}
         """For each node that was added to the running cluster, the members at that time."""
         self._timeout_s = plan.operation_timeout_ns / 1e9
@@ -111,7 +120,9 @@ class AdapterControl(NodeControl):
         return replace(host, _joined=self.joined[instance]) if instance in self.joined else host
 
     def clients_of(self, node: int) -> Process | None:
-        return self._clients[node].process if node in self._clients else None
+        if node not in self._clients:
+            return None
+        return self._clients[node].process if self._is_server(node) else self._machines.processes.get(node)
 
     def _recipe(self, instance: int) -> Recipe:
         file = self._machines.subjects[instance].adapter_file
@@ -122,18 +133,69 @@ class AdapterControl(NodeControl):
     async def start(self) -> None:
         for node in range(self._nodes):
             await self.install(node)
-        turns = StartTurns(self._machines.subjects[0], self._machines.present)
-        await for_all(self._machines.present, partial(self._boot_in_turn, turns))
+        self._loop = asyncio.get_running_loop()
+        order = RoleStart(self._machines.subjects[0], self._machines.present, lambda node, line: warn_once(line))
+        await for_all(self._machines.present, partial(self._boot_in_order, order))
         await self._await_cluster()
+        self.exits.is_up = True
 
-    async def _boot_in_turn(self, turns: StartTurns, node: int) -> None:
+    async def _boot_in_order(self, order: RoleStart, node: int) -> None:
         """Raises NotReady."""
-        while not turns.is_due(node):
+        while not order.may_start(node, time.monotonic()):
+            self._require_no_exit()
+            if (failure := order.failure) is not None:
+                problem = self.exits.with_last_exit(failure.node, failure.problem)
+                raise NotReady(f"node {failure.node} {problem}", self._machines.processes[failure.node].log_tail())
             await asyncio.sleep(ATTEMPT_EVERY_S)
         await self._boot(node)
         if self._machines.subjects[node].start_in_turn:
             await self._until(node, partial(self.attempt, node, JOIN))
-            turns.note(node, None)
+            order.note(node, None)
+        while order.is_awaited(node):
+            order.note_health(node, await self._why_not_healthy(node))
+            await asyncio.sleep(ATTEMPT_EVERY_S)
+
+    async def _why_not_healthy(self, node: int) -> str | None:
+        """`supervision.role_start` has the rule."""
+        if problem := self._why_not_up(node):
+            return problem
+        method = health_method(self._methods(node).__contains__, serves=node not in self._idle)
+        if method != "ready" and not await asyncio.to_thread(self._switch, "has_server", node):
+            return NOT_LISTENING
+        return await self.attempt(node, method) if method else None
+
+    def _why_not_up(self, instance: int) -> str | None:
+        if (self._machines.home(instance) / UNFINISHED).exists():
+            return "init_commands have not ended"
+        process = self._machines.processes.get(instance)
+        if isinstance(process, Restarting) and process.restarts and not process.up_for_s():
+            return BETWEEN_STARTS
+        return None
+
+    def _exited(self, node: int, exit: Exit) -> None:
+        """Another thread calls this when the node's policy is about to start it again."""
+        is_asked = node not in self._idle or "ready" in self._methods(node)
+        self._machines.tell(node, EXITED, self.exits.note_exit(node, exit, has_client=is_asked))
+        if self._machines.subjects[node].start_in_turn:
+            self._loop.call_soon_threadsafe(self._begin_to_join, node)
+
+    def _begin_to_join(self, node: int) -> None:
+        if node not in self._joins or self._joins[node].done():
+            self._joins[node] = asyncio.ensure_future(self._join_again(node))
+
+    async def last_look(self) -> None:
+        machines = self._machines
+        if not self.exits.last_exits or not all(
+            machines.runs(node) and not machines.paused(node) for node in range(self._nodes)
+        ):
+            return
+        ended = {node: machines.processes[node] for node in list(self.exits.last_exits)}
+        lives = {node: process for node, process in ended.items() if isinstance(process, Restarting)}
+        last_look = LastLook(self.exits, lives, time.monotonic())
+        while not last_look.is_over:
+            await asyncio.sleep(ATTEMPT_EVERY_S)
+            for node, data in last_look.look(time.monotonic()):
+                machines.tell(node, STAYS_DOWN, data)
 
     async def _join_again(self, instance: int) -> None:
         """A restart does not wait for this task, because a fault may keep the node from its peers."""
@@ -210,9 +272,29 @@ class AdapterControl(NodeControl):
         environment = recipe.environment(host) | self._machines.environment(node)
         launch = self._place(node)._replace(commands=recipe.commands(host), environment=environment)
         launch = launch._replace(steps=steps, unfinished=str(host.data.parent / UNFINISHED))
-        self._machines.run(node, self._launch(node, launch))
+        self._machines.run(node, self._launch(node, launch, partial(self._exited, node)))
 
-    def _launch_here(self, instance: int, launch: Launch) -> Process:
+    def _launch_here(self, instance: int, launch: Launch, on_restart: OnRestart) -> Process:
+        def again() -> Process:
+            environment = launch.environment | self._machines.environment(instance)
+            return self._programs(instance, launch._replace(steps=[], environment=environment))
+
+        return self._under_policy(instance, self._programs(instance, launch), again, on_restart)
+
+    def _under_policy(
+        self, instance: int, first: Process, again: Callable[[], Process], on_restart: OnRestart
+    ) -> Process:
+        """A policy does not hold for `init_commands`, which need an empty disk, nor for a node that leaves."""
+
+        def is_exempt() -> bool:
+            return instance in self._machines.leaving or (self._machines.home(instance) / UNFINISHED).exists()
+
+        policy = self._machines.restart_policy(instance)
+        if policy == NEVER:
+            return first
+        return RestartedPrograms(first, again, policy=policy, on_restart=on_restart, is_exempt=is_exempt)
+
+    def _programs(self, instance: int, launch: Launch) -> Process:
         subject = self._machines.subjects[instance]
         commands, steps = (
             [[find_program(program, subject.directory), *words] for program, *words in given]
@@ -259,7 +341,7 @@ class AdapterControl(NodeControl):
                 task.cancel()
         await self._boot(node)
         if self._machines.subjects[node].start_in_turn:
-            self._joins[node] = asyncio.ensure_future(self._join_again(node))
+            self._begin_to_join(node)
         with suppress(TimeoutError):
             async with asyncio.timeout(RESTART_SECONDS):
                 while self._machines.runs(node) and await self._must_wait_for(node):
@@ -285,19 +367,23 @@ class AdapterControl(NodeControl):
         until = time.monotonic() + seconds
         while True:
             problem = await attempt()
-            self._read_logs()
-            for number, process in list(self._machines.processes.items()):  # a thread may be starting another node
-                process.trim_log()
-                if (code := process.exit_code()) is not None:
-                    raise process.failed_start(f"node {number}", code)
+            self._require_no_exit()
             if problem is None:
                 return
             if time.monotonic() > until and not self._may_need_longer(node):
                 said = f"node {node} is not ready after {seconds:g} s (raise start_s to wait longer): {problem}"
                 listeners = await asyncio.to_thread(self._listeners, node)
                 advice = listener_advice(listeners, problem, in_compose=bool(self._machines.subjects[node].compose))
-                raise NotReady("; ".join([said, *advice]), self._machines.processes[node].log_tail())
+                raise NotReady(self.exits.with_last_exit(node, "; ".join([said, *advice])), self._machines.processes[node].log_tail())
             await asyncio.sleep(ATTEMPT_EVERY_S)
+
+    def _require_no_exit(self) -> None:
+        """Raises NotReady if a node has ended for good."""
+        self._read_logs()
+        for number, process in list(self._machines.processes.items()):  # a thread may be starting another node
+            process.trim_log()
+            if (code := process.exit_code()) is not None:
+                raise process.failed_start(f"node {number}", code).after_exit_of(number)
 
     def _may_need_longer(self, node: int) -> bool:
         """Whether something else than the subject's `start_s` still gives the node time to start."""
@@ -305,8 +391,8 @@ class AdapterControl(NodeControl):
 
     async def _why_not_ready(self, instance: int) -> str | None:
         """Ask the client's `ready`.  Without that method, the node must answer a read or list its members."""
-        if (self._machines.home(instance) / UNFINISHED).exists():
-            return "init_commands have not ended"
+        if problem := self._why_not_up(instance):
+            return problem
         if instance % self._nodes in self._idle or "ready" in self._methods(instance):
             return await self.attempt(instance, "ready")
         if not self._reads:
@@ -315,7 +401,8 @@ class AdapterControl(NodeControl):
         return answer.error and f"{self._reads[0].action}: {answer.error}"
 
     def _methods(self, instance: int) -> Sequence[str]:
-        return (*self._clients[instance].methods, LISTENS) if instance in self._clients else ()
+        client = self._clients.get(instance)
+        return () if client is None else (*client.methods, LISTENS)
 
     async def attempt(self, instance: int, method: str, timeout_s: float = ATTEMPT_SECONDS) -> str | None:
         """Call an optional method of the client.  Return one line if it raises an exception or returns False."""
@@ -350,7 +437,7 @@ class AdapterControl(NodeControl):
     def broken(self) -> str | None:
         """The clients of an asyncio program are the node itself, so their end is a crash."""
         for instance, client in self._clients.items():
-            if client.process is self._machines.processes.get(instance):
+            if not self._is_server(instance):
                 continue
             client.process.trim_log()
             if (code := client.process.exit_code()) is not None:
@@ -371,3 +458,8 @@ class AdapterControl(NodeControl):
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
+
+
+@cache
+def warn_once(line: str) -> None:
+    say(line, file=sys.stderr)

@@ -24,7 +24,6 @@ from harness.backends.real.control import answer_for, request_for
 from harness.backends.simulated_commands import client
 from harness.backends.simulated_commands.client import CONTROL_PORT, TOKEN
 from harness.backends.simulator.host import Host, MakeNode
-from harness.backends.simulator.lockstep.servers.group import ProgramGroup
 from harness.backends.simulator.lockstep.servers.host import ServerHost, ServerMesh, TwinHost
 from harness.backends.simulator.lockstep.servers.server import Server
 from harness.plan.limits import SECOND
@@ -92,7 +91,7 @@ class CommandHost(ServerHost):
         super().__init__(mesh, place, make_node, **machine)
         self._another = partial(CommandTwin, mesh, place, make_node)
 
-    def _make_server(self, recipe: Recipe) -> ProgramGroup:
+    def _make_server(self, recipe: Recipe) -> Server:
         subject = self._mesh.command
         command = subject.command_for(self._mesh.configure(self._place))
         server: Server = self._server_of([], [command], NO_EXPORTS)

@@ -12,10 +12,9 @@ from harness.backends.backend import Answer, Op
 from harness.backends.containers.compose import command_rules
 from harness.backends.containers.compose.definitions import hostname_of
 from harness.backends.containers.compose.health_check import Health
-from harness.backends.containers.compose.readiness import BETWEEN_STARTS, unknown_job
+from harness.backends.containers.compose.readiness import unknown_job
 from harness.backends.containers.compose.services import ASSERTIONS, OUTPUT, OUTPUT_VARIABLE
 from harness.backends.containers.container import Executed
-from harness.backends.containers.process import Exit
 from harness.backends.local.assertions import VARIABLE
 from harness.backends.simulated_containers.definition import Definition
 from harness.backends.simulated_containers.files import Files, Mount
@@ -30,6 +29,7 @@ from harness.backends.simulator.lockstep.network import Interface
 from harness.backends.simulator.lockstep.servers.clients import ClientProcess
 from harness.backends.simulator.lockstep.servers.group import ProgramGroup
 from harness.backends.simulator.lockstep.servers.host import ATTEMPT_EVERY_NS, ServerHost, TellProblem
+from harness.backends.supervision.exits import BETWEEN_STARTS, Exit
 from harness.plan.commands import Command
 from harness.plan.limits import SECOND
 from harness.subjects.adapter.adapter import READY

@@ -46,8 +46,8 @@ class ServerInImage(Server):
         except NoSuchProgram as error:
             raise NotReady(f"on {self._machine.place.name}, {error}") from None
 
-    def kill(self) -> None:
-        super().kill()
+    def _end_programs(self) -> None:
+        super()._end_programs()
         running, self._running = self._running, None
         if running is not None:
             running.close()

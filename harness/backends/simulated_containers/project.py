@@ -13,13 +13,12 @@ from itertools import permutations
 from pathlib import Path
 from typing import Any
 
-from checkers.service.restarts import STAYS_DOWN
 from faults.streams import stream
 from harness.backends.containers.compose.definitions import hostname_of
 from harness.backends.containers.compose.health_check import health_check
 from harness.backends.containers.compose.health_watch import HealthWatch
 from harness.backends.containers.compose.names import addresses, names, with_fixed_addresses
-from harness.backends.containers.compose.readiness import LastLook, Readiness
+from harness.backends.containers.compose.readiness import Readiness
 from harness.backends.containers.compose.storage import Storage, Store
 from harness.backends.dns.service import NameService, may_hit_names
 from harness.backends.dns.zone import Zone
@@ -69,6 +68,7 @@ class ProjectMesh(SharedParts):
         self.assertions = AssertionFiles(len(project.nodes))
         self.watches = self._make_watches()
         self.readiness = Readiness(self.members, self.watches, start_s=subject.start_s, warn=self._warn)
+        self.exits = self.readiness
         self.start = ProjectStart(self, self.machines)
 
     def _add_places_of_jobs(self) -> None:
@@ -172,32 +172,13 @@ class ProjectMesh(SharedParts):
             return False
         return bool(self.machines[node].why_not_answering()) and not self.readiness.may_need_longer(node, now_s)
 
-    def end_set_up(self) -> None:
-        super().end_set_up()
-        self.readiness.is_up = True
-
     def last_look(self, done: Callable[[], None]) -> None:
-        looks: dict[int, LastLook] = {}
-        if all(node.node is not None and not node.paused for node in self.nodes):
-            for number in self.readiness.last_exits:
-                service = self._service_of(number)
-                assert service is not None
-                looks[number] = LastLook(service, self.backend.loop.now / SECOND)
-        self._await_looks(looks, done)
+        def finish() -> None:
+            self.assertions.finish()
+            self.read_assertions()
+            done()
 
-    def _await_looks(self, looks: dict[int, LastLook], done: Callable[[], None]) -> None:
-        loop = self.backend.loop
-        for number, look in list(looks.items()):
-            if look.is_over(loop.now / SECOND):
-                del looks[number]
-            if look.stays_down:
-                self.machines[number].tell(STAYS_DOWN, {"error": self.readiness.last_exits[number].reason})
-        if looks:
-            loop.at(loop.now + ATTEMPT_EVERY_NS, self._await_looks, looks, done)
-            return
-        self.assertions.finish()
-        self.read_assertions()
-        done()
+        super().last_look(finish)
 
     def end_run(self) -> None:
         for job in self.jobs:

@@ -14,16 +14,17 @@ from typing import Protocol
 from harness.backends.containers.compose import hooks
 from harness.backends.containers.compose.definitions import restart_policy
 from harness.backends.containers.container import OUTPUT_BYTES_MAX, Executed
-from harness.backends.containers.process import RESTART_DELAY_S, Exit
 from harness.backends.simulated_containers.definition import Definition
 from harness.backends.simulated_containers.running import NoSuchProgram, Running, code_of
 from harness.backends.simulator.lockstep.kernel.spawn import CANNOT_RUN
 from harness.backends.simulator.lockstep.servers.group import ProgramGroup
 from harness.backends.simulator.lockstep.servers.host import START_NS_MAX
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
+from harness.backends.supervision.exits import Exit
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.subjects.adapter.log import PRINT
 from harness.subjects.compose.project import Step
+from harness.subjects.restart_policy import RESTART_DELAY_S
 from harness.support.errors import NotReady
 from harness.support.last_words import Output
 
@@ -47,7 +48,7 @@ class Owner(Protocol):
 
 
 class Service(ProgramGroup):
-    """It is a `containers.compose.life.Life`."""
+    """It is a `supervision.life.Life`."""
 
     def __init__(self, machine: Machine, owner: Owner) -> None:
         super().__init__()

@@ -10,10 +10,10 @@ from math import inf
 
 from harness.backends.backend import Answer
 from harness.backends.containers.compose import command_rules
-from harness.backends.containers.compose.start_order import StartOrder
 from harness.backends.simulated_containers.host import ContainerHost
 from harness.backends.simulated_containers.shared import SharedParts
 from harness.backends.simulator.lockstep.servers.host import ATTEMPT_EVERY_NS
+from harness.backends.supervision.start_order import StartOrder
 from harness.plan.limits import SECOND
 
 Step = Iterator[str]

@@ -220,7 +220,7 @@ class SimulatedFaults(NameFaults):
         return IN_NODE if self._hosts[pause.node].has_clients else {}
 
     def kill(self, fault: str, kill: Kill) -> None:
-        alive = [node for node in kill.nodes if self._hosts[node].node is not None or node in self._stopped]
+        alive = [node for node in kill.nodes if self._hosts[node].is_alive or node in self._stopped]
         self.has_hit_disks |= kill.disk in (*POWER_LOSSES, *DAMAGES)
         spared = kill.disk in POWER_LOSSES and self._plan.spares_disks
         if kill.disk in POWER_LOSSES and not spared:

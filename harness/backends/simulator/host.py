@@ -123,6 +123,8 @@ class Host:
         self.node: SansIO | None = None
         self.paused = False
         self.killed = False
+        self.awaits_restart = False
+        """Whether it has no node just now, but its restart policy will make one."""
         self.wake_order: Random | None = None
         self.displaced = False  # whether a stranger has its address
         self.deferred = 0
@@ -152,6 +154,11 @@ class Host:
         self._waiting: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
         self._requests: dict[int, Callable[[Any], None]] = {}
         self._next_request = 0
+
+    @property
+    def is_alive(self) -> bool:
+        """Whether its node runs, or is between two starts by its restart policy."""
+        return self.node is not None or self.awaits_restart
 
     def instant(self) -> Instant:
         """Return the time on this host's clocks.  Faults change only the wall clock."""
@@ -268,7 +275,8 @@ class Host:
         A node that has crashed by itself does not count as killed.
         """
         self.tell_work(last=True)
-        self.killed = self.killed or self.node is not None
+        self.killed = self.killed or self.is_alive
+        self.awaits_restart = False
         self.node = None
         self.lost_disk |= fate == "wipe"
         self._boots += 1

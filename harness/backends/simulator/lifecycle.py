@@ -56,7 +56,7 @@ class Lifecycle:
         for node in nodes:
             holders = self._holders[node]
             holders.discard(fault)
-            if not holders and self._hosts[node].node is not None:
+            if not holders and self._hosts[node].is_alive:
                 self._hosts[node].resume()
             else:
                 self._restart(node)
@@ -75,7 +75,7 @@ class Lifecycle:
 
     def terminate(self, fault: str, restart: Restart, done: Callable[[], None]) -> None:
         """Let the nodes end by themselves, and call `done` when all have ended or had their time."""
-        self._were_running[fault] = [self._hosts[node].node is not None for node in restart.nodes]
+        self._were_running[fault] = [self._hosts[node].is_alive for node in restart.nodes]
         running = set(restart.nodes)
 
         def has_ended(node: int) -> None:

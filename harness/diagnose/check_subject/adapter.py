@@ -247,7 +247,9 @@ class _Check:
             return None
         self.logs = run.path or self.logs
         when = "in a probe" if run is self._probed else "even without faults"
-        return EXIT_INVALID, f"the system fails {when}: {crash.name}: {clip(' '.join(crash.message.split()), 300)}"
+        conclusion = f"the system fails {when}: {crash.name}: {clip(' '.join(crash.message.split()), 300)}"
+        advice = crash.data.get("advice")
+        return EXIT_INVALID, f"{conclusion}; {advice}" if advice else conclusion
 
     def _actions_work(self, calm: Result) -> bool:
         by_action = defaultdict(list)

@@ -18,7 +18,7 @@ from queue import SimpleQueue
 from typing import Any
 
 from checkers import client_errors
-from faults.switch.tcp_table import listening_ports
+from faults.switch.tcp_table import SERVER_PORTS, listening_ports
 from harness.plan.method_calls import is_method_call
 from harness.subjects import decisions
 from harness.subjects.adapter import LISTENS, SERVER_PORTS, SPARE, method_calls, stopwatch

@@ -171,7 +171,8 @@ def _fitted(table: RoleTable, nodes: Sequence[Container], project: ComposeProjec
     place = f"roles.{nodes[0].role}"
     problem = f"is {table.nodes}, but the compose file has {len(nodes)}; leave it out, and set `deploy.replicas` there"
     require(table.nodes in (1, len(nodes)), source, f"{place}.nodes", problem)
-    require(not table.user, source, f"{place}.user", "stands beside compose; the compose file says that")
+    for key in ("user", "restart", "depends_on"):
+        require(not getattr(table, key), source, f"{place}.{key}", "stands beside compose; the compose file says that")
     table = replace(table, nodes=len(nodes))
     if project.has_disks(nodes):
         return table

@@ -12,11 +12,12 @@ from harness.backends.containers.compose import binds
 from harness.backends.containers.compose.definitions import hostname_of, restart_policy
 from harness.backends.containers.compose.names import addresses, names
 from harness.backends.containers.compose.storage import Storage
-from harness.backends.containers.process import NodeContainers, RestartPolicy
+from harness.backends.containers.process import NodeContainers
 from harness.backends.dns.messages import TYPE_A, TYPE_PTR, read_query
 from harness.backends.dns.zone import Zone, answer
 from harness.subjects.compose.project import ComposeProject, Container
 from harness.subjects.compose.refusals import check_services
+from harness.subjects.restart_policy import RestartPolicy
 from harness.support.errors import BadInput
 
 

@@ -6,26 +6,24 @@
 from __future__ import annotations
 
 import asyncio
-import sys
 import time
 from collections.abc import Callable
-from functools import cache, partial
+from functools import partial
 
-from checkers.service.restarts import EXITED, STAYS_DOWN
+from checkers.service.restarts import EXITED
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S
 from harness.backends.containers.compose.health_monitor import HealthMonitor
-from harness.backends.containers.compose.readiness import BETWEEN_STARTS, LastLook, Readiness, has_client, unknown_job
+from harness.backends.containers.compose.readiness import Readiness, has_client, unknown_job
 from harness.backends.containers.compose.services import Services
-from harness.backends.containers.compose.start_order import StartOrder
 from harness.backends.containers.machines import ContainerMachines
-from harness.backends.containers.process import Exit
 from harness.backends.namespaces.client import ClientProcess
-from harness.backends.namespaces.control import CLIENT_LOG, AdapterControl
+from harness.backends.namespaces.control import CLIENT_LOG, AdapterControl, warn_once
 from harness.backends.namespaces.network import SwitchNetwork
 from harness.backends.real.hosts import for_all, together
+from harness.backends.supervision.exits import BETWEEN_STARTS, Exit
+from harness.backends.supervision.start_order import StartOrder
 from harness.subjects.subject import Subject
 from harness.support.errors import HostError, NotReady
-from harness.support.output import say
 
 
 class ComposeControl(AdapterControl):
@@ -36,8 +34,9 @@ class ComposeControl(AdapterControl):
         self._containers, self._services, self._subject = machines, services, subject
         self._monitors: dict[int, HealthMonitor] = {}
         self.readiness = Readiness(
-            services.members, self._monitors, start_s=subject.start_s, warn=lambda node, line: _warn_once(line)
+            services.members, self._monitors, start_s=subject.start_s, warn=lambda node, line: warn_once(line)
         )
+        self.exits = self.readiness
 
     async def start(self) -> None:
         for node in range(self._nodes):
@@ -128,25 +127,9 @@ class ComposeControl(AdapterControl):
             data = self.readiness.note_exit(number, exit, has_client=number in self._clients)
             self._containers.tell(number, EXITED, data)
 
-    async def last_look(self) -> None:
-        if all(self._machines.runs(node) and not self._machines.paused(node) for node in range(self._nodes)):
-            await for_all(list(self.readiness.last_exits), self._see_whether_it_stays_down)
-
-    async def _see_whether_it_stays_down(self, node: int) -> None:
-        look = LastLook(self._services.started[node], time.monotonic())
-        while not look.is_over(time.monotonic()):
-            await asyncio.sleep(ATTEMPT_EVERY_S)
-        if look.stays_down:
-            self._containers.tell(node, STAYS_DOWN, {"error": self.readiness.last_exits[node].reason})
-
     async def stop(self) -> None:
         """A job runs only if the start has failed."""
         await asyncio.gather(*(monitor.stop() for monitor in self._monitors.values()))
         jobs = [job for number, job in self._services.started.items() if self._services.is_job(number)]
         await asyncio.gather(*(asyncio.to_thread(job.kill) for job in jobs), return_exceptions=True)
         await super().stop()
-
-
-@cache
-def _warn_once(line: str) -> None:
-    say(line, file=sys.stderr)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from harness.backends.containers.process import NEVER, RestartPolicy
 from harness.backends.dns.settings import RESOLVER
 from harness.subjects.compose.keys import is_for_compose
 from harness.subjects.compose.project import Container, Spec
+from harness.subjects.restart_policy import RestartPolicy, policy_named
 
 HOST_GATEWAY = "192.0.2.1"
 """Stands for this machine.  The address is reserved for examples, and no route leads there."""
@@ -30,13 +30,8 @@ def hostname_of(container: Container) -> str:
 
 def restart_policy(spec: Spec) -> RestartPolicy:
     if (table := spec.get("deploy", {}).get("restart_policy")) is not None:
-        condition, attempts = table.get("condition", "any"), table.get("max_attempts")
-    else:
-        condition, _, attempts = spec.get("restart", "no").partition(":")
-    if condition in ("no", "none"):
-        return NEVER
-    restarts_max = int(attempts or 0) or None
-    return RestartPolicy(after_failure=True, after_success=condition != "on-failure", restarts_max=restarts_max)
+        return policy_named(f"{table.get('condition', 'any')}:{table.get('max_attempts') or 0}")
+    return policy_named(spec.get("restart", "no"))
 
 
 def needs_compose_to_start(spec: Spec) -> bool:

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from harness.backends.containers.compose.health_check import Health, HealthCheck
-from harness.backends.containers.compose.life import Life
 from harness.backends.containers.container import Executed
+from harness.backends.supervision.life import Life
 
 INTERVAL_S_MAX = 120.0
 """Each run starts the project anew.  So a longer interval is cut to this, or to `start_s` if that is longer."""
@@ -41,6 +41,13 @@ class HealthWatch:
         if life is not None and life.started_at != self._health.started_at:
             self._health = Health(self.check, life.started_at)
         return self._health
+
+    @property
+    def is_unhealthy(self) -> bool:
+        return self.health.is_unhealthy
+
+    def problem(self) -> str | None:
+        return self.health.problem()
 
     @property
     def due_at(self) -> float:

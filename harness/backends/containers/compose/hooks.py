@@ -19,9 +19,10 @@ from typing import NamedTuple
 from checkers.words import clip
 from harness.backends.containers.compose.definitions import literal
 from harness.backends.containers.compose.health_check import seconds_of
+from harness.backends.supervision import start_order
 from harness.subjects.compose.project import Spec
 
-PRE_START, POST_START, PRE_STOP = "pre_start", "post_start", "pre_stop"
+PRE_START, POST_START, PRE_STOP = start_order.PRE_START, start_order.POST_START, "pre_stop"
 POST_START_S_MAX = 600.0
 PRE_STOP_S_MAX = 20.0
 """For all commands of a service together."""

@@ -1,8 +1,4 @@
-"""Decides when a project's service is ready, and what its exits mean.  It reads no clock.
-
-An exit under a restart policy becomes the event "exited", and `checkers.service.crashes` judges it.  Many services end
-until their database is up, so an exit before the service is ready is marked as part of its start.  A service without a
-health check and without a client shows no readiness; it counts as ready when it has run for STEADY_S.
+"""Decides when a project's service is ready.  It reads no clock.
 
 The load waits for each node's health check, also if no service depends on it.  But Compose starts a project even if
 such a check never passes.  So that wait only has an end, and never fails.  If the node's client has got an answer,
@@ -15,19 +11,13 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from harness.backends.containers.compose.health_watch import PATIENCE_S_MAX, HealthWatch
-from harness.backends.containers.compose.life import Life
-from harness.backends.containers.process import Exit
+from harness.backends.supervision.exits import Exit, Exits
+from harness.backends.supervision.life import Life
 from harness.subjects.adapter.recipe import Recipe
 from harness.subjects.compose.project import Container
 
-STEADY_S = 3.0
-"""A service that has run for so long has come up."""
-LAST_TRIES = 5
-"""A service stays down if it ends so often after the run, and never comes up."""
-BETWEEN_STARTS = "it has ended, and its restart policy starts it again"
 
-
-class Readiness:
+class Readiness(Exits):
     """`watches` has one for each container with a health check.  `warn` gets a node, and a line for the user."""
 
     def __init__(
@@ -38,11 +28,8 @@ class Readiness:
         start_s: float,
         warn: Callable[[int, str], None],
     ) -> None:
-        self.is_up = False
-        """Whether the start is over."""
-        self.last_exits: dict[int, Exit] = {}
+        super().__init__()
         self._members, self._watches, self._start_s, self._warn = members, watches, start_s, warn
-        self._came_up: set[int] = set()
         self._load_waits_until: dict[int, float] = {}
         self._unawaited: set[int] = set()
         """The nodes whose health checks did not pass at the start, and so say nothing about them."""
@@ -61,7 +48,7 @@ class Readiness:
         if problem is None:
             return None
         if (code := life.exit_code()) is not None:
-            raise life.failed_start(f"node {node}", code)
+            raise life.failed_start(f"node {node}", code).after_exit_of(node)
         keeps_ending = life.restarts and now > until
         if watch.due_at > until or watch.health.cannot_run or keeps_ending:
             self._unawaited.add(node)
@@ -89,31 +76,8 @@ class Readiness:
             self._watches[node].forget_pass()
 
     def note_exit(self, node: int, exit: Exit, *, has_client: bool) -> dict[str, Any]:
-        """Return the data of the event."""
         was_healthy = node in self._watches and self._watches[node].has_ever_passed
-        if has_client or was_healthy or exit.after_s >= STEADY_S:
-            self._came_up.add(node)
-        self.last_exits[node] = exit
-        return {"error": exit.reason, "starting": not self.is_up or node not in self._came_up}
-
-
-class LastLook:
-    """A run may end between two exits of a service.  So the harness waits to see whether the service comes up.
-
-    It does so only if no node is dead or paused, because a service may well keep ending while another one is down.
-    """
-
-    def __init__(self, life: Life, now: float) -> None:
-        self.stays_down = False
-        self._life, self._restarts = life, life.restarts
-        self._until = now + 2 * LAST_TRIES * STEADY_S
-
-    def is_over(self, now: float) -> bool:
-        life = self._life
-        if not life.restarts or life.up_for_s() >= STEADY_S or now >= self._until:
-            return True
-        self.stays_down = life.restarts - self._restarts >= LAST_TRIES or life.exit_code() is not None
-        return self.stays_down
+        return super().note_exit(node, exit, has_client=has_client or was_healthy)
 
 
 def has_client(recipe: Recipe, *, takes_load: bool, has_own_adapter: bool) -> bool:

@@ -15,8 +15,10 @@ from dataclasses import dataclass
 from harness.backends.containers.compose import hooks
 from harness.backends.containers.compose.definitions import restart_policy
 from harness.backends.containers.container import Container, Executed
-from harness.backends.containers.process import RESTART_DELAY_S, NodeContainers, OnRestart
+from harness.backends.containers.process import NodeContainers
+from harness.backends.supervision.exits import OnRestart
 from harness.subjects.compose.project import Spec
+from harness.subjects.restart_policy import RESTART_DELAY_S
 from harness.support.errors import HostError
 
 LOOK_EVERY_S = 0.1
@@ -52,7 +54,7 @@ class RealLife(NodeContainers):
         self._own = created.container
 
     def _start(self, container: Container, by: Callable[[], None] | None = None) -> None:
-        self.containers = [container]
+        self.parts = [container]
         if container is not self._own:
             self.start_awaits = container.name
             super()._start(container)

@@ -25,13 +25,13 @@ from harness.backends.containers.compose.storage import Storage
 from harness.backends.containers.container import Container
 from harness.backends.containers.holders import joining_options
 from harness.backends.containers.machines import ContainerMachines
-from harness.backends.containers.process import OnRestart
 from harness.backends.dns.service import NameService, may_hit_names
 from harness.backends.dns.zone import Zone
 from harness.backends.docker.engine import engine_errors
 from harness.backends.local.assertions import VARIABLE
 from harness.backends.local.machines import LOG
 from harness.backends.real.hosts import for_all, together
+from harness.backends.supervision.exits import OnRestart
 from harness.subjects.adapter.addresses import FileBook
 from harness.subjects.compose.project import ComposeProject, Spec, Step
 from harness.subjects.compose.secret_values import secrets_of

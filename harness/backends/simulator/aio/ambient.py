@@ -39,7 +39,7 @@ def install() -> None:
 
 
 def _exit(node: AsyncioNode, code: int) -> NoReturn:
-    node.crash(f"os._exit({code})")
+    node.crash(f"os._exit({code})", is_failure=code != 0)
     sys.exit(code)  # without threads, only an exception can leave the program's code
 
 

@@ -14,6 +14,8 @@ from harness.backends.simulator.aio import deadlocks, fence
 from harness.backends.simulator.aio.hashes import number_instances
 from harness.backends.simulator.aio.node import AsyncioNode
 from harness.backends.simulator.aio.own_errors import end_run_if_ours
+from harness.backends.supervision.role_start import RoleStart, is_ready_a_health_check
+from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.subjects.adapter.adapter import JOIN, WrongAdapter, arguments_of, first_to_prepare, load_adapter
 from harness.subjects.adapter.addresses import for_set_up
@@ -25,7 +27,6 @@ from harness.subjects.adapter.own_hooks import report_of
 from harness.subjects.adapter.program import Program, blocks
 from harness.subjects.adapter.results import checked, has_result
 from harness.subjects.hooks import AssumedHooks
-from harness.subjects.start_turns import StartTurns
 from harness.subjects.subject import Subject
 from harness.support.named import describe
 from knhk_mesh.effects import Effect, Event, Instant
@@ -36,7 +37,7 @@ ATTEMPT_EVERY_S = 0.1
 class Calls:
     """With `patient`, requests wait until `start` has returned.  Otherwise they fail meanwhile."""
 
-    def __init__(self, life: AsyncioNode, subject: Subject, turns: StartTurns, plan: Plan, *, patient: bool) -> None:
+    def __init__(self, life: AsyncioNode, subject: Subject, turns: RoleStart, plan: Plan, *, patient: bool) -> None:
         life.kept.append(self)
         self.life = life
         self.problem: str | None = client_errors.NOT_STARTED
@@ -71,8 +72,10 @@ class Calls:
 
     async def _start(self) -> None:
         life = self.life
-        while not self._turns.is_due(life.place.number):
+        while not self._turns.may_start(life.place.number, life.now / SECOND):
             await asyncio.sleep(ATTEMPT_EVERY_S)
+        if self._turns.is_awaited(life.place.number):
+            self._turns.note_health(life.place.number, self.problem)
         try:
             set_environment(self._subject.adapter_file, life.place)
             adapter = load_adapter(self._subject.adapter_file)
@@ -99,6 +102,19 @@ class Calls:
             if self._subject.start_in_turn:
                 await self._repeat(JOIN, "join")
                 self._turns.note(life.place.number, None)
+            await self._check_health()
+
+    async def _check_health(self) -> None:
+        """Ask again and again while another role waits for this node.  `supervision.role_start` has the rule."""
+        number = self.life.place.number
+        while self._turns.is_awaited(number):
+            outcome, result = await self._call("ready", []) if is_ready_a_health_check(self.has) else ("ok", None)
+            is_healthy = outcome == "ok" and result is not False
+            self._turns.note_health(number, None if is_healthy else f"ready: {result}")
+            await asyncio.sleep(ATTEMPT_EVERY_S)
+
+    def has(self, method: str) -> bool:
+        return self._program.has(method)
 
     def attempt(self, method: str) -> None:
         """Call an optional method until it neither raises an exception nor returns False."""

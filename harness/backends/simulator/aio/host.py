@@ -22,8 +22,9 @@ from pathlib import Path
 from random import Random
 from typing import Any, cast
 
+from checkers.service.restarts import EXITED
 from faults.streams import stream
-from harness.backends.adapter_calls import first_nodes
+from harness.backends.adapter_calls import first_nodes, idle_nodes
 from harness.backends.backend import Answer, Op
 from harness.backends.dns.service import Move, NameService, may_hit_names, service_of_nodes
 from harness.backends.simulator.aio import own_errors, running, threads
@@ -47,6 +48,9 @@ from harness.backends.simulator.tcpip.stack import Lan
 from harness.backends.simulator.tcpip.tcp import ConnectionKey
 from harness.backends.simulator.view import ThreadsView
 from harness.backends.simulator.voices import PythonVoice, Tap, Voice
+from harness.backends.supervision.exits import Exit, Exits
+from harness.backends.supervision.role_start import RoleStart
+from harness.plan.limits import SECOND
 from harness.plan.plan import WOKE_LATE, Plan, link_limit
 from harness.plan.settings import chosen_options
 from harness.plan.start_date import midnight_ns
@@ -56,8 +60,8 @@ from harness.subjects.adapter.cluster import cluster_of
 from harness.subjects.adapter.environment import set_environment
 from harness.subjects.adapter.exceptions import Exceptions
 from harness.subjects.adapter.log import Log
+from harness.subjects.restart_policy import NEVER, RESTART_DELAY_S, RestartPolicy
 from harness.subjects.sans_io.node_class import NodeFailed
-from harness.subjects.start_turns import StartTurns
 from harness.subjects.subject import Subject, previous_of
 
 
@@ -66,6 +70,8 @@ class AsyncioHost(Host):
 
     disk: Files
     life: AsyncioNode | None = None
+    calls: Calls | None = None
+    """Those of `life`."""
     has_clients = True
     make_tap: Callable[[AsyncioNode], SocketTap] | None = None
 
@@ -86,6 +92,9 @@ class AsyncioHost(Host):
         self._mesh: AsyncioMesh = mesh
         self._addresses = mesh.addresses
         self._has_power = True
+        self.restarts = 0
+        """How often the restart policy has started the program again, since the harness last started it."""
+        self._started_at = 0
         self.executor_threads = mesh.executor_threads
         self.gathers_events = mesh.gathers_events
         self.busy_slots = mesh.busy_slots[number]
@@ -114,6 +123,10 @@ class AsyncioHost(Host):
             self._observer(self.number, name, at, self.wall_start_ns + at, data)
 
     def boot(self) -> None:
+        if not self.awaits_restart:
+            self.restarts = 0
+        self.awaits_restart = False
+        self._started_at = self.simulator.now
         self.uptime.power_on(self.simulator.now)
         self.dns.note_start(self.number, self.simulator.now)
         super().boot()
@@ -224,7 +237,10 @@ class AsyncioHost(Host):
                 connection.close(reset=False)
         life.alive = False
 
-    def crashed(self, why: str) -> None:
+    def crashed(self, why: str, *, is_failure: bool = True) -> None:
+        if self._mesh.policy_of(self).allows(int(is_failure), self.restarts):
+            self._restart_soon(why)
+            return
         if self.disk.errors:  # a supervisor restarts a program that its disk has ended
             self.kill("keep")
             self.on_disk_exit()
@@ -235,6 +251,32 @@ class AsyncioHost(Host):
             raise NodeFailed(why)  # the base class reads the traceback
         except NodeFailed as error:
             self._crashed(error)
+
+    def _restart_soon(self, why: str) -> None:
+        """The node does not count as killed meanwhile.  So a fault finds it as it would find a running node."""
+        assert self.calls is not None
+        is_asked = self.number not in self._mesh.idle or self.calls.has("ready")
+        exit = Exit(why, self.up_for_s())
+        self.kill("keep")
+        self.killed, self.awaits_restart = False, True
+        self.restarts += 1
+        self.tell(EXITED, self._mesh.exits.note_exit(self.number, exit, has_client=is_asked))
+        self.simulator.at(self.simulator.now + int(RESTART_DELAY_S * SECOND), self._restart, self._boots)
+
+    def _restart(self, boots: int) -> None:
+        if boots != self._boots:  # a fault has killed the node meanwhile
+            return
+        if self.paused:
+            self.defer(self._restart, boots)
+        else:
+            self.boot()
+
+    def exit_code(self) -> int | None:
+        """Return 1 if the program has ended for good.  With `restarts` and `up_for_s`, this is a `Restarted`."""
+        return None if self.is_alive else 1
+
+    def up_for_s(self) -> float:
+        return 0.0 if self.node is None else (self.simulator.now - self._started_at) / SECOND
 
     def _crashed(self, error: Exception) -> None:
         """The program runs only in steps, so any other exception in a call of the node is ours."""
@@ -273,7 +315,9 @@ class AsyncioMesh(Mesh):
         self.listing_order_of = partial(listing_order_of, plan)
         self.in_setup: bool = True
         self.expected_exceptions = subject.expected_exceptions
-        self._turns = StartTurns(subject, first_nodes(plan))
+        self.turns = RoleStart(subject, first_nodes(plan), self._warn)
+        self.exits = Exits()
+        self.idle = idle_nodes(plan)
         self._plan = plan
         self._directory = directory
         self._disks = count()
@@ -292,6 +336,15 @@ class AsyncioMesh(Mesh):
         self.dns = self.lan.dns = service_of_nodes(plan, lambda node, *event: self.hosts[node].tell(*event), book)
         self.dns.watchers.append(self._follow)
 
+    def _warn(self, node: int, line: str) -> None:
+        self.hosts[node].tell("log", {"level": "harness", "text": line})
+
+    def policy_of(self, host: AsyncioHost) -> RestartPolicy:
+        """A twin or a stranger has none."""
+        if host is not self.hosts[host.number]:
+            return NEVER
+        return self._subjects[self.versions[host.number]].on_node(host.number).restart_policy
+
     def _follow(self, move: Move) -> None:
         agent = self._agents[move.new] = self._agents.pop(move.old)
         self.addresses[agent] = move.new
@@ -301,6 +354,7 @@ class AsyncioMesh(Mesh):
 
     def end_setup(self, hosts: Iterable[Machine]) -> None:
         self.in_setup = False
+        self.exits.is_up = True
         for host in hosts:
             host.disk.ready()
 
@@ -327,7 +381,8 @@ class AsyncioMesh(Mesh):
         host.life.stack.start_resolver = partial(serve_names, host.life.stack, self.dns)
         if host.make_tap is not None:
             host.life.stack.tap = host.make_tap(host.life)
-        return Calls(host.life, subject, self._turns, self._plan, patient=foreign)
+        host.calls = Calls(host.life, subject, self.turns, self._plan, patient=foreign)
+        return host.calls
 
     def stranger(self, number: int) -> tuple[bytes, MakeNode]:
         return self.agents[number], partial(self.make_node, number, foreign=True)

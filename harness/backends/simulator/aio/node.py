@@ -82,7 +82,7 @@ class Machine(Protocol):
     def defer(self, call: Callable[..., None], *arguments: object) -> None: ...
     def has_started(self, life: AsyncioNode) -> None: ...
     def reply(self, request: int, result: Answer) -> None: ...
-    def crashed(self, why: str) -> None: ...
+    def crashed(self, why: str, *, is_failure: bool = True) -> None: ...
 
 
 class AsyncioNode:
@@ -267,7 +267,7 @@ class AsyncioNode:
                     if not handle._cancelled:
                         handle._run()
         except (SystemExit, KeyboardInterrupt) as error:  # asyncio handles all other exceptions of a callback
-            self.crash(describe(error))
+            self._exit(error)
         running.node = None
 
         steps = running.steps = running.steps + 1
@@ -295,7 +295,7 @@ class AsyncioNode:
                 if not handle._cancelled:
                     handle._run()
         except (SystemExit, KeyboardInterrupt) as error:
-            self.crash(describe(error))
+            self._exit(error)
 
     def _put_off(self, call: Callable[..., object], arguments: tuple[object, ...]) -> None:
         if not self.alive:
@@ -323,11 +323,15 @@ class AsyncioNode:
         self._continues_at = self.now + self._busy_ns
         self.at(self._continues_at, do_nothing)
 
-    def crash(self, why: str) -> None:
+    def _exit(self, error: BaseException) -> None:
+        is_success = isinstance(error, SystemExit) and error.code in (None, 0)
+        self.crash(describe(error), is_failure=not is_success)
+
+    def crash(self, why: str, *, is_failure: bool = True) -> None:
         """End this life from inside one of its steps."""
         if self.alive:
             running.node = None  # the host closes files, and must get the real calls
-            self.host.crashed(why)
+            self.host.crashed(why, is_failure=is_failure)
             running.node = self
         threads.halt()
 

@@ -7,6 +7,7 @@ patches, so `running.node` is None whenever that code runs.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from os import _exit
 from pathlib import Path
 from typing import NoReturn, cast
@@ -22,7 +23,10 @@ from harness.backends.simulator.aio.watchdog import watch
 from harness.backends.simulator.forked.channel import RunEnd
 from harness.backends.simulator.forked.remote import Remote
 from harness.backends.simulator.invariants import KEY, Invariants
+from harness.backends.simulator.last_look import take_last_look
 from harness.backends.simulator.tcpip.stack import label
+from harness.backends.supervision.exits import BETWEEN_STARTS
+from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.subjects.subject import Subject
 from harness.support.errors import BadInput, FailedStart, NotReady, RunBroken
@@ -113,32 +117,54 @@ class AsyncioRemote(Remote):
         if self.plan.invariants:
             call_apart(self.plan, self._subject, self._directory / KEY, self._load_invariants)
         self._start_nodes()
-        nodes = [cast(Calls, host.node) for host in self._backend.hosts if host.node is not None]
-        self._until_ready(nodes)
-        for method, asked in (("setup", nodes[:1]), ("ready", nodes)):
-            for node in asked:
-                node.attempt(method)
-            self._until_ready(asked)
-        self._mesh.end_setup(node.life.host for node in nodes)
+        hosts = [host for host in cast(list[AsyncioHost], self._backend.hosts) if host.is_alive]
+        self._until_ready(hosts)
+        self._until_ready(hosts[:1], "setup")
+        self._until_ready(hosts, "ready")
+        self._mesh.end_setup(hosts)
 
     def _begin_load(self) -> None:
         self._mesh.begin_load(self._loop.now)
 
-    def _until_ready(self, nodes: list[Calls]) -> None:
-        start_s = self._subject.start_s
-        while late := [node for node in nodes if node.problem]:
-            for node in late:
-                if not node.life.alive:
-                    self._fail_to_start(node, "ended while starting")
-            if self._loop.now > start_s * 1e9:
-                what = f"is not ready after {start_s:g} s (raise start_s to wait longer)"
-                self._fail_to_start(late[0], what, timed_out=True)
+    def hear(self, done: Callable[[], None]) -> None:
+        hosts = self._mesh.hosts
+        take_last_look(
+            self._loop, self._backend.hosts, self._mesh.exits, hosts.__getitem__, partial(super().hear, done)
+        )
+
+    def _until_ready(self, hosts: list[AsyncioHost], method: str = "") -> None:
+        """Wait until each node has started, and its optional `method` has passed.  A new life is asked anew."""
+        asked: set[Calls] = set()
+
+        def problem_of(host: AsyncioHost) -> str | None:
+            node = cast(Calls, host.calls)
+            if host.awaits_restart:
+                return BETWEEN_STARTS
+            if method and node not in asked and not node.problem:
+                asked.add(node)
+                node.attempt(method)
+            return node.problem
+
+        turns = self._mesh.turns
+        while late := {host: problem for host in hosts if (problem := problem_of(host))}:
+            for host in hosts:
+                if not host.is_alive and host in late:
+                    self._fail_to_start(host, f"ended while starting: {late[host]}")
+                if not host.is_alive and turns.is_awaited(host.number):  # the others would only run out of time
+                    self._fail_to_start(host, f"ended while starting: {self._log_of_set_up(host.number)[-1]}")
+            if turns.failure:
+                self._fail_to_start(self._mesh.hosts[turns.failure.node], turns.failure.problem, timed_out=True)
+            if turns.is_late(self._loop.now / SECOND):
+                host, problem = next(iter(late.items()))
+                what = f"is not ready after {self._subject.start_s:g} s (raise start_s to wait longer)"
+                self._fail_to_start(host, f"{what}: {problem}", timed_out=True)
             self._wait_a_little()
 
-    def _fail_to_start(self, node: Calls, what: str, *, timed_out: bool = False) -> NoReturn:
-        number = node.life.place.number
-        lines = node.traceback or self._log_of_set_up(number)
-        problem = f"{what}: {node.problem}"
+    def _fail_to_start(self, host: AsyncioHost, problem: str, *, timed_out: bool = False) -> NoReturn:
+        number = host.number
+        lines = cast(Calls, host.calls).traceback or self._log_of_set_up(number)
+        if timed_out:
+            problem = self._mesh.exits.with_last_exit(number, problem)
         self._close_logs()
         self._fail(
             FailedStart(f"node {number} {problem}", lines[-8:], node=number, problem=problem, timed_out=timed_out)

@@ -190,7 +190,7 @@ class Remote:
 
     def _warm_up(self) -> None:
         def has_crashed() -> bool:
-            return any(host.node is None and not host.killed for host in self._backend.hosts)
+            return any(not host.is_alive and not host.killed for host in self._backend.hosts)
 
         results: list[WarmedUp] = []
         clock = _SetUpClock(self._backend.now, self._backend.call_at, self._invoke)

@@ -16,6 +16,8 @@ from harness.backends.simulator.lockstep.kernel.stalls import ThreadStop
 from harness.backends.simulator.lockstep.kernel.waits import NameFiles
 from harness.backends.simulator.messages import text_label
 from harness.backends.simulator.view import ThreadsView
+from harness.backends.supervision.exits import Exits
+from harness.backends.supervision.role_start import Failure
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
 from harness.plan.scheduling import Scheduling
@@ -192,6 +194,7 @@ class LockstepMesh(Mesh):
         self.plan = plan
         self.subject = subject
         self.directory = directory
+        self.exits = Exits()
         self.agents = [name_of(node).encode() for node in range(plan.cluster.nodes)]
 
     def join(self, backend: SimulatorBackend) -> None:
@@ -205,6 +208,10 @@ class LockstepMesh(Mesh):
     def about_wall_start(self) -> str:
         """Say when the wall clocks start, and what to do if a certificate is not valid then."""
         return f"the simulated wall clocks start on {self.plan.start_date}; make the certificate when the program runs"
+
+    def start_failure(self) -> Failure | None:
+        """Return why a node cannot start, if it has waited in vain for another one."""
+        return None
 
     def end_set_up(self) -> None:
         """Is called when all nodes are ready.  The warm-up or the load comes next."""

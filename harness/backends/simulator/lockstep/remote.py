@@ -37,6 +37,8 @@ class LockstepRemote(Remote):
             for host in self._hosts:
                 if host.crash is not None:
                     self._fail_to_start(host, f"does not start: {host.crash}")
+            if failure := self.mesh.start_failure():
+                self._fail_to_start(self._hosts[failure.node], failure.problem)
             late = [host for host in self._hosts if not host.killed and host.why_not_ready()]
             if not late:
                 break
@@ -67,6 +69,8 @@ class LockstepRemote(Remote):
             host.set_scheduling(scheduling)
 
     def _fail_to_start(self, host: LockstepHost, what: str) -> NoReturn:
+        if host.crash is None:
+            what = self.mesh.exits.with_last_exit(host.number, what)
         host.close_log()
         log = self._log_of_set_up(host.number)
         if log and log[-1] == host.crash:

@@ -87,6 +87,9 @@ class ProgramGroup:
 
     def kill(self) -> None:
         self._is_dead = True
+        self._end_programs()
+
+    def _end_programs(self) -> None:
         for program in self.programs:
             program.kill()
         self.programs.clear()

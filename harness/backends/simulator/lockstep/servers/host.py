@@ -16,6 +16,7 @@ from itertools import chain
 from pathlib import Path
 from typing import Any, cast
 
+from checkers.service.restarts import EXITED
 from faults.kinds.custom import Custom
 from faults.kinds.disk import Disk
 from faults.kinds.failover import Failover
@@ -30,6 +31,7 @@ from faults.kinds.slow_disk import SlowDisk
 from faults.kinds.twins import Twins
 from faults.streams import stream
 from faults.switch import interface
+from faults.switch.tcp_table import has_server_port
 from harness.backends import adapter_calls
 from harness.backends.adapter_calls import ATTEMPT_EVERY_S, ATTEMPT_SECONDS, HARNESS, NOT_RUNNING, Call
 from harness.backends.backend import Answer, Op
@@ -39,6 +41,7 @@ from harness.backends.lookups import find_program, identity_of
 from harness.backends.simulator.disk import Lost
 from harness.backends.simulator.file_sites import site_name
 from harness.backends.simulator.host import Host, MakeNode, SansIO
+from harness.backends.simulator.last_look import take_last_look
 from harness.backends.simulator.listing_order import ListingOrder, listing_order_of
 from harness.backends.simulator.lockstep.environment import environment_for
 from harness.backends.simulator.lockstep.host import LockstepHost, LockstepMesh
@@ -63,6 +66,8 @@ from harness.backends.simulator.lockstep.servers.wall_start import WallStart
 from harness.backends.simulator.tcpip.frames import content_of
 from harness.backends.simulator.tcpip.socket_words import socket_words
 from harness.backends.simulator.tcpip.stack import Lan, label
+from harness.backends.supervision.exits import BETWEEN_STARTS, Exit, Restarted
+from harness.backends.supervision.role_start import NOT_LISTENING, Failure, RoleStart, health_method
 from harness.plan.limits import MILLISECOND, SECOND
 from harness.plan.method_calls import is_method_call
 from harness.plan.plan import Plan, link_limit
@@ -72,7 +77,7 @@ from harness.subjects.adapter.adapter import JOIN, READY, RECOVER, RECOVER_SECON
 from harness.subjects.adapter.adapter import Host as Place
 from harness.subjects.adapter.cluster import cluster_of
 from harness.subjects.adapter.recipe import Recipe
-from harness.subjects.start_turns import StartTurns
+from harness.subjects.restart_policy import NEVER
 from harness.subjects.subject import Subject
 from harness.support import confined
 
@@ -103,6 +108,7 @@ class ServerHost(LockstepHost):
         self._problem: str | None = "it has not started"
         self._steps_are_unfinished = False
         self._is_leaving = False
+        self._joining: ProgramGroup | None = None  # the life for which `join` is being called
         self.disk = Directory(
             stream(self._seed, "disk", number),
             self._place.data,
@@ -151,6 +157,7 @@ class ServerHost(LockstepHost):
         recipe = self._mesh.recipe(self._subject)
         has_client = self._mesh.has_client(self.number)
         server = self._server = self._make_server(recipe)
+        self._apply_policy(server)
         self.node = cast(SansIO, server)
         self.adopt(server)
         self._loop.at(self._loop.now + self._random.randrange(START_NS_MAX), self._start_in_turn, server)
@@ -167,13 +174,60 @@ class ServerHost(LockstepHost):
         elif self.disk.follows_changes and self.disk.watch.awaits_ready:
             self._look_after(ATTEMPT_EVERY_NS, server)
 
+    def _apply_policy(self, server: Server) -> None:
+        server.set_policy(self._subject.restart_policy, partial(self._exited, server))
+
+    def _exited(self, server: Server, exit: Exit) -> None:
+        """The policy is about to start the server again."""
+        is_asked = self.number not in self._mesh.idle or self._has("ready")
+        self.tell(EXITED, self._mesh.exits.note_exit(self.number, exit, has_client=is_asked))
+        if self._subject.start_in_turn and self._joining is not server:
+            self._join_soon(server)
+
     def _start_in_turn(self, server: ProgramGroup) -> None:
-        if self._mesh.turns.is_due(self.number):
+        if self._mesh.turns.may_start(self.number, self._loop.now / SECOND):
             server.start()
+            self._check_health(server)
         else:
             self._loop.at(self._loop.now + ATTEMPT_EVERY_NS, self._start_in_turn, server)
 
+    def _check_health(self, server: ProgramGroup) -> None:
+        """Ask again and again while another role waits for this node.  `supervision.role_start` has the rule."""
+
+        def checked(problem: str | None) -> None:
+            self._mesh.turns.note_health(self.number, problem)
+            self._loop.at(self._loop.now + ATTEMPT_EVERY_NS, self._check_health, server)
+
+        if server is not self._server or not self._mesh.turns.is_awaited(self.number):
+            return
+        if self._is_importing() or self._loop.now < IMPORT_NS:
+            self._loop.at(self._loop.now + IMPORT_NS, self._check_health, server)
+            return
+        method = health_method(self._has, serves=self.number not in self._mesh.idle)
+        if problem := self._why_not_up():
+            checked(problem)
+        elif method != "ready" and not self._listens():
+            checked(NOT_LISTENING)
+        elif method is None:
+            checked(None)
+        else:
+            self._attempt(method, ATTEMPT_SECONDS, checked)
+
+    def _listens(self) -> bool:
+        stack = self._interface.stack
+        tcp_ports = [port for port, sockets in stack.tcp.items() if any(bound.listening for bound in sockets)]
+        return has_server_port(tcp_ports, [port for port, sockets in stack.udp.items() if sockets])
+
+    def _why_not_up(self) -> str | None:
+        server = self._server
+        if server is not None and server.steps:
+            return "init_commands have not ended"
+        if isinstance(server, Server) and server.restarts and not server.programs:
+            return BETWEEN_STARTS
+        return None
+
     def _join_soon(self, server: ProgramGroup) -> None:
+        self._joining = server
         span_ns = IMPORT_NS if self._is_importing() else ATTEMPT_EVERY_NS
         self._loop.at(self._loop.now + span_ns, self._join, server)
 
@@ -190,11 +244,13 @@ class ServerHost(LockstepHost):
         self._mesh.turns.note(self.number, problem)
         if problem is not None:
             self._join_soon(server)
+        elif self._joining is server:
+            self._joining = None
 
     def _is_importing(self) -> bool:
         return self._clients is not None and self._clients.methods is None
 
-    def _make_server(self, recipe: Recipe) -> ProgramGroup:
+    def _make_server(self, recipe: Recipe) -> Server:
         place = self._place = replace(self._place, _joined=self.joined)
         if self._steps_are_unfinished:
             self.disk.crash("wipe")
@@ -242,6 +298,8 @@ class ServerHost(LockstepHost):
     def give_notice(self) -> bool:
         """The notice begins in `shut_down`, because the client's `leave` may take long."""
         self._is_leaving = self._server is not None and not self.paused
+        if self._is_leaving and isinstance(self._server, Server):
+            self._server.set_policy(NEVER, lambda exit: None)
         return self._is_leaving
 
     def shut_down(self, done: Callable[[], None]) -> None:
@@ -401,8 +459,8 @@ class ServerHost(LockstepHost):
     def _ask_if_ready(self, done: TellProblem) -> None:
         """Ask the client's `ready`.  Without that method, the node must answer a read or list its members."""
         reads = self._mesh.reads
-        if self._server is not None and self._server.steps:
-            done("init_commands have not ended")
+        if problem := self._why_not_up():
+            done(problem)
         elif self.number in self._mesh.idle or self._has("ready"):
             self._attempt("ready", ATTEMPT_SECONDS, done)
         elif reads:
@@ -430,6 +488,9 @@ class TwinHost(ServerHost):
         super().__init__(mesh, replace(place, data=twin_path(place.data)), make_node, seed=own_seed, **machine)
         self._early_requests: list[tuple[Op, Callable[[Answer], None]]] | None = []
         self._loop.at(self._loop.now + IMPORT_NS, self._await_clients)
+
+    def _apply_policy(self, server: Server) -> None:
+        """A twin has none."""
 
     def _await_clients(self) -> None:
         if self._early_requests is None:
@@ -480,7 +541,7 @@ class ServerMesh(LockstepMesh):
         self.is_in_set_up = True
         self.absent_calls = AbsentCalls()
         present = adapter_calls.first_nodes(plan)
-        self.turns = StartTurns(subject, present)
+        self.turns = RoleStart(subject, present, self._warn)
         self.to_set_up = adapter_calls.nodes_to_set_up(present, self.idle, self.subjects)
         """The nodes whose `setup` has not succeeded yet, in their order."""
         self.why_not_set_up = "setup has not returned"
@@ -500,6 +561,9 @@ class ServerMesh(LockstepMesh):
 
     def _tell(self, node: int, name: str, data: dict[str, Any]) -> None:
         self.backend.hosts[node].tell(name, data)
+
+    def _warn(self, node: int, line: str) -> None:
+        self._tell(node, "log", {"level": "harness", "text": line})
 
     def listing_order_of(self, number: int) -> ListingOrder | None:
         return listing_order_of(self.plan, number)
@@ -536,7 +600,18 @@ class ServerMesh(LockstepMesh):
     def about_wall_start(self) -> str:
         return self.wall_start.explanation()
 
+    def is_late(self, node: int, now: int) -> bool:
+        return self.turns.is_late(now / SECOND)
+
+    def start_failure(self) -> Failure | None:
+        return self.turns.failure
+
+    def last_look(self, done: Callable[[], None]) -> None:
+        hosts = self.backend.hosts
+        take_last_look(self.backend.loop, hosts, self.exits, lambda node: cast(Restarted, hosts[node].node), done)
+
     def end_set_up(self) -> None:
+        self.exits.is_up = True
         self.is_in_set_up = False
         self.absent_calls.end_set_up()
 

@@ -1,6 +1,7 @@
 """One life of a node's server: the adapter's `init_commands` one after the other, and then all its commands at once.
 
-As on real nodes, the server has ended when a program fails, or when no program is left.
+As on real nodes, the server has ended when a program fails, or when no program is left.  Its restart
+policy may then start all commands again.
 """
 
 from __future__ import annotations
@@ -10,12 +11,15 @@ from functools import partial
 
 from harness.backends.simulator.lockstep.servers.group import ProgramGroup
 from harness.backends.simulator.lockstep.servers.program import Machine, NodeProgram
+from harness.backends.supervision.exits import Exit, OnRestart
+from harness.plan.limits import SECOND
+from harness.subjects.restart_policy import NEVER, RESTART_DELAY_S, RestartPolicy
 
 SUCCESS = "exit code 0"
 
 
 class Server(ProgramGroup):
-    """`on_end` gets the reason if the server ends by itself."""
+    """`on_end` gets the reason if the server ends by itself, and no policy starts it again."""
 
     def __init__(
         self,
@@ -28,6 +32,11 @@ class Server(ProgramGroup):
         on_end: Callable[[str], None],
     ) -> None:
         super().__init__()
+        self.restarts = 0
+        self._started_at = 0
+        self._policy = NEVER
+        self._on_restart: OnRestart = lambda exit: None
+        self._has_ended = False
         self.steps = steps
         self.directory = machine.place.data
         """Where its programs start."""
@@ -38,10 +47,14 @@ class Server(ProgramGroup):
         self._on_end = on_end
         self._is_terminated = False
 
+    def set_policy(self, policy: RestartPolicy, on_restart: OnRestart) -> None:
+        self._policy, self._on_restart = policy, on_restart
+
     def start(self) -> None:
         """Start the next step, or else the commands."""
         if self._is_dead:
             return
+        self._started_at = self._machine.loop.now
         for command in self.steps[:1] or self._commands:
             self._launch(command)
 
@@ -56,7 +69,7 @@ class Server(ProgramGroup):
         return NodeProgram(self._machine, command, self._environment, self.directory, on_exit=on_exit, ids=self._ids)
 
     def _ended(self, program: NodeProgram, how: str) -> None:
-        if self._is_dead:
+        if self._is_dead or program not in self.programs:  # it may have ended together with a program that failed
             return
         program.kill()
         self.programs.remove(program)
@@ -70,7 +83,30 @@ class Server(ProgramGroup):
         elif self.steps:
             self._on_end(f"init_commands: {self.steps[0][0]} ended with {how}: {program.last_words}")
         elif how != SUCCESS or not self.programs:
-            self._on_end(f"{how}: {program.last_words}")
+            self._end_or_restart(f"{how}: {program.last_words}", has_failed=how != SUCCESS)
+
+    def _end_or_restart(self, reason: str, *, has_failed: bool) -> None:
+        if not self._policy.allows(int(has_failed), self.restarts):
+            self._has_ended = True
+            self._on_end(reason)
+            return
+        self._end_programs()
+        self._of_ended_programs.clear()
+        self.restarts += 1
+        loop = self._machine.loop
+        self._on_restart(Exit(reason, (loop.now - self._started_at) / SECOND))
+        loop.at(loop.now + int(RESTART_DELAY_S * SECOND), self._start_again)
+
+    def _start_again(self) -> None:
+        if not self._is_terminated:
+            self.start()
+
+    def exit_code(self) -> int | None:
+        """Return 1 if it has ended for good.  `on_end` has got the real code."""
+        return 1 if self._has_ended else None
+
+    def up_for_s(self) -> float:
+        return (self._machine.loop.now - self._started_at) / SECOND if self.programs else 0.0
 
     def terminate(self) -> None:
         """Send SIGTERM to all programs.  `on_end` is called when the last one has ended."""

@@ -1,5 +1,7 @@
 """Decides when each container of a project starts: as soon as what it `depends_on` is there.  It reads no clock.
 
+`role_start.py` presents the nodes of roles as such containers.
+
 A container counts as started when its program runs, and its `pre_start` and `post_start` have ended.
 
 A wait lasts `start_s`.  That for a health check goes on while Compose would wait, which is until the container is
@@ -13,13 +15,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from harness.backends.containers.compose.health_watch import HealthWatch
-from harness.backends.containers.compose.hooks import POST_START, PRE_START
-from harness.backends.containers.compose.life import Life
+from harness.backends.supervision.life import Started, Watch
 from harness.subjects.compose.project import Container
+from harness.subjects.roles import COMPLETED, HEALTHY, STARTED
 from harness.support.errors import NotReady
 
-STARTED, HEALTHY, COMPLETED = "service_started", "service_healthy", "service_completed_successfully"
+PRE_START, POST_START = "pre_start", "post_start"
 HOOKS_S = 120.0
 """The hooks of a container's start may together take so long, or `start_s` if that is longer."""
 
@@ -40,9 +41,9 @@ class StartOrder:
     A backend asks again and again.  Each question returns what is still awaited, or raises NotReady.
     """
 
-    def __init__(self, members: Sequence[Container], watches: Mapping[int, HealthWatch], start_s: float) -> None:
+    def __init__(self, members: Sequence[Container], watches: Mapping[int, Watch], start_s: float) -> None:
         self._members, self._watches, self._start_s = members, watches, start_s
-        self._started: dict[int, Life] = {}
+        self._started: dict[int, Started] = {}
         self._hooks_until: dict[int, float] = {}
         self._before_start = [self._dependencies_of(member) for member in members]
         self._after_start = [self._own_end(number) for number in range(len(members))]
@@ -69,7 +70,7 @@ class StartOrder:
     def why_not_due(self, number: int, now: float) -> str | None:
         return self._first_problem(self._before_start[number], now)
 
-    def note_start(self, number: int, life: Life) -> None:
+    def note_start(self, number: int, life: Started) -> None:
         self._started[number] = life
 
     def why_not_over(self, number: int, now: float) -> str | None:
@@ -111,14 +112,14 @@ class StartOrder:
         watch = self._watches.get(wait.number) if wait.condition == HEALTHY else None
         code = life.exit_code()
         if watch is not None and not watch.has_ever_passed:
-            problem = watch.health.problem()
+            problem = watch.problem()
         elif wait.condition == COMPLETED and code != 0:
             problem = "it is a job, and has not ended; a table in [roles] makes a service a node"
         else:
             return None
         if code is not None:
-            raise life.failed_start(name, code)
-        if watch is not None and watch.health.is_unhealthy and not wait.required:
+            raise life.failed_start(name, code).after_exit_of(wait.number)
+        if watch is not None and watch.is_unhealthy and not wait.required:
             return None
         if now > wait.until and not (watch is not None and watch.is_starting(now)):
             what = f"{name} is not ready after {self._start_s:g} s (raise start_s to wait longer)"
