@@ -29,7 +29,7 @@ the events "crashed", "start-failed" and "files-lost".  No other checker judges 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 
 import msgspec
 
@@ -98,11 +98,11 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     of_correct_nodes = (told for told in evidence.told(*PROGRAM_EVENTS) if told.node in evidence.correct)
     exceptions = (told for told in of_correct_nodes if told.number not in evidence.excused_ends)
     stops = [*evidence.told(STOPPED)]
-    exits = [*stops, *evidence.told(EXITED)]
-    raised = unhandled([(told.number, told.event) for told in exceptions if not _is_exit_of(exits, told)])
+    restarted = {told.node for told in evidence.told(STOPPED, EXITED)}
+    raised = unhandled([(told.number, told.event) for told in exceptions if not is_exit_of(restarted, told.event)])
     anomalies += [_failed_task(found) for found in raised if found.is_anomaly]
-    notes = [f"exception in {found.where}: {found.error}" for found in raised if not found.is_anomaly]
-    notes += restart_notes(evidence)
+    notes = restart_notes(evidence)
+    notes += [f"exception in {found.where}: {found.error}" for found in raised if not found.is_anomaly]
     if crash := next((crash for crash in evidence.crashes if crash.node not in evidence.correct), None):
         notes.append(f"node {crash.node} is Byzantine, so its crash is not judged: {crash.data.get('error')}")
     if stops:
@@ -116,10 +116,9 @@ def check(evidence: Evidence, options: Options) -> CheckResult:
     return result(NAME, anomalies, unknown=unknown, notes=notes, figures={"starts": starts})
 
 
-def _is_exit_of(stops: Sequence[Told], exception: Told) -> bool:
-    """A task that calls `sys.exit` also ends by an exception."""
-    is_exit = str(exception.data.get("error")).startswith("SystemExit")
-    return is_exit and any(stop.node == exception.node for stop in stops)
+def is_exit_of(restarted: Container[int], exception: NodeEvent) -> bool:
+    """A task that calls `sys.exit` also ends by an exception.  That is no failure if its node has started again."""
+    return exception.node in restarted and str(exception.data.get("error")).startswith("SystemExit")
 
 
 def _stops_note(stops: Sequence[Told]) -> str:

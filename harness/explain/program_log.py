@@ -7,7 +7,8 @@ from collections.abc import Iterable, Sequence
 from itertools import groupby
 
 from checkers.history import History
-from checkers.service.crashes import PROGRAM_EVENTS, Unhandled, unhandled
+from checkers.service.crashes import PROGRAM_EVENTS, Unhandled, is_exit_of, unhandled
+from checkers.service.restarts import EXITED
 from checkers.verdict import Anomaly
 from checkers.words import clip, nodes
 from harness.explain.event_words import EventWords
@@ -29,7 +30,9 @@ def relevant_lines(history: History, anomaly: Anomaly) -> list[str]:
 
 
 def exceptions_of(history: History) -> list[Unhandled]:
-    return unhandled(node_events(history, *PROGRAM_EVENTS))
+    restarted = {event.node for _, event in node_events(history, EXITED)}
+    events = node_events(history, *PROGRAM_EVENTS)
+    return unhandled([(number, event) for number, event in events if not is_exit_of(restarted, event)])
 
 
 def traceback_lines(found: Unhandled, *, run: str = "") -> list[str]:

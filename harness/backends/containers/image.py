@@ -110,7 +110,7 @@ class ImageContainers:
             ],
             policy=machines.restart_policy(instance),
             on_restart=on_restart,
-            is_exempt=lambda: instance in machines.leaving,
+            is_exempt=lambda: machines.is_exempt_from_policy(instance),
         )
         process.start()
         self._lives[instance] = _Life(process, began_ns, [self._places(container, host.data) for container in made])

@@ -212,8 +212,8 @@ class ContainerMachines(LocalMachines):
         await asyncio.wait([killing], timeout=SIGNAL_SECONDS)
         await asyncio.gather(self.delay_syncs(node, 0), killing)
 
-    async def fail_writes(self, node: int, *, failing: bool) -> None:
-        await asyncio.to_thread(self.inside.fail_writes, node, failing=failing)
+    def _limit_files(self, node: int, *, failing: bool) -> None:
+        self.inside.fail_writes(node, failing=failing)
 
     def memory(self) -> dict[int, int]:
         nodes = self.members(self.processes.copy())

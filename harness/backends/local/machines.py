@@ -58,6 +58,7 @@ class LocalMachines(Machines):
         """The logs in each folder that are kept."""
         self.leaving: set[int] = set()
         """The nodes that may end by themselves, with exit code 0."""
+        self._failing_writes: set[int] = set()  # of the instances' present starts
         self.shortage = Shortage()
         self._events: list[Event] = []
         self._assertions = AssertionFiles(plan.cluster.nodes)
@@ -154,12 +155,17 @@ class LocalMachines(Machines):
 
     def run(self, instance: int, process: Process) -> None:
         self.note_start(instance)
+        self._failing_writes.discard(instance)
         self.processes[instance] = process
         self.killed.discard(instance)
 
     def restart_policy(self, instance: int) -> RestartPolicy:
         """A twin or a stranger has none."""
         return self.subjects[instance].restart_policy if instance < self._cluster.nodes else NEVER
+
+    def is_exempt_from_policy(self, instance: int) -> bool:
+        """A node that leaves stays away.  After failed writes, the fault restarts the node, so that it cannot escape."""
+        return instance in self.leaving or instance in self._failing_writes
 
     def runs(self, instance: int) -> bool:
         return instance not in self.killed and self.processes[instance].exit_code() is None
@@ -245,7 +251,14 @@ class LocalMachines(Machines):
         return True
 
     async def fail_writes(self, node: int, *, failing: bool) -> None:
-        await asyncio.to_thread(lambda: limit_files(self.processes[node].members(), failing=failing))
+        if failing:
+            self._failing_writes.add(node)
+        await asyncio.to_thread(self._limit_files, node, failing=failing)
+        if not failing:
+            self._failing_writes.discard(node)
+
+    def _limit_files(self, node: int, *, failing: bool) -> None:
+        limit_files(self.processes[node].members(), failing=failing)
 
     async def disk_errors_logged(self, node: int) -> int:
         return await asyncio.to_thread(disks.errors_in, self.home(node) / LOG)

@@ -284,10 +284,12 @@ class AdapterControl(NodeControl):
     def _under_policy(
         self, instance: int, first: Process, again: Callable[[], Process], on_restart: OnRestart
     ) -> Process:
-        """A policy does not hold for `init_commands`, which need an empty disk, nor for a node that leaves."""
+        """A policy does not hold for `init_commands`, which need an empty disk."""
 
         def is_exempt() -> bool:
-            return instance in self._machines.leaving or (self._machines.home(instance) / UNFINISHED).exists()
+            return (
+                self._machines.is_exempt_from_policy(instance) or (self._machines.home(instance) / UNFINISHED).exists()
+            )
 
         policy = self._machines.restart_policy(instance)
         if policy == NEVER:

@@ -89,6 +89,10 @@ class RestartedPrograms(Restarting[_Starts]):
     def signal(self, number: signal.Signals) -> None:
         if number in (signal.SIGSTOP, signal.SIGCONT):
             self.set_frozen(frozen=number == signal.SIGSTOP)
+        elif number == signal.SIGKILL:  # a kill begins so if the node's syncs are delayed
+            with self._lock:
+                self._wanted = False
+            super().signal(number)
         else:
             super().signal(number)
 

@@ -12,13 +12,12 @@ PORT = 7000
 
 
 async def serve(options, data):
-    file = Path(data, "set")
-    file.touch()
-
     async def answer(reader, writer):
         if line := await reader.readline():
+            key, values = json.loads(line)
+            file = Path(data, key)
             with file.open("a") as end:
-                end.write("".join(f"{value} " for value in json.loads(line)))
+                end.write("".join(f"{value} " for value in values))
             writer.write(json.dumps([*map(int, file.read_text().split())]).encode())
         writer.close()
 
@@ -42,19 +41,19 @@ class Client:
     def __init__(self, node):
         self.ip = node.ip
 
-    async def _ask(self, values):
+    async def _ask(self, key, values):
         reader, writer = await asyncio.open_connection(self.ip, PORT)
         try:
-            writer.write(json.dumps(values).encode() + b"\n")
+            writer.write(json.dumps([key, values]).encode() + b"\n")
             return json.loads(await reader.read())
         finally:
             writer.close()
 
     async def add(self, key, value):
-        await self._ask([value])
+        await self._ask(key, [value])
 
     async def read(self, key):
-        return await self._ask([])
+        return await self._ask(key, [])
 
 
 async def start(node):

@@ -1,12 +1,13 @@
 """A role waits for another one and is started again as in Compose, and no policy hides a node that stays down."""
 
 import shutil
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 import knhk
-from harness.backends.docker.engine import NODE_IMAGE
+from harness.backends.docker.engine import NODE_IMAGE, connect
 from harness.backends.registry import BACKENDS
 from harness.explain.summary import summary_lines
 from harness.subjects.subject import Subject, read_subject
@@ -41,12 +42,21 @@ EVERYWHERE = pytest.mark.parametrize(
 )
 
 
+def python_image():
+    if problem := BACKENDS["docker"].setup_obstacle(Subject(name="own", adapter="server.py")):
+        pytest.skip(problem)
+    with closing(connect()) as client:
+        if not (found := client.images.list(NODE_IMAGE)):
+            pytest.skip(f"no image {NODE_IMAGE}")
+        return found[0].id  # only its Python is used, so any build will do
+
+
 def a_subject(directory, app, *, top="", options="", kind="asyncio"):
     shutil.copy(APP, directory)
     (directory / "server.py").write_text(SERVER)
     adapter = APP.name if kind == "asyncio" else "server.py"
     if kind == "image":
-        top, options = f'{top}\nimage = "{NODE_IMAGE}"', f'{options}\npython = "python3"'
+        top, options = f'{top}\nimage = "{python_image()}"', f'{options}\npython = "python3"'
     file = directory / "subject.toml"
     roles = f"[roles.db]\n[roles.app]\nload = false\n{app}"
     file.write_text(f'name = "own"\nadapter = "{adapter}"\ntypes = ["gset"]\n{top}\n[options]\n{options}\n{roles}')
@@ -55,8 +65,6 @@ def a_subject(directory, app, *, top="", options="", kind="asyncio"):
 
 def run(directory, app, *faults, place="asyncio-sim", duration_s=4, **subject):
     kind, backend = place.split("-")
-    if problem := backend == "docker" and BACKENDS["docker"].setup_obstacle(Subject(name="own", adapter="server.py")):
-        pytest.skip(problem)
     load = {"load": {"duration_s": duration_s}, "workloads": [{"type": "gset", "rate": 5}], "fit": {"enabled": True}}
     campaign = knhk.campaign("away", faults=list(faults), **load)
     file = a_subject(directory, app, kind=kind, **subject)
@@ -64,7 +72,9 @@ def run(directory, app, *faults, place="asyncio-sim", duration_s=4, **subject):
 
 
 def crashes(result):
-    return [anomaly for found in result.verdict.results for anomaly in found.anomalies]
+    """A task that calls `sys.exit` has also failed, unless a policy starts its node again."""
+    anomalies = (anomaly for found in result.verdict.results for anomaly in found.anomalies)
+    return [anomaly for anomaly in anomalies if anomaly.name != "task-failed"]
 
 
 def exits(result):
