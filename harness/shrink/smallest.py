@@ -357,6 +357,8 @@ def found_lines(found: Smallest) -> list[str]:
     lines += final_lines(words, anomaly.events, followed_job(words.evidence, anomaly))
     message = anomaly_text(found.outcome.history.header, anomaly.message)
     lines.append(f"    {anomaly.name}: {clip(message, MESSAGE_SHOWN)}")
+    if advice := anomaly.data.get("advice"):
+        lines.append(f"    note: {advice}")
     lines += [f"    note: {note}" for note in disk_notes(words.evidence, found.outcome.verdict.results)]
     if trail := trail_of(words, anomaly, read_log(found.outcome.history), messages, count=TRAIL_ROWS):
         lines += trail_lines(trail)

@@ -164,7 +164,7 @@ class LocalMachines(Machines):
         return self.subjects[instance].restart_policy if instance < self._cluster.nodes else NEVER
 
     def is_exempt_from_policy(self, instance: int) -> bool:
-        """A node that leaves stays away.  After failed writes, the fault restarts the node, so that it cannot escape."""
+        """A node that leaves stays away.  After failed writes, a new process would escape the fault."""
         return instance in self.leaving or instance in self._failing_writes
 
     def runs(self, instance: int) -> bool:

@@ -135,7 +135,7 @@ def project(monkeypatch):
         monkeypatch.setattr(health_monitor, "LOOK_EVERY_S", 0.125)
         calls = Mock(ready_reads=lambda *_: [Mock()], nodes_to_set_up=lambda *_: [])
         monkeypatch.setattr(adapter_control, "adapter_calls", calls)
-        control._warn_once.cache_clear()
+        adapter_control.warn_once.cache_clear()
         yield lambda passes, settings, **more: Project(loop, HealthCheck(["ping"], **settings), passes, **more)
         for task in asyncio.all_tasks(loop):
             task.cancel()

@@ -7,7 +7,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from harness.backends.containers import process
 from harness.backends.containers.compose import binds
 from harness.backends.containers.compose.definitions import hostname_of, restart_policy
 from harness.backends.containers.compose.names import addresses, names
@@ -15,6 +14,7 @@ from harness.backends.containers.compose.storage import Storage
 from harness.backends.containers.process import NodeContainers
 from harness.backends.dns.messages import TYPE_A, TYPE_PTR, read_query
 from harness.backends.dns.zone import Zone, answer
+from harness.backends.local import restarting
 from harness.subjects.compose.project import ComposeProject, Container
 from harness.subjects.compose.refusals import check_services
 from harness.subjects.restart_policy import RestartPolicy
@@ -174,7 +174,7 @@ class FakeContainer:
 
 def test_a_pause_and_a_kill_call_off_a_restart_and_the_policy_has_its_limit(monkeypatch):
     timers = []
-    monkeypatch.setattr(process.threading, "Timer", lambda _, restart: timers.append(restart) or Mock())
+    monkeypatch.setattr(restarting.threading, "Timer", lambda _, restart: timers.append(restart) or Mock())
     container, exits = FakeContainer(), []
     node = NodeContainers([container], policy=RestartPolicy(True, False, 2), on_restart=exits.append)
     node.start()

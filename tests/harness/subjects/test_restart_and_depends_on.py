@@ -5,13 +5,20 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 import knhk
+from checkers.checker import Options
+from checkers.history import FaultEntry, FaultEvent
+from checkers.service.crashes import check
 from harness.backends.docker.engine import NODE_IMAGE, connect
 from harness.backends.registry import BACKENDS
 from harness.explain.summary import summary_lines
+from harness.subjects.exit_advice import missing_policies
 from harness.subjects.subject import Subject, read_subject
 from harness.support.errors import BadInput, NotStarted
+from tests.checkers.histories import evidence, header
+from tests.checkers.service.test_crashes import event
 from tests.harness.namespaces.servers_here import needs_namespaces
 from tests.harness.subjects.test_start_in_turn import SUPERVISED
 
@@ -177,3 +184,14 @@ def test_a_list_waits_only_for_start_s(tmp_path):
 def test_bad_values_get_one_line(tmp_path, app, problem):
     with pytest.raises(BadInput, match=problem):
         read_subject(a_subject(tmp_path, app))
+
+
+def test_nodes_without_roles_get_advice_only_if_another_node_was_away(tmp_path):
+    file = a_subject(tmp_path, "")
+    file.write_text(file.read_text().partition("[roles.db]")[0])
+    cut = FaultEntry("cut-0", "cut", True, links=((0, 1),))
+    head = replace(header(), faults=[cut], missing_policies=missing_policies(read_subject(file), 3))
+    crash, injected = event(1, "crashed", error="exit 1: no quorum"), FaultEvent(fault="cut-0", stage="injected", t=1)
+    calm, cut_off = (check(evidence(head, events), Options()).anomalies[0] for events in ([crash], [injected, crash]))
+    assert "advice" not in calm.data
+    assert cut_off.data["advice"].endswith('restart = "always" into subject.toml')
