@@ -196,6 +196,19 @@ def test_a_pause_and_a_kill_call_off_a_restart_and_the_policy_has_its_limit(monk
     assert not container.runs()
 
 
+def test_a_policy_restarts_the_containers_of_a_node_together(monkeypatch):
+    timers = []
+    monkeypatch.setattr(restarting.threading, "Timer", lambda _, restart: timers.append(restart) or Mock())
+    containers, exits = [FakeContainer() for _ in range(3)], []
+    node = NodeContainers(containers, policy=RestartPolicy(True, True), on_restart=exits.append)
+    node.start()
+    containers[0].end(0)
+    assert not exits
+    containers[1].end(1)
+    timers.pop()()
+    assert ([container.starts for container in containers], len(exits), node.exit_code()) == ([2, 2, 2], 1, None)
+
+
 def test_a_node_of_several_containers_crashes_as_a_whole():
     containers = [FakeContainer() for _ in range(3)]
     node = NodeContainers(containers)

@@ -1,5 +1,6 @@
 """Whole runs of simulated projects: faults, restarts, test commands, and exact repeats."""
 
+import re
 import shutil
 
 import pytest
@@ -13,6 +14,7 @@ from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.commands import DIRECTORY
 from harness.search.seed import run_seed
 from harness.subjects.subject import read_subject
+from harness.support.errors import NotStarted
 from tests.harness.simulated_containers.busybox import (
     CAMPAIGN,
     CLIENT,
@@ -89,6 +91,13 @@ def test_the_files_outside_of_volumes_outlast_a_kill_but_no_wipe(project, disk, 
 def test_a_service_that_ends_after_a_kill_is_judged_by_its_restart_policy(project, text, restart, anomalies):
     project.write({"worker": script(text, restart=restart)})
     assert anomalies_of(project.run(KILL_WORKER)) & {"node-crashed"} == anomalies
+
+
+def test_a_service_that_ends_while_starting_is_told_the_keys_of_its_compose_file(project):
+    project.write({"worker": script("exit 1")})
+    with pytest.raises(NotStarted) as failure:
+        project.run()
+    assert re.search("depends_on.*restart: always.*the service worker of compose", failure.value.__notes__[-1])
 
 
 def test_the_end_of_process_one_also_ends_a_running_health_check(project):
