@@ -1,6 +1,6 @@
 """Controls the services of a compose project.  The clients are those of any adapter, in the networks of the nodes.
 
-`start_order.py` and `readiness.py` have the rules, which the simulator follows too.
+`supervision.start_order` and `readiness.py` have the rules, which the simulator follows too.
 """
 
 from __future__ import annotations
