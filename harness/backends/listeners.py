@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from ipaddress import ip_address
 
-from harness.subjects.adapter import SERVER_PORTS
+from faults.switch.tcp_table import SERVER_PORTS
 
 Listener = tuple[str, int]
 """An IP address and a port."""

@@ -376,7 +376,10 @@ class AdapterControl(NodeControl):
                 said = f"node {node} is not ready after {seconds:g} s (raise start_s to wait longer): {problem}"
                 listeners = await asyncio.to_thread(self._listeners, node)
                 advice = listener_advice(listeners, problem, in_compose=bool(self._machines.subjects[node].compose))
-                raise NotReady(self.exits.with_last_exit(node, "; ".join([said, *advice])), self._machines.processes[node].log_tail())
+                raise NotReady(
+                    self.exits.with_last_exit(node, "; ".join([said, *advice])),
+                    self._machines.processes[node].log_tail(),
+                )
             await asyncio.sleep(ATTEMPT_EVERY_S)
 
     def _require_no_exit(self) -> None:

@@ -14,7 +14,5 @@ VIRTUAL = "--virtual"
 """With this argument, it runs in virtual time, and must do the same in each run."""
 SPARE = "spare"
 """The names of spare clients begin so.  Their objects are closed when they have been idle for a while."""
-SERVER_PORTS = range(54, 61000)
-"""Our own name server and proxies listen on other ports."""
 LISTENS = "(listens)"
 """The action that asks whether a program of the node listens on a TCP port."""

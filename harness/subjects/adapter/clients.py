@@ -21,7 +21,7 @@ from checkers import client_errors
 from faults.switch.tcp_table import SERVER_PORTS, listening_ports
 from harness.plan.method_calls import is_method_call
 from harness.subjects import decisions
-from harness.subjects.adapter import LISTENS, SERVER_PORTS, SPARE, method_calls, stopwatch
+from harness.subjects.adapter import LISTENS, SPARE, method_calls, stopwatch
 from harness.subjects.adapter.adapter import Host, Refused, WrongAdapter, method_for, outcome_of
 from harness.subjects.adapter.addresses import count_moves, for_clients
 from harness.subjects.adapter.backoff import Backoff

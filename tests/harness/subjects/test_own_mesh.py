@@ -104,7 +104,7 @@ def test_what_a_class_does_not_tell_of_is_skipped_by_name(capsys, tmp_path):
     code, said = run(capsys, tmp_path, campaign, EXAMPLE / "subject.toml")
     assert (code, said) == (2, "skipped: gossip-log is a Python class, which has no trigger after accept\n")
     code, said = run(capsys, tmp_path, "equivocators", EXAMPLE / "subject.toml")
-    assert code == 2 and "byzantine faults" in said and "gossip-log does not offer what quorums need" in said
+    assert code == 2 and "byzantine faults" in said and "stable writes need a program under the node contract" in said
 
 
 def test_a_replay_finds_the_class_again_or_refuses(capsys, tmp_path, own):
