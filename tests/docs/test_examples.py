@@ -141,6 +141,17 @@ def test_the_adapter_of_a_server(tmp_path, monkeypatch, capsys):
     assert re.search(r"ok +refusals.*\nFAILED +place of the data.*\n.*outside node\.data", capsys.readouterr().out)
 
 
+def test_the_application_with_a_database_has_its_roles(tmp_path):
+    (tmp_path / "adapter.py").write_text(blocks("guides/servers.md", "python")[1])
+    (tmp_path / "subject.toml").write_text(blocks("guides/servers.md", "toml")[1])
+    roles = read_subject(tmp_path / "subject.toml").layout
+    assert [(role.name, len(role.nodes), role.load) for role in roles] == [
+        ("db", 1, False),
+        ("api", 1, True),
+        ("worker", 2, False),
+    ]
+
+
 def test_templates_and_examples_import_only_knhk_and_say_partition():
     files = [*(ROOT / "harness/templates").iterdir(), *DOCS.glob("examples/*/**/*")]
     old = re.compile(r'^\s*(from|import) (harness|checkers|faults|knhk_mesh)\b|fault = "cut"', re.M)
