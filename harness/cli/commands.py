@@ -337,6 +337,8 @@ def _cover_lines(file: Path) -> list[str]:
 
     entry = read_entry(file)
     lines = [f"it covers {entry.cover.in_words()}"]
+    if entry.cover.seems_to_have_resets():
+        lines.append("resets are not among these; if a reset causes the same failure, accept that run, too")
     if entry.covers is None:
         lines.append("its schedule did not show the bug just now, so these are only the faults of that schedule")
     return lines

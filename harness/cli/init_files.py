@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from pathlib import Path
 
 from harness.plan.reading import read_bytes
@@ -23,23 +24,27 @@ def create(directory: Path, name: Path, content: bytes) -> bool:
     return True
 
 
-def ignore(directory: Path, name: Path, pattern: str) -> None:
-    """Add a folder to a .gitignore or .dockerignore below `directory`, unless a line of that file names the folder."""
+def ignore(directory: Path, name: Path, patterns: Sequence[str]) -> None:
+    """Add folders to a .gitignore or .dockerignore below `directory`, unless a line of that file names them."""
     path = directory / name
     if not os.path.lexists(path):
-        create(directory, name, f"{pattern}\n".encode())
+        create(directory, name, _lines(patterns))
         return
     if not _stays_inside(path, directory):
         return
     try:
         before = read_bytes(path)
     except BadInput as error:
-        say(f"left  {path}: it {error.problem}, and add the line {pattern}")
+        say(f"left  {path}: it {error.problem}, and add {', '.join(patterns)}")
         return
-    if pattern.strip("/").encode() in (line.strip().strip(b"/") for line in before.splitlines()):
-        return
-    write(path, as_new_lines(before, f"{pattern}\n".encode()), append=True)
-    say(f"added {pattern} to {path}")
+    named = {line.strip().strip(b"/") for line in before.splitlines()}
+    if missing := [pattern for pattern in patterns if os.fsencode(pattern.strip("/")) not in named]:
+        write(path, as_new_lines(before, _lines(missing)), append=True)
+        say(f"added {', '.join(missing)} to {path}")
+
+
+def _lines(patterns: Sequence[str]) -> bytes:
+    return os.fsencode("".join(f"{pattern}\n" for pattern in patterns))
 
 
 def as_new_lines(before: bytes, lines: bytes) -> bytes:

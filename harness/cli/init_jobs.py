@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
+import sys
 from contextlib import suppress
 from pathlib import Path
 
@@ -28,7 +29,7 @@ def prepare_jobs(directory: Path, project: Project) -> list[str]:
     root = _as_seen_from_here(repository_root(directory), directory)
     if project.root is not None:
         _keep_folders(directory, project)
-        _ignore_store(directory, root, project)
+        _ignore_own_folders(directory, root, project)
     needs, source = needs_of(project, directory), harness_source(root.resolve())
     files = job_files(root, needs, source.requirement)
     new = [file for file in files if _write_or_extend(root, file, needs)]
@@ -49,16 +50,25 @@ def _keep_folders(directory: Path, project: Project) -> None:
             init_files.create(directory, folder.relative_to(directory.resolve()) / ".gitkeep", b"")
 
 
-def _ignore_store(directory: Path, root: Path, project: Project) -> None:
-    """Keep the runs out of Git, and out of each build context, where they would cause a new image for each command."""
-    store = project.store
-    if directory.resolve() in store.parents:
-        # Without the first slash, Git would also ignore a package of that name anywhere in the project.
-        init_files.ignore(directory, Path(".gitignore"), f"/{_pattern(store, directory.resolve())}/")
+def _ignore_own_folders(directory: Path, root: Path, project: Project) -> None:
+    """Keep the runs and the virtual environment out of Git and of image builds.
+
+    In a build context, each run would cause a new image.
+    """
+    folders = [project.store]
+    if has_own_environment():
+        folders.append(Path(sys.prefix).resolve())
+    here = directory.resolve()
+    # Without the first slash, Git would also ignore a package of that name anywhere in the project.
+    patterns = [f"/{_pattern(folder, here)}/" for folder in folders if here in folder.parents]
+    init_files.ignore(directory, Path(".gitignore"), [*patterns, "__pycache__/"])
     for rules in _build_contexts(project):
         file = rules.file or rules.context / ".dockerignore"
-        if rules.context in store.parents and not rules.ignores(store) and file.is_relative_to(root.resolve()):
-            init_files.ignore(root, file.relative_to(root.resolve()), _pattern(store, rules.context))
+        seen = [folder for folder in folders if rules.context in folder.parents and not rules.ignores(folder)]
+        if seen and file.is_relative_to(root.resolve()):
+            init_files.ignore(
+                root, file.relative_to(root.resolve()), [_pattern(folder, rules.context) for folder in seen]
+            )
 
 
 def _pattern(path: Path, base: Path) -> str:

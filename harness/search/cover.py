@@ -59,6 +59,10 @@ class Cover(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             return f"{symptoms} under any fault or none"
         return f"{symptoms} under {', together with '.join(map(_kinds_in_words, self.faults))}"
 
+    def seems_to_have_resets(self) -> bool:
+        """Whether its words about lost messages could be read to include a reset, which it does not cover."""
+        return any(set(kinds).issuperset(LOST_OR_LATE) and kind_named("reset") not in kinds for kinds in self.faults)
+
 
 def _kinds_in_words(kinds: list[str]) -> str:
     if set(kinds).issuperset(LOST_OR_LATE):

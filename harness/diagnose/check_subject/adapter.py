@@ -230,7 +230,11 @@ class _Check:
         if not restarts or not self._subject.may_get("kill-keep"):
             return None
         more_s = CONTAINER_RESTART_S if self._where.backend == "docker" else 0.0
-        return self._run(faults=restarts, more_s=more_s)
+        run = self._run(faults=restarts, more_s=more_s)
+        if run.verdict.validity == "unknown" and (outage_s := pace.outage_beyond_load(run.evidence)):
+            tell("restart", [Note(f"the system served again {outage_s:.1f} s after a kill, so it gets a longer run")])
+            run = self._run(faults=restarts, more_s=more_s + 2 * outage_s)
+        return run
 
     def _lost_files(self, calm: Result) -> list[str]:
         """Only a container loses files at a restart."""

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from checkers.evidence.evidence import Evidence
 from harness.diagnose.check_subject.steps import Note
 from harness.diagnose.check_subject.trial import Trial
-from harness.plan.limits import ROUND_S
+from harness.plan.limits import ROUND_S, SECOND
 
 CLOSE = 2.0
 """A round within this factor of the assumed one fits, because a swarm draws its times widely."""
@@ -28,3 +29,17 @@ def spread(trial: Trial) -> Iterator[str]:
     begun, written = trial.cluster.now, trial.read(trial.writer, item)
     if written.ok and trial.until(lambda: all(trial.read(node, item) == written for node in trial.nodes)):
         yield advice(trial, "spreading a write", trial.cluster.now - begun, may_shorten=False)
+
+
+def outage_beyond_load(evidence: Evidence) -> float | None:
+    """Return the seconds from the end of the last fault to the next answer, if that came only after the load.
+
+    An application may need seconds to start, and a short run then has no answer after its restart.
+    """
+    lifted_ns = max((event.t for _, event in evidence.faults if event.stage == "lifted"), default=None)
+    if lifted_ns is None:
+        return None
+    served_ns = min((op.end_ns for op in evidence.operations if op.ok and op.start_ns >= lifted_ns), default=None)
+    if served_ns is None or evidence.healed is None or served_ns < evidence.healed:
+        return None
+    return (served_ns - lifted_ns) / SECOND

@@ -141,14 +141,20 @@ def test_the_folders_of_an_application_are_left_to_it(tmp_path):
     init(tmp_path)
     table = tomllib.loads((tmp_path / "pyproject.toml").read_text())["tool"]["knhk"]
     assert table == SETTINGS | {"store": "knhk-store", "campaigns": ["knhk-campaigns"]}
-    assert (tmp_path / ".gitignore").read_text() == "/knhk-store/\n"
+    assert (tmp_path / ".gitignore").read_text() == "/knhk-store/\n__pycache__/\n"
 
 
 @pytest.mark.parametrize(
     ("before", "added"),
-    [(b"*.pyc", b"\n/store/\n"), (b"a\r\n", b"/store/\r\n"), (b"store/\r\n", b""), ("a\n".encode("utf-16"), b"")],
+    [
+        (b"*.pyc", b"\n/store/\n/.venv/\n__pycache__/\n"),
+        (b".venv\r\n__pycache__\r\n", b"/store/\r\n"),
+        (b"store/\n.venv/\n__pycache__/\n", b""),
+        ("a\n".encode("utf-16"), b""),
+    ],
 )
-def test_git_ignores_the_store(tmp_path, before, added):
+def test_git_ignores_the_store_and_the_environment(tmp_path, monkeypatch, before, added):
+    monkeypatch.setattr(sys, "prefix", str(tmp_path / ".venv"))
     (tmp_path / ".gitignore").write_bytes(before)
     init(tmp_path)
     assert (tmp_path / ".gitignore").read_bytes() == before + added

@@ -233,3 +233,30 @@ def test_a_health_check_that_holds_up_each_run_is_named(times, condition, wait):
     }
     notes = list(slow_check_notes(ComposeProject(name="shop", config={"services": services}, nodes=(), jobs=())))
     assert [f"waits {wait} for the first health check of db" in note for note in notes] == [True] * bool(wait)
+
+
+SLOW_RESTART = """
+import time
+async def start(node):
+    return Sets(node.data / "journal")
+class Sets:
+    def __init__(self, path):
+        self.serves_at = time.monotonic() + 4 * path.exists()
+        self.journal = open(path, "a+")
+    def add(self, key, value):
+        self.read(key)
+        print(key, value, file=self.journal, flush=True)
+    def read(self, key):
+        if time.monotonic() < self.serves_at:
+            raise ConnectionError("still starting")
+        self.journal.seek(0)
+        return [int(value) for name, value in map(str.split, self.journal.read().splitlines()) if name == key]
+"""
+
+
+def test_an_application_whose_restart_outlasts_the_check_gets_a_longer_run(project, knhk):
+    project(SLOW_RESTART, "gset")
+    file = Path("subject.toml")
+    file.write_text(file.read_text().replace("nodes = 1\n", "") + "[roles.app]\n[roles.db]\nload = false\n")
+    printed = knhk("check-subject", code=0)
+    assert re.search(r"served again 4\.\d s after a kill", printed) and "the adapter works" in printed
