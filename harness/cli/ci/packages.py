@@ -9,6 +9,7 @@ import json
 import re
 import sys
 from collections.abc import Iterable, Mapping
+from email.parser import HeaderParser
 from importlib import metadata
 from pathlib import Path
 from typing import NamedTuple
@@ -99,9 +100,21 @@ def further_packages(root: Path) -> dict[str, str]:
     return chosen
 
 
-def _installed() -> dict[str, metadata.Distribution]:
-    packages = (package for package in metadata.distributions() if _is_in_environment(package))
-    return {_normalized(package.name): package for package in packages if package.name}
+class _Package(NamedTuple):
+    version: str
+    requirements: list[str]
+    distribution: metadata.Distribution
+
+
+def _installed() -> dict[str, _Package]:
+    """Only the head of each package's metadata is parsed, because the description below it can be long."""
+    packages = {}
+    for distribution in filter(_is_in_environment, metadata.distributions()):
+        text = distribution.read_text("METADATA") or distribution.read_text("PKG-INFO") or ""
+        head = HeaderParser().parsestr(text.partition("\n\n")[0])
+        if name := head["Name"]:
+            packages[_normalized(name)] = _Package(head["Version"], head.get_all("Requires-Dist", []), distribution)
+    return packages
 
 
 def _is_in_environment(package: metadata.Distribution) -> bool:
@@ -112,8 +125,8 @@ def _normalized(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
-def _requirements(package: metadata.Distribution, *, with_extras: bool) -> set[str]:
-    lines = (line for line in package.requires or () if with_extras or "extra" not in line.partition(";")[2])
+def _requirements(package: _Package, *, with_extras: bool) -> set[str]:
+    lines = (line for line in package.requirements if with_extras or "extra" not in line.partition(";")[2])
     return {_normalized(re.split(r"[^\w.-]", line)[0]) for line in lines}
 
 
@@ -127,8 +140,8 @@ def _with_requirements(names: Iterable[str], needs: Mapping[str, set[str]]) -> s
     return found
 
 
-def _argument_for_pip(name: str, package: metadata.Distribution, root: Path) -> str:
-    origin = origin_of(package)
+def _argument_for_pip(name: str, package: _Package, root: Path) -> str:
+    origin = origin_of(package.distribution)
     if origin.path is not None and origin.path.is_relative_to(root):
         return _from_root(origin.path, root)
     return origin.url or f"{name}=={package.version}"
