@@ -3,6 +3,8 @@
   variables:
 @VARIABLES@
 @MACHINE@
+    - if [ -n "$COMPOSE_FILE" ]; then docker compose pull --ignore-buildable --ignore-pull-failures; fi
+    - for image in $KNHK_IMAGES; do docker pull "$image"; done
     - python -m pip install "${KNHK_SOURCE:?fill it in at the top of this file}" $KNHK_PACKAGES
     - if [ -n "$KNHK_TOOLS" ]; then python -P -c "import faults.toxiproxy as t; print(t.install_command())" | bash; fi
     # Install or build here the programs that your nodes run.
