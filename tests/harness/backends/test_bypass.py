@@ -42,5 +42,5 @@ def test_a_mesh_that_bypasses_the_relay_is_unknown_and_the_verdict_says_why(tran
     assert verdict.validity == "unknown", verdict
     (unknown,) = (one for one in verdict.results if one.validity != "valid")
     assert unknown.checker == "exposure"
-    assert "its members gossip their own addresses" in unknown.notes[0]
+    assert "they advertise their own addresses" in unknown.notes[0]
     assert "although faults blocked every way" in unknown.notes[1]
