@@ -1,7 +1,8 @@
 """Tells a write that is lost from one that is late, and from a system that is stuck.  This holds for any type.
 
-If the final reads of a simulated run lack a write, the harness repeats them for a long time (`harness.run.long_wait`).
-The checker that has found the loss then judges the history again, with the last of these reads as the final ones.
+If the final reads of a simulated run lack a write, the harness repeats them for a long time
+(`harness.run.after_heal.long_wait`).  The checker that has found the loss then judges the history again, with the last
+of these reads as the final ones.
 
     `late`    the checker no longer finds a loss.  The anomaly names the `deadline_s` that would allow the delay
     `stuck`   the loss stays, and no node shows any of the new writes of `recovery`.  This needs no long wait

@@ -24,7 +24,7 @@ from harness.backends.local import disks
 from harness.backends.namespaces import client_toxics, lost_replies, proxies, server_clocks
 from harness.backends.registry import BACKENDS
 from harness.backends.support import possible
-from harness.fit.abilities import probe
+from harness.fit.runnable.abilities import probe
 from harness.plan.campaign import Transport, Wiring
 from harness.subjects import hooks
 from harness.subjects.subject import REFERENCE, Subject, read_subject

@@ -20,7 +20,7 @@ WORKLOAD_HOMES = (
 """The benchmarks and the templates have nodes of their own, which implement the types.  A protocol maps
 its own workloads onto them.  A drill sends requests to the reference mesh, whose data types have the same names."""
 KIND_HOMES = ("subjects/", "backends/registry.py")
-SEE_PLANTED_BUGS = ("backends/simulator/kind.py", "backends/docker/kind.py", "search/corpus.py")
+SEE_PLANTED_BUGS = ("backends/simulator/kind.py", "backends/docker/kind.py", "search/known_bugs/corpus.py")
 """These compare a subject with REFERENCE, because the reference mesh keeps its kind with a planted bug."""
 PACKAGE = "harness.plan.workloads"
 SHARED = (f"{PACKAGE}.workload", f"{PACKAGE}.elements", f"{PACKAGE}.owned_keys.Keys")

@@ -1,7 +1,8 @@
 """Finds the actions of a user's workload that the repeated load could not get served, because they were refused.
 
 One history cannot tell a system that is rightly sold out from one that a fault has left read-only.  So the harness
-makes a control run (`harness.run.control_run`), and tells the event CONTROL with the refusals at the end of that run.
+makes a control run (`harness.run.extra_runs.control_run`), and tells the event CONTROL with the refusals at the end of
+that run.
 
 Cannot see: a system that wrongly refuses after some number of requests, also without faults.
 """

@@ -1,7 +1,7 @@
 """Judges the turns in which each worker is alone with new work.  `recovery` reports the result.
 
-`harness.run.worker_turns` has the turns.  Each lies between the events `alone` and `alone-ended` of its worker.  The
-worker has worked if each object shows new work:
+`harness.run.after_heal.worker_turns` has the turns.  Each lies between the events `alone` and `alone-ended` of its
+worker.  The worker has worked if each object shows new work:
 
     a linearizable type, or one without reads   the acknowledgement is enough
     a queue                                     a message of the turn comes out

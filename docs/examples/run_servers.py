@@ -21,7 +21,7 @@ import knhk
 from harness.backends.containers.runner.engines import why_no_runner
 from harness.backends.lookups import search_path
 from harness.fit.fit import Where
-from harness.fit.obstacles import fault_support
+from harness.fit.runnable.obstacles import fault_support
 from harness.subjects.subject import read_subject
 
 HERE = Path(__file__).resolve().parent

@@ -1,7 +1,7 @@
 """Failover: one node is away, and stays away after all other faults are lifted, until the other nodes serve.
 
-`harness.run.failover` keeps the node away and sends the requests, which `checkers.service.failover` judges.  The node
-comes back when they have succeeded, or when the deadline has ended.  The fault took effect if the node was away.
+`harness.run.faults.failover` keeps the node away and sends the requests, which `checkers.service.failover` judges.  The
+node comes back when they have succeeded, or when the deadline has ended.  The fault took effect if the node was away.
 """
 
 from __future__ import annotations

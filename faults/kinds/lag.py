@@ -1,7 +1,7 @@
 """Lag: one node is cut off or down while the others get many writes, so that it needs a snapshot to catch up.
 
-The writes are operations of the plan (`harness.plan.lag_writes`).  `harness.run.lag` keeps the node away, and says
-whether it got a snapshot.  The fault took effect if the node was away.
+The writes are operations of the plan (`harness.plan.lag_writes`).  `harness.run.faults.lag` keeps the node away, and
+says whether it got a snapshot.  The fault took effect if the node was away.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Member: a node is removed from the voters of the running cluster, and added again when the fault is lifted.
 
-`harness.run.members` makes the requests.  The fault took effect if the cluster has confirmed the removal.
+`harness.run.faults.members` makes the requests.  The fault took effect if the cluster has confirmed the removal.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Operator: one of the subject's `operator_actions` is carried out on a node, such as a defragmentation.
 
-`harness.run.operator` calls the client's method.  The fault took effect if the method returned.
+`harness.run.faults.operator` calls the client's method.  The fault took effect if the method returned.
 """
 
 from __future__ import annotations

@@ -45,6 +45,9 @@ class ScenesSpec(ReactiveSpec, frozen=True, kw_only=True, tag="scenes"):
     round_s: Annotated[float, Meta(ge=0.001, le=600)] = 0.5
 
     def draw(self, regions: Sequence[str], random: Random) -> tuple[Scenes, str]:
-        """These scenes have only pauses, which suit any subject.  `harness.fit.scenes` draws them anew for its own."""
+        """These scenes have only pauses, which suit any subject.
+
+        `harness.fit.faults.scenes` draws them anew for its own.
+        """
         script = draw_scenes(random, SCENES_UNFITTED, Means(frozenset([ROW_OF["pause"].name])))
         return Scenes(round_ns=int(self.round_s * 1e9), script=script), "scenes of short faults"

@@ -1,4 +1,4 @@
-"""Signs true messages again, and notes what the hooks do with them.  `harness.run.rehearsal` judges that."""
+"""Signs true messages again, and notes what the hooks do with them.  `harness.run.extra_runs.rehearsal` judges that."""
 
 from __future__ import annotations
 

@@ -10,6 +10,6 @@ Failures in Cloud Systems", OSDI 2018) found that most such failures are determi
     runs.py       the cases of each seed
     episodes.py   turns the cases of a run into ordinary planned faults, with drawn lengths
 
-`harness.fit.partial_faults` puts them into a plan with their load.  Nothing reacts to the nodes, so such a plan runs on
-each backend.
+`harness.fit.faults.partial_faults` puts them into a plan with their load.  Nothing reacts to the nodes, so such a plan
+runs on each backend.
 """

@@ -9,14 +9,14 @@ from checkers.checker import Checker
 from checkers.linear.model import Model
 from harness.explain.render import failing_anomalies
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, Transport, campaign_from, read_campaign
 from harness.plan.plan import Plan
 from harness.plan.workloads.workload import Workload, as_json
 from harness.project import find_project
 from harness.run.execution import Result, execute
-from harness.run.store import RunDirectory, read_verdict
-from harness.run.where import read_replay, where_to
+from harness.run.records.store import RunDirectory, read_verdict
+from harness.run.target import read_replay, where_to
 from harness.shrink.shrink import BUDGET_S
 from harness.shrink.smallest import find_smallest
 from harness.support.errors import Unsupported

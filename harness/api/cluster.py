@@ -30,7 +30,7 @@ from harness.backends.support import possible
 from harness.explain.render import failing_anomalies, outcome_line
 from harness.explain.summary import summary_lines
 from harness.fit.fit import plan_for
-from harness.fit.obstacles import fault_obstacles
+from harness.fit.runnable.obstacles import fault_obstacles
 from harness.plan.campaign import Transport
 from harness.plan.check import check_nodes, check_plan
 from harness.plan.members import CHECK as MEMBERSHIP
@@ -42,11 +42,11 @@ from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import Workload
 from harness.project import find_project
 from harness.run.execution import Result, import_code, store_outcome
-from harness.run.header import header_for
-from harness.run.recorder import Recorder
+from harness.run.records.header import header_for
+from harness.run.records.recorder import Recorder
+from harness.run.records.store import RunDirectory
 from harness.run.runner import Runner
-from harness.run.store import RunDirectory
-from harness.run.where import is_replayable
+from harness.run.target import is_replayable
 from harness.shrink.smallest import AT_ONCE_S, knhk, smallest_lines, unshrunk_lines
 from harness.support.errors import HostError, RunBroken, require
 from harness.support.frozen_time import keep_real_time

@@ -12,9 +12,9 @@ import pytest
 from harness.api.cluster import Cluster
 from harness.api.pytest_plugin import require_backend, store_of, where_of_options
 from harness.api.pytest_projects import project_of
-from harness.run.store import safe_name
-from harness.search.coverage import Coverage
-from harness.search.seed import seed_result
+from harness.run.records.store import safe_name
+from harness.search.seeds.seed import seed_result
+from harness.search.summary.coverage import Coverage
 from harness.support.errors import Unsupported
 from harness.support.output import plain
 

@@ -34,16 +34,16 @@ from harness.embedded_mesh import places as embedded
 from harness.explain import summary
 from harness.explain.render import outcome_line
 from harness.fit.fit import Where, plan_for, transports_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import AcceptedBug, Ledger
 from harness.outcome.words import accepted_lines, reason_lines, result_line
 from harness.plan.bundled import LARGE, RENAMED
 from harness.plan.campaign import Campaign, read_campaign
 from harness.run.execution import execute
-from harness.run.where import read_replay, where_to
-from harness.search.accepted import NO_COVER
-from harness.search.corpus import (
+from harness.run.target import read_replay, where_to
+from harness.search.known_bugs.accepted import NO_COVER
+from harness.search.known_bugs.corpus import (
     CORPUS,
     Entry,
     accepted_bugs,
@@ -56,9 +56,9 @@ from harness.search.corpus import (
     retest_lines,
     where_of,
 )
-from harness.search.coverage import Coverage
-from harness.search.ending import omissions_of
-from harness.search.retest import Retest
+from harness.search.known_bugs.retest import Retest
+from harness.search.summary.coverage import Coverage
+from harness.search.summary.ending import omissions_of
 from harness.search.sweep import sweep_campaign
 from harness.shrink.smallest import AT_ONCE_S, unshrunk_lines
 from harness.support.errors import BadInput

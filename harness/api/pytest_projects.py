@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from harness.project import Project, find_project, project_below, project_of_file
-from harness.search.corpus import json_files
+from harness.search.known_bugs.corpus import json_files
 from harness.support.errors import BadInput
 from harness.support.frames import is_installed
 from harness.support.output import plain

@@ -21,10 +21,10 @@ from faults.kinds.leave import Leave
 from faults.kinds.twins import Twins
 from faults.planned import At, PlannedFault
 from harness.api.campaigns import require_possible
-from harness.fit.claims import with_claims, with_invariants, with_membership
-from harness.fit.decisions import with_decisions
+from harness.fit.checks.claims import with_claims, with_invariants, with_membership
+from harness.fit.checks.decisions import with_decisions
+from harness.fit.checks.promises import with_protocol_checks, within_promises
 from harness.fit.fit import Where, with_last_writes
-from harness.fit.promises import with_protocol_checks, within_promises
 from harness.plan.campaign import Campaign, Load, WorkloadSpec, workload_table
 from harness.plan.check import check_nodes, check_object
 from harness.plan.claim import check_claim
@@ -40,7 +40,7 @@ from harness.plan.size import check_size
 from harness.plan.steps import planned_fault, planned_operation, with_core
 from harness.plan.workloads import WORKLOADS
 from harness.plan.workloads.workload import as_json
-from harness.run.nemesis import Injection
+from harness.run.faults.nemesis import Injection
 from harness.run.runner import Runner
 from harness.run.tasks import sleep, until
 from harness.subjects.adapter.adapter import READY

@@ -138,7 +138,7 @@ class Version(argparse.Action):
     """Looks the version up only when it is asked for."""
 
     def __call__(self, parser: argparse.ArgumentParser, namespace: Any, value: Any, option: str | None = None) -> None:
-        from harness.run.versions import versions
+        from harness.run.records.versions import versions
 
         say(f"knhk {versions()['knhk-harness']}")
         parser.exit()

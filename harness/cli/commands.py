@@ -27,7 +27,7 @@ from harness.explain.render import failing_anomalies
 from harness.explain.schedule import size
 from harness.explain.summary import run_record
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles, would_run_if_fitted
+from harness.fit.runnable.obstacles import plan_obstacles, would_run_if_fitted
 from harness.outcome.evidence import broken_claims, facts_of_plan
 from harness.outcome.needed_claims import give_up_lines
 from harness.plan.campaign import read_campaign
@@ -35,8 +35,8 @@ from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
 from harness.project import find_project
 from harness.run.execution import Result, execute, meets
-from harness.run.packed import PAGE, read_packed
-from harness.run.store import (
+from harness.run.records.packed import PAGE, read_packed
+from harness.run.records.store import (
     COUNTED,
     HISTORY,
     PLAN,
@@ -48,8 +48,8 @@ from harness.run.store import (
     read_messages,
     read_verdict,
 )
-from harness.run.where import read_replay
-from harness.search.judge import Imports, expected, judge, judge_all, stored_history
+from harness.run.target import read_replay
+from harness.search.recheck import Imports, expected, judge, judge_all, stored_history
 from harness.shrink.smallest import (
     AT_ONCE_S,
     SMALLEST,
@@ -310,7 +310,7 @@ def keep(path: Path, bug: str, *, accept: str | None = None) -> int:
     `accept` is the reason to accept the bug.  With it, `path` may also be a file of the corpus.
     """
     from harness.report.stored import run_to_keep
-    from harness.search import corpus
+    from harness.search.known_bugs import corpus
 
     require(accept is None or bool(accept.strip()), "--accept", "", "is empty: say why the bug is accepted")
     if accept and corpus.is_entry_file(path):
@@ -333,7 +333,7 @@ def keep(path: Path, bug: str, *, accept: str | None = None) -> int:
 
 
 def _cover_lines(file: Path) -> list[str]:
-    from harness.search.known_bug import read_entry
+    from harness.search.known_bugs.known_bug import read_entry
 
     entry = read_entry(file)
     lines = [f"it covers {entry.cover.in_words()}"]

@@ -142,8 +142,8 @@ def export(run: Path, object: str | None) -> int:
     """Print the history of a stored run as EDN."""
     from checkers.evidence.evidence import Evidence
     from checkers.jepsen.export import edn_lines, needs_keys
-    from harness.run.store import HISTORY, find
-    from harness.search.judge import stored_history
+    from harness.run.records.store import HISTORY, find
+    from harness.search.recheck import stored_history
 
     evidence = Evidence(stored_history(find(run, HISTORY)))
     names = [entry.name for entry in evidence.header.objects]

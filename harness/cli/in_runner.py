@@ -66,8 +66,8 @@ def _commit_for_runner(options: argparse.Namespace) -> dict[str, str]:
 def where_of(options: argparse.Namespace) -> Where:
     """Return the subject of a command, and its backend.  Of several backends, return the one with containers."""
     from harness.report.stored import run_to_keep
-    from harness.run.where import read_replay, where_to
-    from harness.search import corpus
+    from harness.run.target import read_replay, where_to
+    from harness.search.known_bugs import corpus
 
     if options.command == "replay" and corpus.is_entry_file(options.plan):
         return corpus.where_of(corpus.read_entry(options.plan), options.plan, options.project)

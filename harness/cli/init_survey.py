@@ -7,7 +7,7 @@ from itertools import islice
 from pathlib import Path
 
 from harness.project import folders_in_sight
-from harness.run.store import COUNTED, PLAN, SEARCHES
+from harness.run.records.store import COUNTED, PLAN, SEARCHES
 from harness.subjects.adapter.source import Function, bindings, module_of
 
 COMPOSE_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")

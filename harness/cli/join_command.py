@@ -18,9 +18,9 @@ from harness.outcome.junit import write_junit
 from harness.outcome.words import accepted_lines, claim_lines, reason_lines, result_line
 from harness.report.join import JOINED, Stores, copy_stores, empty_joined_store, find_stores, joined_record, moved_into
 from harness.report.stored import run_directories
-from harness.search.ending import omissions_of
-from harness.search.search_record import SearchRecord, write_record
-from harness.search.stored_failures import is_open_failure
+from harness.search.distributed.search_record import SearchRecord, write_record
+from harness.search.failures.stored_failures import is_open_failure
+from harness.search.summary.ending import omissions_of
 from harness.shrink.smallest import rank_for_explaining, stored_lines
 from harness.support.errors import BadInput, require
 from harness.support.output import record, say

@@ -16,12 +16,12 @@ from harness.explain.schedule import size
 from harness.explain.summary import run_record, summary_lines, tested_lines
 from harness.explain.ticks_table import print_ticks
 from harness.fit.fit import Where
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
-from harness.run.packed import PACK
-from harness.run.store import RunDirectory
-from harness.run.where import is_replayable
+from harness.run.records.packed import PACK
+from harness.run.records.store import RunDirectory
+from harness.run.target import is_replayable
 from harness.shrink.smallest import SMALLEST, Smallest, knhk
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from harness.support.output import record, say

@@ -15,8 +15,8 @@ from harness.pack.contents import Contents
 from harness.pack.folder import write_folder
 from harness.pack.last_search import Doubt
 from harness.plan.stored_plan import read_plan
-from harness.run.packed import README, SUBJECT
-from harness.run.store import PLAN, find, safe_name
+from harness.run.records.packed import README, SUBJECT
+from harness.run.records.store import PLAN, find, safe_name
 from harness.shrink.smallest import SMALLEST, knhk
 from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID
 from harness.support.output import say

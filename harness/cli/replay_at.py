@@ -13,12 +13,12 @@ from harness.backends.registry import has_virtual_time
 from harness.backends.simulator.view import AFTER_POWER_LOSS, AS_IT_IS, Look, NodeView, View
 from harness.explain.view_words import THREADS, seconds, threads_text, view_lines
 from harness.fit.fit import Where
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.plan import Plan
+from harness.run.records.store import HISTORY, PLAN, find, safe_name, stamp
 from harness.run.stop_at import look_into, set_up_ns
-from harness.run.store import HISTORY, PLAN, find, safe_name, stamp
-from harness.run.where import MAY_DIFFER, predates_corrections, read_replay
-from harness.search.judge import stored_history
+from harness.run.target import MAY_DIFFER, predates_corrections, read_replay
+from harness.search.recheck import stored_history
 from harness.support import confined
 from harness.support.errors import EXIT_VALID, BadInput, require
 from harness.support.output import record, say

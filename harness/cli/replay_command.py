@@ -27,15 +27,15 @@ from harness.pack.tries import Tries, conclusion, make_tries
 from harness.plan.plan import Plan, encode_plan
 from harness.project import find_project
 from harness.run.execution import Result, store_outcome
-from harness.run.packed import read_packed
 from harness.run.programs.images import image_names, images_on
 from harness.run.programs.record import programs_on
-from harness.run.store import HISTORY, PLAN, RunDirectory, find, read_trace_hash, read_verdict, remove_run
-from harness.run.versions import changes_since
-from harness.run.where import MAY_DIFFER, NOT_FIXED, is_replayable, predates_corrections, read_replay, where_to
-from harness.search import corpus
-from harness.search.known_bug import best_evidence, entry_of_run
-from harness.search.retest import Retest, retest, try_nearby
+from harness.run.records.packed import read_packed
+from harness.run.records.store import HISTORY, PLAN, RunDirectory, find, read_trace_hash, read_verdict, remove_run
+from harness.run.records.versions import changes_since
+from harness.run.target import MAY_DIFFER, NOT_FIXED, is_replayable, predates_corrections, read_replay, where_to
+from harness.search.known_bugs import corpus
+from harness.search.known_bugs.known_bug import best_evidence, entry_of_run
+from harness.search.known_bugs.retest import Retest, retest, try_nearby
 from harness.shrink.smallest import SMALLEST, Smallest, found_lines, knhk, stored_smallest, unshrunk_lines
 from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID, BadInput
 from harness.support.output import record, say

@@ -17,8 +17,8 @@ from harness.cli.commands import report
 from harness.cli.one_run import pack_lines
 from harness.explain.campaign_words import campaign_lines
 from harness.fit.fit import Where
-from harness.fit.improvements import Improvement, improvements
-from harness.fit.obstacles import runnable_campaigns
+from harness.fit.runnable.improvements import Improvement, improvements
+from harness.fit.runnable.obstacles import runnable_campaigns
 from harness.outcome.conclusion import conclude
 from harness.outcome.junit import write_junit
 from harness.outcome.ledger import ExpectedClaim, Ledger
@@ -28,14 +28,14 @@ from harness.outcome.words import reason_lines
 from harness.plan.bundled import campaign_file, large
 from harness.plan.campaign import Transport
 from harness.project import find_project
-from harness.run.store import note_presented, read_verdict
-from harness.search.coverage import fold_by_reason
-from harness.search.covered import without_covered
-from harness.search.ending import advice_lines, ending_lines, omissions, shard_lines
-from harness.search.results import SweepResult, SweepTotals, distinct
+from harness.run.records.store import note_presented, read_verdict
+from harness.search.distributed.search_record import Recording
+from harness.search.scheduling.redundant_campaigns import without_covered
+from harness.search.scheduling.shard import WHOLE, Shard
 from harness.search.search import search
-from harness.search.search_record import Recording
-from harness.search.shard import WHOLE, Shard
+from harness.search.summary.coverage import fold_by_reason
+from harness.search.summary.ending import advice_lines, ending_lines, omissions, shard_lines
+from harness.search.summary.results import SweepResult, SweepTotals, distinct
 from harness.search.sweep import explain
 from harness.search.timed_sweep import KnownOf, SweepOptions, campaigns_to_sweep, real_time_runs, sweep_for
 from harness.search.work import CampaignProgress, Until, Work

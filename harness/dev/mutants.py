@@ -46,7 +46,7 @@ from harness.fit.fit import Where
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import Transport
 from harness.plan.reading import decode, read_bytes
-from harness.search.results import SweepResult
+from harness.search.summary.results import SweepResult
 from harness.search.sweep import sweep_campaign
 from harness.subjects.subject import CONFIG, REFERENCE, Subject
 from harness.support.errors import EXIT_INVALID, EXIT_VALID, BadInput

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from harness.fit.fit import Where
 from harness.node import Answer, Config, Effect, Instant, Persist, Request, Send, SetTimer
 from harness.plan.campaign import parse_campaign
-from harness.search.seed import run_seed
+from harness.search.seeds.seed import run_seed
 from harness.subjects.subject import Subject
 from harness.support.places import ROOT
 

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 
 from checkers.words import counted
 from faults.kinds.cut import CutSpec
+from harness.fit.checks.guarantee import guarantee, has_users_sentence
 from harness.fit.fit import Where, fault_kinds, plan_for
-from harness.fit.guarantee import guarantee, has_users_sentence
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import Campaign, Network, OpenCampaign
 from harness.plan.limits import SECOND

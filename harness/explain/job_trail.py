@@ -23,7 +23,7 @@ from harness.backends.simulator.messages import Message, Messages
 from harness.explain.event_choice import fault_lines
 from harness.explain.event_words import EventWords
 from harness.explain.timeline import CHARACTERS_SHOWN, Row, event_row, merged, message_row, row_lines
-from harness.run.log import Line
+from harness.run.records.log import Line
 
 SUBMISSIONS_SHOWN, FAULTS_SHOWN = 4, 4
 ALIKE_SHOWN = 2

@@ -24,7 +24,7 @@ from heapq import nsmallest
 from math import inf, log2
 from typing import NamedTuple
 
-from harness.run.log import Line
+from harness.run.records.log import Line
 from harness.subjects.adapter.log import PRINT
 from harness.support.log_text import Severity, has_time, readable, severity_of, shape_of
 

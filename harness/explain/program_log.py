@@ -13,7 +13,7 @@ from checkers.verdict import Anomaly
 from checkers.words import clip, nodes
 from harness.explain.event_words import EventWords
 from harness.explain.timeline import log_rows, share_of_log
-from harness.run.log import node_events, read_log
+from harness.run.records.log import node_events, read_log
 
 LINES_SHOWN, CHARACTERS_SHOWN = 6, 160
 EXCEPTIONS_SHOWN, FRAMES_SHOWN, PLACES_SHOWN = 8, 4, 8

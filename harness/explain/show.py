@@ -28,7 +28,7 @@ from harness.explain.render import is_repeated
 from harness.explain.schedule import EVENTS_SHOWN, schedule_lines, size, targets
 from harness.explain.timeline import Row, event_row, event_rows, log_rows, merged, message_rows, row_lines, share_of_log
 from harness.plan.plan import Plan
-from harness.run.log import read_log
+from harness.run.records.log import read_log
 from harness.support.errors import BadInput
 
 LOG_ROWS, MESSAGE_ROWS, TRAIL_ROWS = 24, 6, 40

@@ -19,7 +19,7 @@ from harness.explain.event_choice import around, with_invocations
 from harness.explain.event_words import EventWords
 from harness.explain.log_choice import Entry, Focus, chosen_entries
 from harness.explain.steps import clock
-from harness.run.log import Line
+from harness.run.records.log import Line
 from harness.subjects.adapter.log import PRINT
 from harness.support.log_text import Severity, shape_of
 

@@ -30,7 +30,7 @@ These concern the run:
 
     good_network.py        turns a poor network into faults, so that the heal ends it too
     warm_up.py             lets the faults wait until workers and replicas have done their first work
-    affordable.py          sizes the load of a costly server, by the cost that `harness.search.seed` has measured
+    affordable.py          sizes the load of a costly server, by the cost that `harness.search.seeds.seed` has measured
     slow_motion.py         slows real nodes of the reference mesh down, if they would fill the machine
     changed_keys.py        notes keys of the subject's file in the plan, so that a replay can follow their change.
                            deadline.py does so for `deadline_s`

@@ -30,23 +30,16 @@ from faults.planned import PlannedFault
 from faults.roles import Role
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.backends.support import kind_named
-from harness.fit.abilities import probe, skipped_faults, without_skipped
-from harness.fit.absent_actions import without_absent_actions
-from harness.fit.acceptance import for_own_protocol
-from harness.fit.affordable import slowdown_of_commands, with_affordable_load
-from harness.fit.ambush import with_fitted_ambush
-from harness.fit.budgets import (
+from harness.fit.availability.single_node import is_trial, judged_by_data
+from harness.fit.checks.acceptance import for_own_protocol
+from harness.fit.checks.budgets import (
     asks_for_budgets,
     why_no_budgets,
     with_budgets,
     with_claimed_load,
     with_early_end,
 )
-from harness.fit.byzantine_quorums import onto_rounded, rounded_layout, why_no_quorum_stays, why_too_few_nodes
-from harness.fit.chain import with_drawn_chain
-from harness.fit.changed_keys import with_noted_keys
-from harness.fit.claimed_faults import draws_a_claim, with_claimed_faults
-from harness.fit.claims import (
+from harness.fit.checks.claims import (
     why_no_majority_stays,
     why_unsuited,
     with_claims,
@@ -62,38 +55,45 @@ from harness.fit.claims import (
     with_stops_under_skew,
     with_tick_budgets,
 )
-from harness.fit.commands import with_command_load
-from harness.fit.crash_points import with_fitted_crash_points
-from harness.fit.deadline import with_subjects_deadline, with_time_for_backlog
-from harness.fit.decisions import with_decisions
-from harness.fit.dns_caches import with_time_for_caches
-from harness.fit.draws import drawn_campaign, is_costly, why_impossible
-from harness.fit.draws.draw import Draw
-from harness.fit.draws.settings import with_drawn_settings
-from harness.fit.draws.size import has_odd_size
-from harness.fit.draws.waits import with_waits
-from harness.fit.failover import with_failover_check
-from harness.fit.fitting import Fitting
-from harness.fit.images import with_images
-from harness.fit.kept_checks import why_checks_are_missing
-from harness.fit.long_wait import with_long_wait
-from harness.fit.opening import for_each_type, in_bursts, is_dense
-from harness.fit.pace import for_restarts, with_load_beyond_restarts
-from harness.fit.partial_faults import with_listed_cases
-from harness.fit.promises import (
+from harness.fit.checks.deadline import with_subjects_deadline, with_time_for_backlog
+from harness.fit.checks.decisions import with_decisions
+from harness.fit.checks.dns_caches import with_time_for_caches
+from harness.fit.checks.long_wait import with_long_wait
+from harness.fit.checks.promises import (
     with_log_groups,
     with_protocol_checks,
     with_quiet_end,
     within_promises,
     without_slow_disks,
 )
-from harness.fit.quorum import with_gossip_to_all, with_quorum, with_sides_of, with_time_for_sides
-from harness.fit.roles import Unfit, in_words, onto_roles
-from harness.fit.scenes import with_fitted_scenes
-from harness.fit.single_node import is_trial, judged_by_data
-from harness.fit.slow_motion import in_slow_motion, slow_motion_factor
-from harness.fit.unclaimed import is_unclaimed, without_unclaimed
-from harness.fit.warm_up import with_warm_up
+from harness.fit.checks.quorum import with_gossip_to_all, with_quorum, with_sides_of, with_time_for_sides
+from harness.fit.checks.unclaimed import is_unclaimed, without_unclaimed
+from harness.fit.cluster.byzantine_quorums import onto_rounded, rounded_layout, why_no_quorum_stays, why_too_few_nodes
+from harness.fit.cluster.images import with_images
+from harness.fit.cluster.pace import for_restarts, with_load_beyond_restarts
+from harness.fit.cluster.roles import Unfit, in_words, onto_roles
+from harness.fit.cluster.slow_motion import in_slow_motion, slow_motion_factor
+from harness.fit.cluster.warm_up import with_warm_up
+from harness.fit.draws import drawn_campaign, is_costly, why_impossible
+from harness.fit.draws.draw import Draw
+from harness.fit.draws.settings import with_drawn_settings
+from harness.fit.draws.size import has_odd_size
+from harness.fit.draws.waits import with_waits
+from harness.fit.faults.ambush import with_fitted_ambush
+from harness.fit.faults.claimed_faults import draws_a_claim, with_claimed_faults
+from harness.fit.faults.crash_points import with_fitted_crash_points
+from harness.fit.faults.failover import with_failover_check
+from harness.fit.faults.partial_faults import with_listed_cases
+from harness.fit.faults.scenes import with_fitted_scenes
+from harness.fit.fitting import Fitting
+from harness.fit.load.absent_actions import without_absent_actions
+from harness.fit.load.affordable import slowdown_of_commands, with_affordable_load
+from harness.fit.load.chain import with_drawn_chain
+from harness.fit.load.commands import with_command_load
+from harness.fit.load.opening import for_each_type, in_bursts, is_dense
+from harness.fit.replay.changed_keys import with_noted_keys
+from harness.fit.runnable.abilities import probe, skipped_faults, without_skipped
+from harness.fit.runnable.kept_checks import why_checks_are_missing
 from harness.plan.campaign import TAKES, Campaign, CheckSpec, OpenCampaign, Transport
 from harness.plan.claim import wiped_by
 from harness.plan.compiler import compile_campaign, with_link_limit

@@ -37,12 +37,12 @@ from faults.streams import stream
 from faults.swarm import DEFAULT_KINDS, ROW_OF
 from faults.swarm_resets import DRAWS
 from faults.upkeep import Upkeep
-from harness.fit.byzantine_quorums import size_for
-from harness.fit.failover import possible_failover
-from harness.fit.good_network import GOOD, as_faults, must_end_at_heal
-from harness.fit.guarantee import guarantee, has_users_sentence
-from harness.fit.pace import factor_for, for_remote_calls, stretched
-from harness.fit.types import as_type, with_bearable_load
+from harness.fit.checks.guarantee import guarantee, has_users_sentence
+from harness.fit.cluster.byzantine_quorums import size_for
+from harness.fit.cluster.pace import factor_for, for_remote_calls, stretched
+from harness.fit.faults.failover import possible_failover
+from harness.fit.faults.good_network import GOOD, as_faults, must_end_at_heal
+from harness.fit.load.types import as_type, with_bearable_load
 from harness.plan.campaign import Campaign, CheckSpec, Load, NodeLimits, WorkloadSpec
 from harness.plan.custom import workload_named
 from harness.plan.members import CHECK

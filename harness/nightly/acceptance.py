@@ -18,14 +18,14 @@ from pathlib import Path
 
 from harness.backends.registry import BACKENDS
 from harness.explain.ticks_table import times
-from harness.fit.acceptance import ACCEPTANCE as ACCEPTANCE
+from harness.fit.checks.acceptance import ACCEPTANCE as ACCEPTANCE
 from harness.fit.fit import Where, transports_for
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.nightly.record import Part
 from harness.plan.bundled import campaign_file
 from harness.plan.campaign import Campaign, Transport, read_campaign
-from harness.search.results import NOT_STARTED, SweepTotals
 from harness.search.search import search
+from harness.search.summary.results import NOT_STARTED, SweepTotals
 from harness.search.timed_sweep import keep
 from harness.search.work import CampaignProgress, Until, Work
 from harness.subjects.subject import REFERENCE, Subject

@@ -10,8 +10,8 @@ from harness.nightly.night import coverage_parts
 from harness.nightly.record import MachineLoad, Night, Part
 from harness.outcome.ledger import Ledger
 from harness.outcome.words import accepted_lines
-from harness.search.coverage import Coverage
-from harness.search.shard import Shard
+from harness.search.scheduling.shard import Shard
+from harness.search.summary.coverage import Coverage
 
 
 def joined_night(shards: Sequence[tuple[Shard, Night]], ledger: Ledger, coverage: Coverage, *, name: str) -> Night:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from harness.nightly.record import Night, Part, ReturnedBug
 from harness.plan.reading import read_lines
-from harness.run.store import COUNTED, Counted
-from harness.search.known_failures import Findings, KnownFailures
+from harness.run.records.store import COUNTED, Counted
+from harness.search.known_bugs.known_failures import Findings, KnownFailures
 from harness.shrink.smallest import knhk
 
 

@@ -31,9 +31,9 @@ from harness.dev.bench.ticks import CommitCost, commit_cost
 from harness.dev.launcher import LAUNCHER
 from harness.dev.mutants import hunt
 from harness.diagnose import canary
-from harness.fit.acceptance import claims_more_than_convergence
+from harness.fit.checks.acceptance import claims_more_than_convergence
 from harness.fit.fit import Where
-from harness.fit.obstacles import fault_support
+from harness.fit.runnable.obstacles import fault_support
 from harness.nightly.acceptance import ACCEPTANCE, AcceptanceResult, run_acceptance
 from harness.nightly.commit import commit_under_test
 from harness.nightly.known_bugs import part_of, returned_bugs, untested_failures
@@ -54,23 +54,23 @@ from harness.outcome.words import accepted_lines
 from harness.plan.bundled import bundled, campaign_file
 from harness.plan.campaign import Campaign
 from harness.project import Project, find_project
-from harness.run.header import subject_entry
-from harness.run.where import where_to
-from harness.search.coverage import Coverage
-from harness.search.covered import without_covered
-from harness.search.ending import omissions_of
-from harness.search.known_failures import KnownFailures
-from harness.search.repeat_corpus import repeat_corpus
-from harness.search.repeat_stored import repeat_stored
-from harness.search.results import SweepTotals
-from harness.search.search_record import Recording
-from harness.search.shard import WHOLE, Shard
-from harness.search.stored_failures import read_failure, stores_of_nights
+from harness.run.records.header import subject_entry
+from harness.run.target import where_to
+from harness.search.distributed.search_record import Recording
+from harness.search.failures.stored_failures import read_failure, stores_of_nights
+from harness.search.known_bugs.known_failures import KnownFailures
+from harness.search.known_bugs.replay_corpus import repeat_corpus
+from harness.search.known_bugs.replay_stored import repeat_stored
+from harness.search.loops.workers import CLEAN_UP_S
+from harness.search.scheduling.redundant_campaigns import without_covered
+from harness.search.scheduling.shard import WHOLE, Shard
+from harness.search.summary.coverage import Coverage
+from harness.search.summary.ending import omissions_of
+from harness.search.summary.results import SweepTotals
 from harness.search.timed_sweep import (
     SweepOptions,
     campaigns_to_sweep,
 )
-from harness.search.workers import CLEAN_UP_S
 from harness.subjects.claims import claims_of
 from harness.subjects.subject import REFERENCE, read_subject
 from harness.support.errors import BadInput

@@ -7,7 +7,7 @@ from checkers.words import counted
 from harness.dev.bench.ticks import CommitCost
 from harness.explain.ticks_table import times
 from harness.nightly.record import MachineLoad
-from harness.run.measured import FULL_FROM
+from harness.run.records.measured import FULL_FROM
 
 
 def full_machine(load: MachineLoad | None) -> str:

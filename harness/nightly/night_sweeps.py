@@ -18,9 +18,9 @@ from harness.nightly.outside_load import LoadMeter, outside_share
 from harness.nightly.public_mesh import PUBLIC_MESH, PublicSweep
 from harness.nightly.record import LAWS, MachineLoad, Part, Properties
 from harness.outcome.ledger import Ledger
-from harness.search.coverage import Coverage
-from harness.search.ending import not_compared_words, problem_lines
-from harness.search.results import NOT_STARTED, SweepTotals, reached_line
+from harness.search.summary.coverage import Coverage
+from harness.search.summary.ending import not_compared_words, problem_lines
+from harness.search.summary.results import NOT_STARTED, SweepTotals, reached_line
 from harness.search.timed_sweep import SweepOptions, for_option, ledger_before_runs, opening_needs_s, sweep_for
 from harness.support.output import say
 

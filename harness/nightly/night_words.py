@@ -9,9 +9,9 @@ from harness.explain.schedule import folded
 from harness.nightly.night_facts import full_machine, why_ticks_are_missed
 from harness.nightly.record import Night
 from harness.outcome.words import claim_lines
-from harness.run.store import VERDICT, safe_name
-from harness.search.coverage import Statement
-from harness.search.stored_failures import is_open_failure
+from harness.run.records.store import VERDICT, safe_name
+from harness.search.failures.stored_failures import is_open_failure
+from harness.search.summary.coverage import Statement
 from harness.shrink.smallest import REPEAT, rank_for_explaining, shown_plans, stored_lines
 
 NIGHT_WORDS = {"passed": "green", "unknown": "unknown", "failed": "red"}

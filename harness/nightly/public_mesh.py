@@ -13,12 +13,12 @@ from typing import NamedTuple
 
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.embedded_mesh.places import SUBJECT, backend_of, embedded_campaigns
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.nightly.record import Part
 from harness.plan.campaign import read_campaign
-from harness.run.where import where_to
-from harness.search.known_failures import Findings, KnownFailures
-from harness.search.repeat_stored import repeat_stored
+from harness.run.target import where_to
+from harness.search.known_bugs.known_failures import Findings, KnownFailures
+from harness.search.known_bugs.replay_stored import repeat_stored
 from harness.search.timed_sweep import SweepOptions, for_option
 
 PUBLIC_MESH = "the public Mesh"

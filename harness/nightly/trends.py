@@ -32,11 +32,11 @@ from harness.backends.registry import has_virtual_time
 from harness.plan.reading import read_lines
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import meets
-from harness.run.measured import FULL_FROM, had_full_machine, load_figures, main_figures, transport_of
-from harness.run.store import COUNTED, HISTORY, PLAN, RETRIED, VERDICT, Counted, read_verdict
-from harness.search.judge import stored_history
-from harness.search.results import SweepTotals
-from harness.search.skipped_runs import why_skipped
+from harness.run.records.measured import FULL_FROM, had_full_machine, load_figures, main_figures, transport_of
+from harness.run.records.store import COUNTED, HISTORY, PLAN, RETRIED, VERDICT, Counted, read_verdict
+from harness.search.recheck import stored_history
+from harness.search.seeds.skipped_runs import why_skipped
+from harness.search.summary.results import SweepTotals
 from harness.support.errors import BadInput
 
 TRENDS = {

@@ -9,7 +9,7 @@ from harness.observers.mesh.hlog import histogram_logs
 from harness.plan.limits import SECOND
 from harness.plan.observation import Observation
 from harness.plan.plan import Plan, PlannedCluster, PlannedOperation
-from harness.run.observer import Observer
+from harness.run.after_heal.observer import Observer
 from harness.support.errors import require
 
 DEADLINE_NS = 10 * SECOND

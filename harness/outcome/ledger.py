@@ -250,7 +250,7 @@ class Ledger(msgspec.Struct, kw_only=True):
     shard: str = ""
     """Such as "2/8", if the search is only a part of one.  A merged ledger does not take it over."""
     failed_samples: list[str] = []
-    """The runs that have failed in this shard, and that another shard counts (`harness.search.run_list`)."""
+    """The runs that have failed in this shard, and that another shard counts (`harness.search.scheduling.run_list`)."""
 
     def expect(self, campaign: str, *, named: bool = False, obstacle: str = "", situations: Iterable[str] = ()) -> None:
         """Note a campaign of the search, before its first seed."""

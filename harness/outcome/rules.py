@@ -2,7 +2,7 @@
 
 A rule that applies after the run can hide a bug.  So `rule_for` lets none apply to an invalid run, and each must say
 how much of one campaign it may take.  A seed that is left out is evidence for no claim.  Before you add a rule, try to
-decide the case before the run: from the subject's file, or in `harness.fit.service_stops`.
+decide the case before the run: from the subject's file, or in `harness.fit.availability.service_stops`.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from typing import Literal, NamedTuple, get_args
 from checkers.service import crashes, recovery
 from checkers.service.errors import frequent_errors
 from checkers.verdict import CheckResult
-from harness.fit import single_node
+from harness.fit.availability import single_node
+from harness.fit.availability.service_stops import Extent, ServiceStop
 from harness.fit.draws import size
-from harness.fit.service_stops import Extent, ServiceStop
 from harness.plan.campaign import Campaign
 from harness.run.execution import TRIES, Result
 from harness.subjects.subject import Subject

@@ -12,7 +12,7 @@ from harness.outcome.listed import ListedTally
 from harness.outcome.oddities import Oddities
 from harness.outcome.protocols import ProtocolUse
 from harness.outcome.rules import RuleName, rule_named
-from harness.run.store import RETRY_WORDS, RetryReason
+from harness.run.records.store import RETRY_WORDS, RetryReason
 
 
 class Try(msgspec.Struct, frozen=True):
@@ -86,7 +86,7 @@ class SeedResult(msgspec.Struct, frozen=True):
     snapshot_sent: bool = False
     """Whether a node that lagged was sent a snapshot."""
     latencies: dict[str, str] = {}
-    """The histograms of `harness.run.latencies`."""
+    """The histograms of `harness.run.records.latencies`."""
     ends_campaign: bool = False
     """Whether each further seed would be left out for the same reason."""
     kinds_planned: list[str] = []
@@ -123,7 +123,7 @@ class SeedResult(msgspec.Struct, frozen=True):
     claims_under_resets: list[str] = []
     """The claims that need a reset or a lost reply, and have held under one."""
     work_s: float = 0.0
-    """The work seconds (`harness.run.counted_work`) of the run, and of its comparison with the accepted bugs."""
+    """The work seconds (`harness.run.records.counted_work`) of the run, with its check for accepted bugs."""
     operation_work_s: float | None = None
     """`operation_s` in work seconds."""
     trace_hash: str | None = None

@@ -10,7 +10,7 @@ from faults.kinds import ROWS
 from faults.roles import loaded, size_of
 from harness.backends.registry import has_virtual_time, where_else
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import fault_support
+from harness.fit.runnable.obstacles import fault_support
 from harness.outcome.evidence import facts_of_plan
 from harness.outcome.ledger import ExpectedClaim
 from harness.plan.campaign import Campaign

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from checkers.history import ProgramEntry
 from harness.pack.last_search import Doubt
 from harness.pack.privacy import Withheld
-from harness.run.packed import Packed
+from harness.run.records.packed import Packed
 from harness.subjects.subject import Subject
 from harness.support.secret_values import Secret
 

@@ -17,8 +17,8 @@ from harness.pack.last_search import PRIVATE_KEY, is_certain, why_not_packed
 from harness.pack.names import hidden_value, hits_to_replace, note_names
 from harness.pack.texts import Text, beginning_of, decoded
 from harness.project import PYPROJECT
-from harness.run.packed import SUBJECT
 from harness.run.programs.builds import FILES_MAX
+from harness.run.records.packed import SUBJECT
 from harness.subjects.subject import Subject
 from harness.support.errors import require
 from harness.support.secret_forms import Hit

@@ -32,12 +32,12 @@ from harness.plan.plan import Plan, encode_plan
 from harness.plan.stored_plan import read_plan
 from harness.report.run_page import HERE, run_page
 from harness.report.stored import read_run
-from harness.run.packed import PACK, PAGE, README, Packed
 from harness.run.programs.commands import starts_of
 from harness.run.programs.record import package_named, programs_on, secrets_in
-from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, read_verdict
-from harness.run.versions import versions
-from harness.run.where import read_replay
+from harness.run.records.packed import PACK, PAGE, README, Packed
+from harness.run.records.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, read_verdict
+from harness.run.records.versions import versions
+from harness.run.target import read_replay
 from harness.shrink.smallest import SMALLEST, UNFINISHED, stored_smallest
 from harness.subjects.compose.builds import builders
 from harness.support.errors import BadInput, require

@@ -17,8 +17,8 @@ from harness.pack import secret_search as search
 from harness.pack.archives import Member, members_of
 from harness.pack.names import hits_to_replace
 from harness.pack.texts import decoded
-from harness.run.packed import PAGE, README, SUBJECT
-from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN
+from harness.run.records.packed import PAGE, README, SUBJECT
+from harness.run.records.store import HISTORY, LOG, MESSAGES, NODES, PLAN
 from harness.support.random_words import looks_random
 from harness.support.secret_forms import Hit, is_plain
 from harness.support.secret_values import Secrets

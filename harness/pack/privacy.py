@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from harness.pack.ignored import DockerIgnores, GitIgnores
 from harness.run.programs.builds import NO_SOURCES
-from harness.run.store import PLAN
+from harness.run.records.store import PLAN
 
 
 class Withheld(NamedTuple):

@@ -18,10 +18,10 @@ from harness.pack.contents import Contents
 from harness.pack.tries import Tries, tries_needed
 from harness.report.markdown import fenced, literal
 from harness.report.stored import StoredRun
-from harness.run.packed import PACK, PAGE, SUBJECT
 from harness.run.programs.commands import RUN
 from harness.run.programs.images import is_image
-from harness.run.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, messages_if_readable
+from harness.run.records.packed import PACK, PAGE, SUBJECT
+from harness.run.records.store import HISTORY, LOG, MESSAGES, NODES, PLAN, VERDICT, messages_if_readable
 from harness.shrink.target import leading_anomaly
 from harness.subjects.images.archives import VARIABLE as ARCHIVES
 from harness.subjects.images.names import name_for_saving

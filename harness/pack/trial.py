@@ -17,12 +17,12 @@ import msgspec
 from msgspec.structs import replace
 
 from harness.explain.render import failing_anomalies
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.pack.tries import TRIES, make_tries, variants
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
-from harness.run.store import RunDirectory
-from harness.run.where import read_replay
+from harness.run.records.store import RunDirectory
+from harness.run.target import read_replay
 from harness.subjects.compose.build_record import own_command
 from harness.subjects.images.archives import variable_for_child
 from harness.support.ending import end_as_interrupted

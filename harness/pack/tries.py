@@ -19,7 +19,7 @@ from checkers.words import counted
 from harness.explain.render import failing_anomalies
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.search.nearby import variants as variants
+from harness.search.known_bugs.nearby import variants as variants
 from harness.support.output import say
 
 TRIES, TRIES_MAX = 12, 40

@@ -231,7 +231,7 @@ class Fit(_Table, frozen=True):
 
     A timed sweep begins with the bundled runs that test the subject's claims (`harness.subjects.claims`), and with a
     user's campaigns of the `opening`.  If its load is closed, a campaign with that key loads each type of the subject
-    (`harness.fit.opening`).  On real nodes, the `first` campaigns come before the other
+    (`harness.fit.load.opening`).  On real nodes, the `first` campaigns come before the other
     bundled ones.
     """
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from checkers.history import Deadline, Event
     from harness.plan.bounds import Allowance
     from harness.plan.plan import Plan, PlannedCluster, PlannedOperation
-    from harness.run.observer import Observer
+    from harness.run.after_heal.observer import Observer
 
 OBSERVATIONS = {
     "mesh": "harness.observers.mesh.observation:MESH",

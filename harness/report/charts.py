@@ -15,7 +15,7 @@ from checkers.evidence.spans import FOREVER
 from checkers.names import names_in
 from checkers.verdict import Anomaly
 from harness.report.marks import node_events, short
-from harness.run.latencies import options_of
+from harness.run.records.latencies import options_of
 
 POINTS_MAX = 20_000
 """Of more operations than that, only a part of the ordinary ones is drawn."""

@@ -1,4 +1,7 @@
-"""Groups the failed runs of a store for its report.  `harness.search.signature` says when two failures are one."""
+"""Groups the failed runs of a store for its report.
+
+`harness.search.failures.signature` says when two failures are one.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +15,8 @@ from checkers.history import SubjectEntry
 from checkers.verdict import Validity
 from harness.report.nights import group_of
 from harness.report.stored import NOT_RECORDED, StoredRun, first_anomaly, unknown_notes
-from harness.run.store import Counted, Retried
-from harness.search.signature import Signature, signature_of
+from harness.run.records.store import Counted, Retried
+from harness.search.failures.signature import Signature, signature_of
 
 
 class RunEntry(msgspec.Struct, frozen=True, kw_only=True):

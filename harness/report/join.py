@@ -21,12 +21,12 @@ from harness.nightly.latest import LATEST
 from harness.nightly.record import NIGHTS
 from harness.outcome.ledger import Check, Ledger
 from harness.report.stored import run_directories
-from harness.run.store import COUNTED, PRESENTED, is_store, point_latest, read_verdict
-from harness.search.coverage import LEFT_OUT, Coverage, some_of
-from harness.search.search_record import SearchRecord, read_record, record_files
-from harness.search.shard import WHOLE
-from harness.search.stored_failures import is_open_failure
-from harness.search.tested_code import differing
+from harness.run.records.store import COUNTED, PRESENTED, is_store, point_latest, read_verdict
+from harness.search.distributed.search_record import SearchRecord, read_record, record_files
+from harness.search.distributed.tested_code import differing
+from harness.search.failures.stored_failures import is_open_failure
+from harness.search.scheduling.shard import WHOLE
+from harness.search.summary.coverage import LEFT_OUT, Coverage, some_of
 from harness.support.errors import BadInput, require
 
 JOINED = "joined"

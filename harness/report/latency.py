@@ -14,7 +14,7 @@ from checkers.history import SubjectEntry
 from checkers.words import duration
 from harness.backends.registry import has_virtual_time
 from harness.report.html import Markup, table, tag
-from harness.run.latencies import HIGHEST_US, WINDOWS, small_histogram, waits_by_window
+from harness.run.records.latencies import HIGHEST_US, WINDOWS, small_histogram, waits_by_window
 
 PERCENTILES = {"p50": 2, "p99": 100, "p99.9": 1000, "max": 1}
 """Each with the number of requests that it needs."""
@@ -44,7 +44,7 @@ class CampaignLatency(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class MergedLatencies:
-    """Adds up the histograms of `harness.run.latencies`."""
+    """Adds up the histograms of `harness.run.records.latencies`."""
 
     def __init__(self) -> None:
         self._histograms: dict[tuple[tuple[str, str], str, str], dict[str, Any]] = {}

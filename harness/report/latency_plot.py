@@ -15,7 +15,7 @@ from checkers.verdict import Anomaly
 from checkers.words import duration
 from harness.plan.limits import SECOND
 from harness.report.html import Markup, joined, tag
-from harness.run.latencies import options_of
+from harness.run.records.latencies import options_of
 
 WIDTH, HEIGHT = 720, 240
 LEFT, RIGHT, TOP, BOTTOM = 62, 16, 10, 24

@@ -14,7 +14,7 @@ from harness.explain.event_words import EventWords
 from harness.explain.job_trail import followed_job, trail_of
 from harness.explain.timeline import Row, event_rows, log_rows, merged, message_rows
 from harness.report.html import Markup, joined, lines, tag
-from harness.run.log import read_log
+from harness.run.records.log import read_log
 
 LOG_ROWS, MESSAGE_ROWS, STACK_LINES = 60, 20, 30
 LINES_MAX = 4000

@@ -18,8 +18,8 @@ from harness.nightly.stored_nights import read_nights
 from harness.outcome.conclusion import ClaimRow
 from harness.outcome.ledger import Result
 from harness.report.stored import NOT_RECORDED
-from harness.run.where import NOT_FIXED
-from harness.search.results import ALSO_IN
+from harness.run.target import NOT_FIXED
+from harness.search.summary.results import ALSO_IN
 
 _BEFORE_STEPS = re.compile(r"(\S+/\S+): ")
 NIGHTS_MAX = 30

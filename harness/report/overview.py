@@ -26,12 +26,12 @@ from harness.report.nights import Compared, Trend, compare_last, nights_until
 from harness.report.promises import Promise, Sample, counted_sample, promises, stored_sample
 from harness.report.stored import NOT_RECORDED, StoredRun
 from harness.report.ticks import Ticks, ticks_of
-from harness.run.latencies import encoded_latencies
-from harness.run.store import COUNTED, RETRY_WORDS, Counted, Retried
-from harness.search.coverage import LEFT_OUT, LeftOut, some_of
-from harness.search.search_record import read_record, record_files
-from harness.search.skipped_runs import why_skipped
-from harness.search.stored_failures import read_settled
+from harness.run.records.latencies import encoded_latencies
+from harness.run.records.store import COUNTED, RETRY_WORDS, Counted, Retried
+from harness.search.distributed.search_record import read_record, record_files
+from harness.search.failures.stored_failures import read_settled
+from harness.search.seeds.skipped_runs import why_skipped
+from harness.search.summary.coverage import LEFT_OUT, LeftOut, some_of
 from harness.support.errors import BadInput
 
 CAMPAIGNS_NAMED = 6

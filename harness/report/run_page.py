@@ -37,9 +37,9 @@ from harness.report.stored import (
     unknown_notes,
 )
 from harness.report.ticks import ticks_of, ticks_section
-from harness.run.log import log_lines
-from harness.run.measured import transport_of
-from harness.run.store import HISTORY, LOG, NODES, PLAN, VERDICT, read_messages
+from harness.run.records.log import log_lines
+from harness.run.records.measured import transport_of
+from harness.run.records.store import HISTORY, LOG, NODES, PLAN, VERDICT, read_messages
 from harness.shrink.smallest import knhk
 from harness.support.errors import BadInput
 

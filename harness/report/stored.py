@@ -23,7 +23,7 @@ from harness.plan.plan import Plan
 from harness.plan.reading import decode, read_bytes
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import meets
-from harness.run.store import (
+from harness.run.records.store import (
     HISTORY,
     LATEST,
     PLAN,
@@ -33,7 +33,7 @@ from harness.run.store import (
     messages_if_readable,
     verdict_in,
 )
-from harness.search.judge import stored_history
+from harness.search.recheck import stored_history
 from harness.shrink.smallest import SMALLEST, UNFINISHED, knhk
 from harness.subjects.subject import REFERENCE
 from harness.support.errors import BadInput, require

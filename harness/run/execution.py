@@ -28,25 +28,31 @@ from harness.backends.registry import BACKENDS
 from harness.backends.simulator.backend import SimulatorBackend
 from harness.backends.simulator.forked.proxy import ForkedBackend
 from harness.backends.support import possible
-from harness.fit.abilities import skipped_faults, without_skipped
-from harness.fit.obstacles import fault_obstacles
+from harness.fit.runnable.abilities import skipped_faults, without_skipped
+from harness.fit.runnable.obstacles import fault_obstacles
 from harness.plan.campaign import Expect
 from harness.plan.custom import checkers_named, fault_of, workload_of
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, liar_seats
-from harness.run.control_run import needs_control_run, record_control_run
-from harness.run.counted_work import charged_run, work_of
-from harness.run.failed_start import record_failed_start, seed_that_starts
+from harness.run.extra_runs.control_run import needs_control_run, record_control_run
+from harness.run.extra_runs.determinism import (
+    SAMPLE,
+    SparesDiffer,
+    blame_spares,
+    check_spares,
+    difference_of_second_run,
+)
+from harness.run.extra_runs.failed_start import record_failed_start, seed_that_starts
+from harness.run.extra_runs.rehearsal import why_lies_do_not_count
+from harness.run.faults.nemesis import FaultObstacles
 from harness.run.forked import run_plan
-from harness.run.header import header_for
-from harness.run.histograms import latency_log
-from harness.run.log import log_lines
-from harness.run.nemesis import FaultObstacles
 from harness.run.programs.command_advice import command_advice
-from harness.run.recorder import HistoryFull, Recorder
-from harness.run.rehearsal import why_lies_do_not_count
-from harness.run.repeat import SAMPLE, SparesDiffer, blame_spares, check_spares, difference_of_second_run
-from harness.run.store import RETRY_WORDS, Retried, RetryReason, RunDirectory
+from harness.run.records.counted_work import charged_run, work_of
+from harness.run.records.header import header_for
+from harness.run.records.histograms import latency_log
+from harness.run.records.log import log_lines
+from harness.run.records.recorder import HistoryFull, Recorder
+from harness.run.records.store import RETRY_WORDS, Retried, RetryReason, RunDirectory
 from harness.subjects.sans_io.shared_state import SHARED_STATE, changed_variables
 from harness.subjects.subject import REFERENCE, Subject, class_of
 from harness.support.activity import doing, working_on

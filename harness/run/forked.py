@@ -18,8 +18,8 @@ from harness.backends.backend import Backend
 from harness.backends.simulator.forked.proxy import ForkedBackend
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan
-from harness.run.nemesis import FaultObstacles
-from harness.run.recorder import Recorder
+from harness.run.faults.nemesis import FaultObstacles
+from harness.run.records.recorder import Recorder
 from harness.run.runner import Runner
 from harness.run.stage import stage_of
 from harness.support.activity import doing

@@ -19,18 +19,18 @@ from harness.backends.warm_up import Sent, WarmedUp
 from harness.plan.limits import SECOND
 from harness.plan.observation import observation_named
 from harness.plan.plan import Plan, PlannedOperation
-from harness.run.clients import Clients
-from harness.run.decisions import Decisions
-from harness.run.final_command import run_final_command
-from harness.run.health import await_health
-from harness.run.leader import Following
-from harness.run.long_wait import wait_for_lost_writes
-from harness.run.more_load import needs_more_load
-from harness.run.nemesis import FaultObstacles, Faults
-from harness.run.observer import Observer
-from harness.run.recorder import Recorder
-from harness.run.recovery import Recovery
-from harness.run.resends import resend_jobs
+from harness.run.after_heal.final_command import run_final_command
+from harness.run.after_heal.health import await_health
+from harness.run.after_heal.long_wait import wait_for_lost_writes
+from harness.run.after_heal.observer import Observer
+from harness.run.after_heal.recovery import Recovery
+from harness.run.after_heal.resends import resend_jobs
+from harness.run.faults.leader import Following
+from harness.run.faults.nemesis import FaultObstacles, Faults
+from harness.run.load.clients import Clients
+from harness.run.load.decisions import Decisions
+from harness.run.load.more_load import needs_more_load
+from harness.run.records.recorder import Recorder
 from harness.run.tasks import Future, spawn
 from harness.run.timetable import Timetable
 

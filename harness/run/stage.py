@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from harness.run.recorder import Recorder
+from harness.run.records.recorder import Recorder
 
 STARTING = "starting the nodes"
 _AFTER_THE_LOAD = {

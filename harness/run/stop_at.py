@@ -15,14 +15,14 @@ from harness.backends.simulator.backend import SimulatorBackend
 from harness.backends.simulator.forked.proxy import ForkedBackend
 from harness.backends.simulator.view import Look, View
 from harness.backends.support import possible
-from harness.fit.abilities import skipped_faults, without_skipped
 from harness.fit.fit import Where
-from harness.fit.obstacles import fault_obstacles
+from harness.fit.runnable.abilities import skipped_faults, without_skipped
+from harness.fit.runnable.obstacles import fault_obstacles
 from harness.plan.plan import Plan
 from harness.run.execution import import_code
 from harness.run.forked import run_plan
-from harness.run.header import header_for
-from harness.run.recorder import HistoryFull, Recorder
+from harness.run.records.header import header_for
+from harness.run.records.recorder import HistoryFull, Recorder
 from harness.support.errors import LOG_FOLLOWS, FailedStart, HostError, RunBroken
 
 

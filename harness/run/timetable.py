@@ -28,7 +28,7 @@ from faults.planned import At, PlannedFault
 from harness.backends.backend import Connection
 from harness.plan.limits import SECOND
 from harness.plan.plan import Plan
-from harness.run.recorder import fault_entry
+from harness.run.records.recorder import fault_entry
 
 LEAD_NS = 2 * SECOND
 """Enough for restarted nodes to find their peers and to serve some requests."""

@@ -19,15 +19,15 @@ import msgspec
 from checkers.words import counted
 from harness.backends.registry import has_virtual_time
 from harness.project import find_project
-from harness.run.where import where_to
-from harness.search.breadth import broadest_first
-from harness.search.ending import ending_lines, omissions
-from harness.search.results import NOT_STARTED, SweepTotals, distinct
+from harness.run.target import where_to
+from harness.search.loops.workers import CORES_A_RUN, GRACE_S
+from harness.search.scheduling.breadth_first import broadest_first
 from harness.search.search import search
-from harness.search.seed import SeedResult
+from harness.search.seeds.seed import SeedResult
+from harness.search.summary.ending import ending_lines, omissions
+from harness.search.summary.results import NOT_STARTED, SweepTotals, distinct
 from harness.search.sweep import explain, simulated_then_real
 from harness.search.work import CampaignProgress, Job, Until, Work
-from harness.search.workers import CORES_A_RUN, GRACE_S
 from harness.shrink.smallest import AT_ONCE_S, smallest_size
 from harness.support.errors import EXIT_VALID
 from harness.support.output import record, say, say_table

@@ -11,14 +11,14 @@ from collections.abc import Iterator
 from math import inf
 
 from harness.backends.registry import has_virtual_time
-from harness.fit.obstacles import situations_for
+from harness.fit.runnable.obstacles import situations_for
 from harness.project import find_project
-from harness.run.store import stamp
-from harness.search.clusters import ClusterLoop
-from harness.search.corpus import accepted_bugs
-from harness.search.listed_loop import ListedLoop
-from harness.search.loop import Loop
-from harness.search.unfinished import close_unfinished, keep_abandoned
+from harness.run.records.store import stamp
+from harness.search.known_bugs.corpus import accepted_bugs
+from harness.search.loops.clusters import ClusterLoop
+from harness.search.loops.listed_loop import ListedLoop
+from harness.search.loops.loop import Loop
+from harness.search.seeds.unfinished import close_unfinished, keep_abandoned
 from harness.search.work import CampaignProgress, Until, Work
 
 

@@ -15,11 +15,11 @@ from harness.outcome.needed_claims import give_up_lines
 from harness.plan.campaign import read_campaign
 from harness.plan.stored_plan import read_plan
 from harness.project import Project
-from harness.run.store import PLAN
-from harness.search.coverage import Coverage
-from harness.search.results import SweepResult, SweepTotals
+from harness.run.records.store import PLAN
 from harness.search.search import search
-from harness.search.seed import SeedResult
+from harness.search.seeds.seed import SeedResult
+from harness.search.summary.coverage import Coverage
+from harness.search.summary.results import SweepResult, SweepTotals
 from harness.search.work import CampaignProgress, Until, Work
 from harness.shrink.smallest import REPEAT, find_smallest, found_lines, run_command, unshrunk_lines
 from harness.support.errors import BadInput

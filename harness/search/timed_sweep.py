@@ -26,26 +26,26 @@ from msgspec.structs import replace
 
 from harness.backends.registry import BACKENDS, has_virtual_time
 from harness.fit.fit import Where
-from harness.fit.obstacles import campaign_obstacles, runnable_campaigns
+from harness.fit.runnable.obstacles import campaign_obstacles, runnable_campaigns
 from harness.outcome.ledger import Ledger
 from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import large
 from harness.plan.campaign import Campaign, read_campaign
 from harness.project import find_project
-from harness.run.store import SeedsRun
-from harness.search.known_failures import FailingAgain, KnownFailures
-from harness.search.list_walk import ListWalk
-from harness.search.repeat_corpus import repeat_corpus
-from harness.search.repeat_stored import repeat_stored
-from harness.search.results import SweepTotals
-from harness.search.scheduler import Scheduler
+from harness.run.records.store import SeedsRun
+from harness.search.failures.shrink_time import ShrinkTime, budget_until
+from harness.search.failures.stored_failures import stores_of_nights
+from harness.search.failures.triage import Triage, store_and_shrink
+from harness.search.known_bugs.known_failures import FailingAgain, KnownFailures
+from harness.search.known_bugs.replay_corpus import repeat_corpus
+from harness.search.known_bugs.replay_stored import repeat_stored
+from harness.search.scheduling.feedback import Scheduler
+from harness.search.scheduling.partial_fault_seeds import ListWalk
+from harness.search.scheduling.scheduler import in_opening, opening_has_ended, takes_single_seeds, unfinished_opening
+from harness.search.scheduling.shard import WHOLE, Shard
 from harness.search.search import search
-from harness.search.seed import SeedResult
-from harness.search.shard import WHOLE, Shard
-from harness.search.shrink_time import ShrinkTime, budget_until
-from harness.search.stored_failures import stores_of_nights
-from harness.search.triage import Triage, store_and_shrink
-from harness.search.turns import in_opening, opening_has_ended, takes_single_seeds, unfinished_opening
+from harness.search.seeds.seed import SeedResult
+from harness.search.summary.results import SweepTotals
 from harness.search.work import CampaignProgress, Until, Work
 from harness.subjects.claims import claims_of
 from harness.support.output import say

@@ -11,14 +11,14 @@ from pathlib import Path
 from typing import Any, ClassVar, Literal, NamedTuple, Self
 
 from harness.fit.fit import Where, transports_for
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.campaign import Campaign, OpenCampaign, read_campaign
 from harness.project import Project
-from harness.search.accepted import AcceptedBugs
-from harness.search.list_walk import ListWalk
-from harness.search.results import SweepResult, SweepTotals
-from harness.search.seed import SeedResult, Try
-from harness.search.shard import WHOLE, Shard
+from harness.search.known_bugs.accepted import AcceptedBugs
+from harness.search.scheduling.partial_fault_seeds import ListWalk
+from harness.search.scheduling.shard import WHOLE, Shard
+from harness.search.seeds.seed import SeedResult, Try
+from harness.search.summary.results import SweepResult, SweepTotals
 from harness.support.errors import BadInput
 
 BATCH_S = 5.0

@@ -1,8 +1,8 @@
 """How long a search for the smallest schedule goes on.
 
-By default, the limit is in work seconds (`harness.run.counted_work`), so each machine finds the same schedule.  Where
-the user has named a time, the limit is CPU time.  If it allows fewer than RUNS_WANTED runs, the search goes on up to a
-second limit:
+By default, the limit is in work seconds (`harness.run.records.counted_work`), so each machine finds the same schedule.
+Where the user has named a time, the limit is CPU time.  If it allows fewer than RUNS_WANTED runs, the search goes on up
+to a second limit:
 
     run, campaigns, pytest    10 work seconds, then up to 60
     sweep --runs              30 work seconds, then up to 180

@@ -19,7 +19,7 @@ from faults.planned import PlannedFault
 from faults.words import ONE_LINK
 from harness.plan.plan import Plan
 from harness.run.execution import Result
-from harness.run.log import load_begins
+from harness.run.records.log import load_begins
 from harness.shrink.clues import cited_operations, first_anomaly
 from harness.shrink.target import traits_for
 

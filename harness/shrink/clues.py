@@ -22,7 +22,7 @@ from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan, PlannedOperation, nodes_under
 from harness.plan.steps import with_core
 from harness.run.execution import Result
-from harness.run.log import load_begins
+from harness.run.records.log import load_begins
 from harness.shrink.other_leader import turned
 from harness.shrink.simpler import LOAD_NS_MIN
 

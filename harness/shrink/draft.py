@@ -12,7 +12,7 @@ from pathlib import Path
 from shutil import rmtree
 from uuid import uuid4
 
-from harness.run.store import RunDirectory
+from harness.run.records.store import RunDirectory
 from harness.support.errors import BadInput
 
 SMALLEST = "smallest"

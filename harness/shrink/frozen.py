@@ -20,10 +20,10 @@ from faults.kinds.lie import Lie
 from faults.kinds.reactive import ReactiveFault
 from faults.planned import At, PlannedFault
 from harness.plan.plan import Plan, PlannedOperation
-from harness.run.log import load_begins
-from harness.run.nemesis import AS_PLANNED
+from harness.run.faults.nemesis import AS_PLANNED
 from harness.run.reactive.ambush.requests import CLIENT
 from harness.run.reactive.scenes.requests import CLIENTS
+from harness.run.records.log import load_begins
 from harness.shrink.http_steps import as_steps, stands_for_hits
 
 

@@ -15,7 +15,7 @@ from checkers.history import History, NodeEvent
 from faults.kinds.http_error import HttpError
 from faults.middlebox.http_choice import HIT, HITS_TOLD_MAX
 from faults.planned import At, PlannedFault
-from harness.run.log import load_begins
+from harness.run.records.log import load_begins
 
 
 def stands_for_hits(planned: PlannedFault) -> bool:

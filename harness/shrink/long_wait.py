@@ -1,4 +1,4 @@
-"""Lets a search do without the long wait for lost writes and idle workers (`harness.run.long_wait`)."""
+"""Lets a search do without the long wait for lost writes and idle workers (`harness.run.after_heal.long_wait`)."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from faults.descriptions import redescribed
 from faults.planned import At, PlannedFault
 from harness.plan.plan import Plan
-from harness.run.leader import aimed
+from harness.run.faults.leader import aimed
 
 
 def turned(planned: PlannedFault, by: int, count: int) -> PlannedFault:

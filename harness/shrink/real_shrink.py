@@ -23,7 +23,7 @@ from typing import NamedTuple
 from harness.explain.leaders import with_questions, without_questions
 from harness.explain.schedule import size
 from harness.fit.fit import Where
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.limits import MILLISECOND
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute

@@ -38,16 +38,16 @@ from harness.explain.render import failing_anomalies
 from harness.explain.schedule import EVENTS_SHOWN, final_lines, schedule_lines, size, targets
 from harness.explain.summary import summary_lines
 from harness.fit.fit import SIMULATOR, Where
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.plan import Plan
 from harness.plan.stored_plan import read_plan
 from harness.project import find_project
 from harness.run.execution import Result, execute, store_outcome
-from harness.run.log import read_log
-from harness.run.packed import read_packed
-from harness.run.store import HISTORY, MESSAGES, PLAN, RunDirectory, messages_if_readable, read_verdict
-from harness.run.where import is_replayable
+from harness.run.records.log import read_log
+from harness.run.records.packed import read_packed
+from harness.run.records.store import HISTORY, MESSAGES, PLAN, RunDirectory, messages_if_readable, read_verdict
+from harness.run.target import is_replayable
 from harness.shrink.bookmark import UNFINISHED as UNFINISHED
 from harness.shrink.bookmark import Bookmark, read_bookmark, write_bookmark
 from harness.shrink.budget import Budget

@@ -22,8 +22,8 @@ import msgspec
 
 from harness.backends.simulator.forked.proxy import processor_time
 from harness.plan.plan import Plan
-from harness.run.counted_work import WorkMeter
 from harness.run.execution import Result
+from harness.run.records.counted_work import WorkMeter
 from harness.shrink.budget import Budget
 from harness.workers.pool import Pool, end_pools
 

@@ -21,12 +21,12 @@ import pytest
 
 from harness.backends.local.ports import free_ports
 from harness.explain.render import failing_anomalies
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.run.execution import execute
-from harness.run.header import OFFERS
-from harness.run.store import RunDirectory
+from harness.run.records.header import OFFERS
+from harness.run.records.store import RunDirectory
 from harness.subjects.subject import read_subject
 from tests.waiting import PATIENCE_S, wait_for
 

@@ -12,7 +12,7 @@ from harness.backends.simulator.lockstep.kernel.probe import why_impossible
 from harness.cli.parser import main
 from harness.diagnose.check_subject import adapter
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject
 from tests.docs.test_examples import blocks

@@ -28,8 +28,8 @@ from harness.__main__ import start
 from harness.support.places import in_checkout
 from harness.nightly import night
 from harness.diagnose.check_subject import adapter
-from harness.fit import long_wait
-from harness.search import corpus
+from harness.fit.checks import long_wait
+from harness.search.known_bugs import corpus
 
 assert not in_checkout()
 night.bundled, night.BACKENDS = dict, {"sim": night.BACKENDS["sim"]}
@@ -44,7 +44,7 @@ The wait for lost writes is short, too, and `keep` replays a failure on real nod
 """
 PYTEST = """
 import pytest
-from harness.search import known_bug
+from harness.search.known_bugs import known_bug
 
 known_bug.RUNS_MIN = known_bug.RUNS_MAX = 1
 raise SystemExit(pytest.console_main())
@@ -85,7 +85,7 @@ workloads = [{ type = "register", objects = 1, rate = 15 }]
 faults = [{ fault = "liar", pick = 1, start_s = 0.1, duration_s = 1.8 }]
 """
 ONE_NEARBY_SCHEDULE = """
-from harness.search import retest
+from harness.search.known_bugs import retest
 
 all_schedules = retest.nearby_schedules
 retest.nearby_schedules = lambda *arguments: all_schedules(*arguments)[:1]

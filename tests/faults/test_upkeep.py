@@ -5,7 +5,7 @@ import pytest
 from faults.kinds import kind_of
 from faults.roles import Role
 from faults.swarm import Swarm
-from harness.fit.claims import _table_of
+from harness.fit.checks.claims import _table_of
 from harness.fit.fit import Where, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign

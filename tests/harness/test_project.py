@@ -10,8 +10,9 @@ import pytest
 from harness.cli.parser import build_parser, main
 from harness.nightly import night
 from harness.plan.reading import read_lines
-from harness.run.store import COUNTED, Counted
-from harness.search import loop, timed_sweep
+from harness.run.records.store import COUNTED, Counted
+from harness.search import timed_sweep
+from harness.search.loops import loop
 
 SMALL = """
 name = "small"
@@ -63,7 +64,7 @@ def test_a_bug_is_found_at_night_kept_and_fixed(mesh, knhk, monkeypatch):
     monkeypatch.setattr(night, "BACKENDS", {"sim": night.BACKENDS["sim"]})
     monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
     monkeypatch.setattr(loop, "BATCH_MAX", 1)
-    monkeypatch.setattr("harness.search.shrink_time.AT_ONCE_S", 120.0)  # enough on a busy machine, too
+    monkeypatch.setattr("harness.search.failures.shrink_time.AT_ONCE_S", 120.0)  # enough on a busy machine, too
     nightly = ("nightly", "--for", "1s", "--jobs", "1")
     assert knhk("pytest")[0] == 0
     mesh(HASTY)
@@ -198,8 +199,8 @@ Node.start = start
 
 
 def test_two_crashes_in_one_campaign_are_two_failures(mesh, monkeypatch):
-    from harness.fit.obstacles import runnable_campaigns
-    from harness.run.where import where_to
+    from harness.fit.runnable.obstacles import runnable_campaigns
+    from harness.run.target import where_to
 
     mesh(TWO_CRASHES)
     monkeypatch.setattr("harness.search.work.islice", lambda seeds, size: range(8))

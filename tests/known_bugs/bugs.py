@@ -13,7 +13,7 @@ from harness.backends.support import kind_named
 from harness.explain.render import failing_anomalies
 from harness.fit.fit import fault_kinds
 from harness.plan.stored_plan import read_plan
-from harness.run.store import HISTORY, PLAN, read_verdict
+from harness.run.records.store import HISTORY, PLAN, read_verdict
 
 HERE = Path(__file__).resolve().parent
 

@@ -16,8 +16,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from harness.run.store import LATEST, VERDICT, read_verdict
-from harness.search.stored_failures import settle
+from harness.run.records.store import LATEST, VERDICT, read_verdict
+from harness.search.failures.stored_failures import settle
 from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from harness.support.places import ROOT
 

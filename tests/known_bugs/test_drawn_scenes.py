@@ -12,7 +12,7 @@ import pytest
 from faults.kinds.scene_script import Means, draw_scenes
 from faults.streams import stream
 from harness.explain.render import failing_anomalies
-from harness.fit.scenes import USED
+from harness.fit.faults.scenes import USED
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject
 from harness.support.places import ROOT

@@ -18,7 +18,7 @@ from tempfile import TemporaryDirectory
 import msgspec
 import psutil
 
-from harness.run.store import VERDICT
+from harness.run.records.store import VERDICT
 from harness.support.errors import EXIT_INVALID
 
 from .bugs import Bug

@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from harness.cli.parser import main
-from harness.run.store import LOG
-from harness.search.stored_failures import is_open_failure
+from harness.run.records.store import LOG
+from harness.search.failures.stored_failures import is_open_failure
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from verdicts.program.defects import BEGAN, STRUCK
 

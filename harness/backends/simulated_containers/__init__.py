@@ -20,5 +20,5 @@ open each of their files.  Users are pretended even if the harness runs as root,
 user.  See `simulator/lockstep/kernel/container.py`.
 
 The simulator makes the files of a warm start from a fixed seed.  So the cache only saves time, and one flag of the plan
-says how a run starts.  `harness.fit.images` sets that flag.
+says how a run starts.  `harness.fit.cluster.images` sets that flag.
 """

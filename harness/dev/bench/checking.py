@@ -32,8 +32,8 @@ from harness.dev.bench.instant import InstantMesh
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.plan.compiler import compile_campaign
 from harness.plan.workloads import WORKLOADS
-from harness.run.header import header_for
-from harness.run.recorder import Recorder
+from harness.run.records.header import header_for
+from harness.run.records.recorder import Recorder
 from harness.run.runner import Runner
 
 SIZES = (10_000, 100_000, 1_000_000)

@@ -18,11 +18,11 @@ from msgspec.structs import replace
 from checkers.history import CheckEntry
 from harness.dev.bench import empty_client
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.plan.limits import SECOND
 from harness.run.execution import execute
-from harness.run.store import RunDirectory
+from harness.run.records.store import RunDirectory
 from harness.subjects.subject import Subject
 
 CLIENTS, LOAD_S, ECHOES = 32, 4.1, 1000

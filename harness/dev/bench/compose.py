@@ -22,7 +22,7 @@ from harness.backends.docker.engine import connect
 from harness.backends.registry import BACKENDS
 from harness.dev.bench import empty_client
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, WorkloadSpec
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput, HostError

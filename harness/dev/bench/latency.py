@@ -19,7 +19,7 @@ from checkers.service.waits import all_waits
 from faults.kinds.pause import PauseSpec
 from harness.dev.bench import etcd_beside_vegeta
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, CheckSpec, Cluster, Load, WorkloadSpec
 from harness.plan.limits import SECOND
 from harness.run.execution import execute

@@ -25,10 +25,10 @@ from harness.fit.fit import SIMULATOR
 from harness.outcome.seed_result import SeedResult
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
-from harness.run.store import COUNTED, Counted
-from harness.search.remote_parcel import Parcel
-from harness.search.remote_worker import Abilities
-from harness.search.seed import run_seed
+from harness.run.records.store import COUNTED, Counted
+from harness.search.distributed.dask_worker import Abilities
+from harness.search.distributed.run_transfer import Parcel
+from harness.search.seeds.seed import run_seed
 from harness.search.timed_sweep import SweepOptions, sweep_for
 
 CAMPAIGN = "swarm-gossip"
@@ -112,7 +112,10 @@ def imitated(workers: int) -> str:
     with cluster(IMITATING_PROCESSES, workers // IMITATING_PROCESSES) as address, TemporaryDirectory() as store:
         file = Path(store, COUNTED)
         options = SweepOptions([(read_campaign(bundled()[CAMPAIGN]), SIMULATOR)], dask=address, watch=note)
-        with patch("harness.search.remote.TASK", f"{__name__}:imitate"), redirect_stdout(io.StringIO()):
+        with (
+            patch("harness.search.distributed.dask_client.TASK", f"{__name__}:imitate"),
+            redirect_stdout(io.StringIO()),
+        ):
             totals = sweep_for(IMITATED_S, options, store=Path(store))
         bytes_per_run = file.stat().st_size / totals.seeds
     first, *_, last = (sample for sample in samples if IMITATED_S / 2 <= sample[0] - totals.begun <= IMITATED_S)

@@ -18,7 +18,7 @@ from faults.kinds.byzantine import ByzantineSpec
 from faults.kinds.cut import CutSpec
 from harness.backends.backend import Op
 from harness.backends.local.hosts import LocalHosts, missing_here
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, Cluster, Load, Network, Transport, WorkloadSpec
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan

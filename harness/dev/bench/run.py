@@ -24,8 +24,8 @@ from harness.backends.simulator.loop import Loop
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.plan.compiler import compile_campaign
 from harness.run.execution import execute
-from harness.run.header import header_for
-from harness.run.recorder import Recorder
+from harness.run.records.header import header_for
+from harness.run.records.recorder import Recorder
 from harness.run.runner import Runner
 
 REPEATS = 3

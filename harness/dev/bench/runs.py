@@ -29,7 +29,7 @@ from msgspec.structs import replace
 from harness.dev.bench import small_set
 from harness.fit.fit import Where
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
-from harness.search.seed import run_batch
+from harness.search.seeds.seed import run_batch
 from harness.subjects.subject import Subject
 
 RUNS, ROUNDS = 100, 5

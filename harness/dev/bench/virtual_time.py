@@ -26,7 +26,7 @@ from harness.backends.lookups import search_path
 from harness.backends.registry import BACKENDS
 from harness.dev.bench.runs import processor_s
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject

@@ -38,16 +38,16 @@ from harness.diagnose.check_subject.trial import Trial, is_lock, read_action
 from harness.explain.probes import CHECK_SUBJECT, PROBES, store_of_probes
 from harness.explain.summary import SEE_VERBOSE, summary_lines
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import campaign_from
 from harness.plan.custom import workload_named
 from harness.plan.plan import Plan, PlannedOperation
-from harness.run.clients import ANSWERED_FALSE
 from harness.run.execution import Result, execute, until_decided
-from harness.run.log import read_log
-from harness.run.rehearsal import with_rehearsal
-from harness.run.store import HISTORY, RunDirectory
-from harness.run.store import NODES as NODES_FOLDER
+from harness.run.extra_runs.rehearsal import with_rehearsal
+from harness.run.load.clients import ANSWERED_FALSE
+from harness.run.records.log import read_log
+from harness.run.records.store import HISTORY, RunDirectory
+from harness.run.records.store import NODES as NODES_FOLDER
 from harness.shrink.smallest import knhk
 from harness.subjects.adapter.adapter import no_method
 from harness.subjects.adapter.dials import Dialled, dials_in

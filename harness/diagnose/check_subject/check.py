@@ -23,13 +23,13 @@ from harness.diagnose.check_subject.adapter import NODES, check_adapter
 from harness.diagnose.check_subject.mesh import BOTH, Mesh, broken
 from harness.diagnose.check_subject.rules import Rule
 from harness.diagnose.check_subject.steps import tell
-from harness.fit.byzantine_quorums import size_for
+from harness.fit.cluster.byzantine_quorums import size_for
 from harness.plan.campaign import Transport, parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.plan import Plan
 from harness.plan.workloads import WORKLOADS
 from harness.project import find_project
-from harness.run.where import where_to
+from harness.run.target import where_to
 from harness.subjects.subject import Subject, default_backend, read_subject
 from harness.support.ending import ending_signals
 from harness.support.errors import (

@@ -1,4 +1,4 @@
-"""Checks the hooks with which a subject lets its nodes lie.  `harness.run.rehearsal` explains how."""
+"""Checks the hooks with which a subject lets its nodes lie.  `harness.run.extra_runs.rehearsal` explains how."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from harness.diagnose.check_subject.steps import Note
 from harness.run.execution import Result
-from harness.run.rehearsal import findings_of, kinds, problem_of
+from harness.run.extra_runs.rehearsal import findings_of, kinds, problem_of
 
 QUESTION = "do peers accept a message that the hooks have decoded and signed again?"
 SERVED_SHARE = 0.8

@@ -11,7 +11,7 @@ Many bugs need no further kind of fault, but a larger cluster, a longer run, a f
     load.py       the load, on the subject's own types
 
 The first three make a run ten times as costly.  So each has a bundled swarm of its own, to which a timed sweep gives a
-fixed share of its time (`harness.search.turns`).  All other swarms stay cheap.
+fixed share of its time (`harness.search.scheduling.scheduler`).  All other swarms stay cheap.
 
 `drawn_campaign` comes before fitting, and gives an ordinary campaign.  Its times are for rounds of half a second, and
 none of its faults is required.  Each part has its own random stream, so a change to one leaves the others as they are.
@@ -22,13 +22,13 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from faults.kinds.scenes import ScenesSpec
-from harness.fit.claimed_faults import draws_a_claim
 from harness.fit.draws import length, pressure, size
 from harness.fit.draws.draw import Draw
 from harness.fit.draws.load import with_drawn_type, with_main_type
 from harness.fit.draws.settings import with_all_reports
 from harness.fit.draws.standing import with_standing_fault
-from harness.fit.scenes import draws_catch_ups
+from harness.fit.faults.claimed_faults import draws_a_claim
+from harness.fit.faults.scenes import draws_catch_ups
 from harness.plan.campaign import Campaign
 
 COSTLY: dict[str, Callable[[Campaign, Draw], Campaign]] = {

@@ -8,9 +8,9 @@ from faults.capability import Capability
 from faults.kinds.reset import MOMENTS, RESET, ResetSpec
 from faults.roles import size_of, targets_of
 from faults.swarm import ROW_OF, Kind
+from harness.fit.cluster.pace import factor_for
 from harness.fit.draws.draw import Draw
 from harness.fit.draws.load import with_load
-from harness.fit.pace import factor_for
 from harness.plan.campaign import Campaign
 
 SWARM = "swarm-long"

@@ -8,7 +8,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from harness.fit.draws.draw import Draw
-from harness.fit.types import as_type, with_bearable_load
+from harness.fit.load.types import as_type, with_bearable_load
 from harness.plan.campaign import Campaign, CheckSpec
 from harness.plan.workloads import WORKLOADS
 from harness.subjects.subject import why_no_roster

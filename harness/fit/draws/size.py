@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from checkers.evidence.evidence import Evidence
 from checkers.evidence.serving import is_refusal
-from harness.fit.byzantine_quorums import size_for
+from harness.fit.cluster.byzantine_quorums import size_for
 from harness.fit.draws.draw import Draw
 from harness.fit.draws.load import with_load
 from harness.fit.draws.standing import with_stale_group, with_standing_fault

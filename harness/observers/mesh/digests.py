@@ -9,7 +9,7 @@ from faults.kinds.kill import Kill
 from harness.backends.backend import Answer, Op
 from harness.observers.mesh.acknowledged import Acknowledged
 from harness.plan.plan import PlannedOperation
-from harness.run.observer import Observer
+from harness.run.after_heal.observer import Observer
 from harness.run.tasks import sleep
 
 QUIESCE_POLLS_AN_INTERVAL = 4

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from checkers.cost.windows import Counts, Windows, histogram_of, merge
 from checkers.history import Event
-from harness.run.histograms import HEAD, log_line
+from harness.run.records.histograms import HEAD, log_line
 
 _UNSAFE = re.compile(r"[^A-Za-z0-9_-]+")
 

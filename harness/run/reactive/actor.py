@@ -1,7 +1,7 @@
 """What the actor of a reactive fault and the nemesis need of each other.
 
-`harness.run.nemesis` imports the actors, so they must not import it.  Its classes `Injection` and `Faults` fit the
-protocols here, and mypy checks that where an actor is made.
+`harness.run.faults.nemesis` imports the actors, so they must not import it.  Its classes `Injection` and `Faults` fit
+the protocols here, and mypy checks that where an actor is made.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from faults.planned import Action, PlannedFault
 from harness.backends.backend import Backend
 from harness.backends.steps import Listener, Step
 from harness.plan.plan import Plan
-from harness.run.clients import Clients
-from harness.run.recorder import Recorder
+from harness.run.load.clients import Clients
+from harness.run.records.recorder import Recorder
 from harness.run.tasks import Future
 
 SCENE = "scene"

@@ -16,7 +16,7 @@ from checkers.history import Complete, ObjectEntry
 from harness.plan.custom import workload_of
 from harness.plan.plan import Plan
 from harness.plan.workloads.workload import Draft
-from harness.run.clients import Clients
+from harness.run.load.clients import Clients
 from harness.run.tasks import Future
 
 EARLY_MAX = 4

@@ -1,7 +1,8 @@
 """Turns what a program logs and prints into events of its node.
 
 The first and the last LINES_MAX lines of a node are an event "log" each.  All lines between them are one event,
-MORE_LINES, because an event for each would slow down the run of a talkative program.  `harness.run.log` reads both.
+MORE_LINES, because an event for each would slow down the run of a talkative program.  `harness.run.records.log` reads
+both.
 
 The lines between have a limit.  Beyond it, a line is kept only if it is the first of its kind in its second, because
 what a node says about a fault is rare.  Those lines have a limit, too.

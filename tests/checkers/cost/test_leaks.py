@@ -8,7 +8,7 @@ import pytest
 from harness.fit.fit import plan_for
 from harness.plan.campaign import parse_campaign
 from harness.run.execution import execute
-from harness.run.where import where_to
+from harness.run.target import where_to
 from harness.templates import my_mesh
 
 CAMPAIGN = """

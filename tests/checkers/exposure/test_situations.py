@@ -7,8 +7,8 @@ from checkers.evidence.evidence import Evidence
 from checkers.exposure.situations import SITUATIONS, reached
 from harness.plan.bundled import bundled
 from harness.plan.campaign import Campaign, Requires, read_campaign
-from harness.search.results import SEEDS_TO_REACH, SweepResult, count_situations
-from harness.search.seed import SeedResult
+from harness.search.seeds.seed import SeedResult
+from harness.search.summary.results import SEEDS_TO_REACH, SweepResult, count_situations
 from tests.checkers.signed_histories import AGENTS, Mesh, between, fault
 
 CUT = fault("cut", "cut", links=between([0], [1, 2, 3]))

@@ -9,7 +9,7 @@ from checkers.history import Complete, FaultEvent, Invoke, NetworkEntry, NodeEve
 from checkers.service import latency
 from checkers.service.latency import LatencyBudget
 from checkers.service.waits import STOOD_STILL
-from harness.run.histograms import latency_log
+from harness.run.records.histograms import latency_log
 from tests.checkers.histories import MS, Book, evidence, header
 from tests.harness.run.led_runs import planned, result_of, run
 

@@ -9,7 +9,7 @@ from checkers.linear.holds import WRITE as FENCED
 from checkers.service import latency
 from checkers.service.latency_budget import LatencyBudget
 from harness.report.latency import percentiles_of, run_section
-from harness.run.latencies import small_histogram, waits_by_window
+from harness.run.records.latencies import small_histogram, waits_by_window
 from tests.checkers.histories import MS, evidence, header
 
 

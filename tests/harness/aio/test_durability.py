@@ -13,7 +13,7 @@ from harness.fit.fit import plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
-from harness.run.where import where_to
+from harness.run.target import where_to
 from tests.further_cases import nightly
 from tests.harness.aio.programs_here import a_program, run_alone, starting_with
 

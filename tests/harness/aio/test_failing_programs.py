@@ -9,7 +9,7 @@ from harness.cli.parser import main
 from harness.explain.program_log import exception_lines
 from harness.explain.render import causes, failing_anomalies
 from harness.run.execution import execute
-from harness.run.where import where_to
+from harness.run.target import where_to
 from harness.shrink import shrink
 from harness.shrink.smallest import find_smallest
 from tests.further_cases import nightly

@@ -13,8 +13,8 @@ from harness.backends.simulator.forked import proxy
 from harness.fit.fit import plan_for
 from harness.run import forked
 from harness.run.execution import execute
-from harness.run.store import HISTORY, RunDirectory
-from harness.run.where import where_to
+from harness.run.records.store import HISTORY, RunDirectory
+from harness.run.target import where_to
 from harness.support.places import ROOT
 from tests.harness.aio.programs_here import ACTIONS, a_program
 

@@ -15,9 +15,9 @@ from harness.nightly import night
 from harness.plan.plan import MACHINES
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import execute
-from harness.run.store import VERDICT, RunDirectory, read_verdict
-from harness.run.where import NOT_FIXED, where_to
-from harness.search import corpus
+from harness.run.records.store import VERDICT, RunDirectory, read_verdict
+from harness.run.target import NOT_FIXED, where_to
+from harness.search.known_bugs import corpus
 
 SAMPLE = Path(__file__).with_name("old_failure")
 SUBJECT, PLAN = SAMPLE / "subject.toml", read_plan(SAMPLE / "plan.json")

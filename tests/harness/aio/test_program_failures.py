@@ -10,8 +10,8 @@ from harness.explain.program_log import exceptions_of
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import targets
 from harness.explain.summary import run_record, summary_lines
-from harness.run.log import log_lines
-from harness.run.where import where_to
+from harness.run.records.log import log_lines
+from harness.run.target import where_to
 from harness.shrink.real_shrink import RealShrinker
 from tests.harness.aio.programs_here import ACTIONS, a_program, run_alone, starting_with
 from tests.harness.namespaces.servers_here import needs_namespaces

@@ -12,7 +12,7 @@ from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines, size
 from harness.plan.plan import LATE_NS
 from harness.run.execution import execute
-from harness.run.where import where_to
+from harness.run.target import where_to
 from harness.shrink.shrink import Shrinker
 from harness.shrink.simpler import with_punctual_loops
 from tests.harness.aio.programs_here import a_program, run_alone

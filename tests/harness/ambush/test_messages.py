@@ -8,7 +8,7 @@ from harness.backends.simulator.message_kinds import Content, kind_of_message
 from harness.backends.simulator.steps import Steps
 from harness.backends.simulator.tcpip.frames import ACK, DATA, SEGMENT, content_of
 from harness.backends.simulator.wiretap import Wiretap
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.subjects.subject import REFERENCE, read_subject
 from tests.harness.ambush.rafts import ambush_plan, raft
 

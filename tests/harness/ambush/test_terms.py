@@ -10,10 +10,10 @@ from harness.explain.schedule import size
 from harness.fit.fit import Where
 from harness.plan.plan import Plan, encode_plan
 from harness.run.execution import execute
-from harness.run.header import header_for
-from harness.run.recorder import Recorder
+from harness.run.records.header import header_for
+from harness.run.records.recorder import Recorder
 from harness.run.runner import Runner
-from harness.search.seed import seed_result
+from harness.search.seeds.seed import seed_result
 from harness.shrink.frozen import frozen, is_reactive
 from harness.shrink.smallest import find_smallest
 from tests.further_cases import nightly

@@ -11,7 +11,7 @@ from harness.explain.render import failing_anomalies
 from harness.fit.fit import Where
 from harness.run.execution import execute
 from harness.run.reactive.ambush import NO_MESSAGES
-from harness.search.seed import run_seed
+from harness.search.seeds.seed import run_seed
 from harness.subjects.subject import read_subject
 from harness.support.places import ROOT
 from tests.harness.ambush.rafts import ambush_plan

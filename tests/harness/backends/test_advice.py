@@ -11,7 +11,7 @@ from harness.backends.namespaces import doctor as namespaces_doctor
 from harness.backends.registry import BACKENDS
 from harness.backends.simulator.lockstep import kind as lockstep
 from harness.backends.simulator.lockstep.kernel import isolation
-from harness.fit.abilities import probe
+from harness.fit.runnable.abilities import probe
 from harness.subjects.subject import Subject
 from harness.support.system import USE_LINUX, local_backend
 

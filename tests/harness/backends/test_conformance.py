@@ -19,11 +19,11 @@ from faults.kinds.skew import Skew
 from faults.planned import At
 from harness.backends.local.hosts import missing_here
 from harness.explain.render import verdict_lines
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.run.execution import Result, execute
-from harness.run.store import RunDirectory
+from harness.run.records.store import RunDirectory
 from harness.subjects.subject import REFERENCE, Subject
 from tests.faults.relays import needs_toxiproxy
 

@@ -41,7 +41,7 @@ print(json.dumps([limit_on_virtual_time(), limit_on_namespaces()]))
 MESSAGES = """
 from harness.backends.namespaces.doctor import namespaces
 from harness.backends.registry import BACKENDS
-from harness.fit.abilities import probe
+from harness.fit.runnable.abilities import probe
 from harness.subjects.subject import Subject
 
 server = Subject(name="server", adapter="adapter.py", file=Path("subject.toml"))

@@ -15,7 +15,7 @@ from harness.backends.local.file_limits import limit_files
 from harness.backends.local.leftovers import make_run_directory, remove_leftovers, remove_run_directory
 from harness.backends.real.disk_copy import DiskCopy
 from harness.fit.fit import Where
-from harness.fit.obstacles import fault_support
+from harness.fit.runnable.obstacles import fault_support
 from harness.support.errors import HostError
 from tests.harness.namespaces.test_servers import until
 

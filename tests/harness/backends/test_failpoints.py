@@ -7,11 +7,11 @@ import msgspec
 import pytest
 
 from checkers.history import FaultEvent
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import parse_campaign
 from harness.plan.compiler import compile_campaign
 from harness.run.execution import execute
-from harness.run.store import RunDirectory
+from harness.run.records.store import RunDirectory
 from harness.subjects.subject import CONFIG, REFERENCE
 
 LAUNCHER = Path(__file__).resolve().parents[2] / "planted_bugs" / "launch.py"

@@ -10,7 +10,7 @@ import knhk
 from harness.cli.parser import main
 from harness.explain.hints import hint_lines
 from harness.run.execution import execute
-from harness.run.header import contradiction
+from harness.run.records.header import contradiction
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
 from harness.support.places import ROOT

@@ -10,7 +10,7 @@ from harness.api.campaigns import require_possible
 from harness.explain.render import failing_anomalies
 from harness.fit.fit import plan_for
 from harness.run.execution import execute
-from harness.run.where import where_to
+from harness.run.target import where_to
 from tests.further_cases import nightly
 
 CAMPAIGNS = ["late-join", "leaves", "restores", "rolling-upgrade", "disk-errors", "strangers", "small-frames"]

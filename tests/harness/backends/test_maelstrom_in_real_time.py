@@ -18,11 +18,11 @@ from harness.backends.local.processes import OWNER, owner_of, started_at, with_v
 from harness.backends.maelstrom import control
 from harness.backends.maelstrom.storm import MESSAGES_PER_S, RESERVE, StormWatch
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import parse_campaign
 from harness.plan.limits import SECOND
 from harness.run.execution import execute
-from harness.run.log import read_log
+from harness.run.records.log import read_log
 from harness.subjects.maelstrom.lines import LINE_BYTES_MAX, Lines
 from harness.subjects.maelstrom.messages import ProtocolBroken
 from harness.subjects.subject import read_subject

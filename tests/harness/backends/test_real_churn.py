@@ -7,7 +7,7 @@ import pytest
 
 from checkers.history import FaultEvent
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import parse_campaign
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute

@@ -92,8 +92,8 @@ def test_a_trigger_strikes_at_its_very_step(monkeypatch):
     written, seen, write = [], [], Disk.write
     monkeypatch.setattr(Disk, "write", lambda disk, *what: written.append(disk) or write(disk, *what))
     backend.when(plan.faults[0].start, lambda: seen.append(written.count(backend.hosts[2].disk)))
-    from harness.run.header import header_for
-    from harness.run.recorder import Recorder
+    from harness.run.records.header import header_for
+    from harness.run.records.recorder import Recorder
     from harness.run.runner import Runner
 
     Runner(plan, backend, Recorder(header_for(plan, backend, (), {}))).run()

@@ -12,7 +12,7 @@ import pytest
 import knhk
 from harness.backends.local.slow_syncs import SlowSyncs, strace, why_no_slow_disk
 from harness.fit.fit import Where
-from harness.fit.obstacles import fault_support
+from harness.fit.runnable.obstacles import fault_support
 from harness.support.errors import BadInput, HostError
 from harness.support.places import ROOT
 from tests.harness.aio.programs_here import a_program, run_alone

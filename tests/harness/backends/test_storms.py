@@ -7,7 +7,7 @@ from harness.fit.fit import plan_for
 from harness.plan.campaign import parse_campaign
 from harness.plan.work import WorkBudget
 from harness.run.execution import execute
-from harness.run.where import where_to
+from harness.run.target import where_to
 from tests.harness.subjects.test_own_mesh import NODE
 
 CAMPAIGN = """

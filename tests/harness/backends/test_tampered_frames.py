@@ -7,7 +7,7 @@ import pytest
 import knhk
 from harness.explain.render import failing_anomalies
 from harness.fit.fit import Where
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from tests.further_cases import nightly

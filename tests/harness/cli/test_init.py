@@ -14,7 +14,7 @@ from harness.fit.fit import plan_for
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.run.execution import execute
-from harness.run.where import where_to
+from harness.run.target import where_to
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
 from harness.support.places import ROOT

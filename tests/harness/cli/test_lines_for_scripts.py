@@ -13,7 +13,7 @@ import pytest
 
 from harness.cli import commands
 from harness.cli.parser import main
-from harness.run.store import read_verdict
+from harness.run.records.store import read_verdict
 
 ROOT = Path(__file__).resolve().parents[3]
 HASTY = ROOT / "docs" / "examples" / "gossip-log" / "hasty.toml"

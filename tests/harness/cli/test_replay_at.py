@@ -11,7 +11,7 @@ from harness.cli import replay_at
 from harness.cli.parser import main
 from harness.cli.replay_at import DIFFERS, time_ns
 from harness.run.stop_at import look_into, set_up_ns
-from harness.run.where import read_replay
+from harness.run.target import read_replay
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, BadInput
 from tests.harness.aio.programs_here import ACTIONS, a_program
 from tests.harness.disks.nodes import needs_servers

@@ -8,7 +8,7 @@ import pytest
 from harness.backends.namespaces import lost_replies
 from harness.backends.namespaces.doctor import nftables
 from harness.cli.parser import main
-from harness.fit import images
+from harness.fit.cluster import images
 from harness.fit.fit import Where, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign

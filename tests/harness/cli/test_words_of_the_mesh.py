@@ -13,13 +13,13 @@ from checkers.exposure.exposure import BYPASSED
 from checkers.verdict import no_final_read
 from harness.cli.parser import main
 from harness.dev.launcher import LAUNCHER
-from harness.fit import long_wait
+from harness.fit.checks import long_wait
 from harness.fit.fit import Where, plan_for
 from harness.nightly import night
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import read_campaign
-from harness.run.header import subject_entry
-from harness.run.measured import transport_of
+from harness.run.records.header import subject_entry
+from harness.run.records.measured import transport_of
 from harness.subjects.subject import REFERENCE, read_subject
 
 WORDS = re.compile(r"\b(quic|transports?|mesh|roster|gossip\w*|commits?|ticks?|voters?|digests?|core nodes?)\b", re.I)

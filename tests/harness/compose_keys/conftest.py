@@ -5,7 +5,7 @@ import pytest
 
 from harness.backends.docker.engine import connect
 from harness.backends.registry import BACKENDS
-from harness.fit import images
+from harness.fit.cluster import images
 from harness.subjects.subject import Subject
 from tests.harness.compose_keys.real_compose import accepted_keys
 from tests.harness.simulated_containers.busybox import BUSYBOX, PROBLEM, Project, programs

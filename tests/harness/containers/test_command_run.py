@@ -14,7 +14,7 @@ from harness.backends.docker.engine import connect
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
-from harness.run.store import RunDirectory
+from harness.run.records.store import RunDirectory
 from harness.subjects.subject import read_subject
 
 pytestmark = pytest.mark.containers(problem=engines.why_no_runner())

@@ -16,12 +16,12 @@ from harness.cli.parser import main
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import campaign_obstacles, plan_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles, plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.limits import MILLISECOND
 from harness.run.execution import execute
-from harness.run.nemesis import AS_PLANNED
+from harness.run.faults.nemesis import AS_PLANNED
 from harness.run.reactive.crash_points.crasher import NO_HIT
 from harness.shrink.smallest import find_smallest
 from harness.subjects.subject import read_subject

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from faults.kinds.failover import Failover
 from faults.kinds.leave import Leave
 from harness.cli.parser import main
-from harness.fit.byzantine_quorums import size_for, why_no_quorum_stays
+from harness.fit.cluster.byzantine_quorums import size_for, why_no_quorum_stays
 from harness.fit.fit import SIMULATOR, Where, plan_for
 from harness.plan.bundled import bundled, bundled_file
 from harness.plan.campaign import read_campaign

@@ -15,11 +15,11 @@ from harness.diagnose.check_subject.slow_checks import slow_check_notes
 from harness.explain.hints import hint_lines
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import read_campaign
-from harness.run import failed_start
 from harness.run.execution import execute
+from harness.run.extra_runs import failed_start
 from harness.run.programs.command_advice import command_advice
-from harness.run.store import RunDirectory, note_presented
-from harness.search import corpus
+from harness.run.records.store import RunDirectory, note_presented
+from harness.search.known_bugs import corpus
 from harness.subjects.compose.project import ComposeProject
 from harness.subjects.subject import read_subject
 from harness.support.errors import NotReady

@@ -11,7 +11,7 @@ from checkers.verdict import Anomaly, Verdict, result
 from harness.cli.parser import main
 from harness.explain.probes import NOTE, fails_on_purpose
 from harness.plan.stored_plan import read_plan
-from harness.run.store import read_verdict
+from harness.run.records.store import read_verdict
 
 SUBJECT = 'name = "one"\nadapter = "{module}.py"\ntypes = ["register"]\nnodes = 1\nnetworked = false\n'
 REGISTER = """

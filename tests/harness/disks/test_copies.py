@@ -12,7 +12,7 @@ from harness.backends.simulator.view import AFTER_POWER_LOSS, AS_IT_IS, Look
 from harness.backends.undone import UNDONE, Undone
 from harness.fit.fit import plan_for
 from harness.run.stop_at import look_into
-from harness.run.where import where_to
+from harness.run.target import where_to
 from harness.support import confined
 from tests.harness.disks.nodes import HERE, needs_servers
 

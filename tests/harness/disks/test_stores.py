@@ -8,7 +8,7 @@ from harness.cli.parser import main
 from harness.fit.fit import plan_for
 from harness.plan.plan import encode_plan
 from harness.run.execution import execute
-from harness.run.where import MAY_DIFFER, where_to
+from harness.run.target import MAY_DIFFER, where_to
 from tests.harness.disks.nodes import HERE, needs_images, needs_servers
 
 ADAPTERS = {"server": "store_server.py", "program": "stores.py"}

@@ -6,7 +6,7 @@ import pytest
 
 import knhk
 from faults.kinds.dns import Dns
-from harness.fit import dns_caches
+from harness.fit.checks import dns_caches
 from harness.support.errors import NotStarted
 from tests.harness.dns.test_dns_runs import FAIL, proofs, subject_of
 from tests.harness.namespaces.servers_here import run

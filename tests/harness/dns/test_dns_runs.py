@@ -11,9 +11,9 @@ from faults.kinds import TOLERANCES
 from faults.kinds.dns import Dns
 from harness.backends.dns.service import NO_LOOK_UPS
 from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolated
-from harness.fit import dns_caches
+from harness.fit.checks import dns_caches
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute

@@ -10,7 +10,7 @@ from harness.fit.fit import SIMULATOR
 from harness.plan.limits import SECOND
 from harness.plan.workloads.transactions import written_keys
 from harness.run.execution import execute
-from harness.search.seed import run_seed
+from harness.search.seeds.seed import run_seed
 from harness.shrink.frozen import frozen
 from tests.further_cases import nightly
 from tests.harness.draws.subjects import box, plans

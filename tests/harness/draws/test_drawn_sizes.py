@@ -4,8 +4,8 @@ import pytest
 
 from harness.explain.schedule import schedule_lines
 from harness.fit.fit import SIMULATOR, Where
-from harness.fit.obstacles import campaign_obstacles
-from harness.search.seed import run_seed
+from harness.fit.runnable.obstacles import campaign_obstacles
+from harness.search.seeds.seed import run_seed
 from harness.subjects.subject import read_subject
 from tests.further_cases import nightly
 from tests.harness.draws.subjects import plans

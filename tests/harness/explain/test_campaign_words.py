@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from harness.explain.campaign_words import OWN, TOPICS, campaign_lines
+from harness.fit.checks.guarantee import guarantee
 from harness.fit.fit import Where, plan_for
-from harness.fit.guarantee import guarantee
 from harness.plan.bundled import bundled, large
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject

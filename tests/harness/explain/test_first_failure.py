@@ -19,7 +19,7 @@ from harness.fit.fit import SIMULATOR, plan_for
 from harness.plan.campaign import campaign_from
 from harness.plan.scheduling import Scheduling
 from harness.run.execution import execute
-from harness.run.store import PRESENTED, VERDICT, RunDirectory, note_presented, passed_since
+from harness.run.records.store import PRESENTED, VERDICT, RunDirectory, note_presented, passed_since
 from harness.shrink.smallest import where_messages_are
 from tests.checkers.histories import Book, header
 from tests.checkers.test_deadline import read_after

@@ -2,7 +2,7 @@
 
 from checkers.history import History, NodeEvent
 from harness.explain.log_choice import Focus, chosen_entries
-from harness.run.log import Line, read_log
+from harness.run.records.log import Line, read_log
 from harness.subjects.adapter import log as kept
 from harness.subjects.adapter.log import PRINT, Log
 

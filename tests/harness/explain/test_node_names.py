@@ -15,7 +15,7 @@ from harness.plan.plan import encode_plan
 from harness.report.run_page import run_page
 from harness.report.stored import read_run
 from harness.run.execution import execute
-from harness.run.store import RunDirectory
+from harness.run.records.store import RunDirectory
 from harness.subjects.subject import read_subject
 
 HASTY = Path(__file__).parents[3] / "docs/examples/gossip-log/hasty.toml"

@@ -19,8 +19,8 @@ from harness.fit.fit import SIMULATOR, Where, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.report.write import write_report
-from harness.search.coverage import Coverage
-from harness.search.seed import SeedResult
+from harness.search.seeds.seed import SeedResult
+from harness.search.summary.coverage import Coverage
 from harness.subjects.adapter.exceptions import traceback_of
 from harness.subjects.subject import read_subject
 from harness.support.named import describe

@@ -2,8 +2,8 @@
 
 import pytest
 
-from harness.fit.affordable import RATE_MIN, slowdown_of_commands, with_affordable_load
 from harness.fit.fit import Where, plan_for
+from harness.fit.load.affordable import RATE_MIN, slowdown_of_commands, with_affordable_load
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.subjects.subject import read_subject

@@ -4,11 +4,11 @@ import pytest
 from msgspec.structs import replace
 
 from faults.kinds.dns import Dns
-from harness.fit.changed_roles import with_changed_roles
 from harness.fit.fit import plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.replay.changed_roles import with_changed_roles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import parse_campaign
-from harness.run.where import where_to
+from harness.run.target import where_to
 
 ADAPTER = (
     "class Sets:\n    def add(self, key, value): ...\n    def read(self, key): ...\n\nasync def start(node): ...\n"

@@ -1,8 +1,8 @@
 """A change of the subject's file is proposed only if it lets skipped campaigns run."""
 
 from harness.fit.fit import SIMULATOR, Where
-from harness.fit.improvements import improvements
-from harness.fit.obstacles import runnable_campaigns
+from harness.fit.runnable.improvements import improvements
+from harness.fit.runnable.obstacles import runnable_campaigns
 from harness.plan.bundled import bundled
 from harness.subjects.subject import read_subject
 

@@ -6,7 +6,7 @@ import pytest
 
 from harness.cli.parser import main
 from harness.fit.fit import Where
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome import evidence
 from harness.plan.workloads import BUNDLED
 from harness.run.execution import execute

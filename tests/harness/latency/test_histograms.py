@@ -12,8 +12,8 @@ from harness.report.latency import MergedLatencies
 from harness.report.run_page import run_page
 from harness.report.stored import NOT_RECORDED, StoredRun
 from harness.run.execution import execute
-from harness.run.histograms import latency_log
-from harness.run.latencies import encoded_latencies
+from harness.run.records.histograms import latency_log
+from harness.run.records.latencies import encoded_latencies
 from tests.harness.latency.timed_subjects import own_plan, service, service_file
 
 PAUSE = {"fault": "pause", "nodes": [0], "start_s": 1.2, "duration_s": 0.5}

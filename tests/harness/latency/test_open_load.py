@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from harness.plan.plan import encode_plan
-from harness.run.clients import SPARE_CLIENTS_MAX, Clients
 from harness.run.execution import execute
+from harness.run.load.clients import SPARE_CLIENTS_MAX, Clients
 from harness.shrink.same_load import without_each_fault
 from harness.support.errors import BadInput
 from tests.harness.latency.timed_subjects import latency_of, own_plan, service

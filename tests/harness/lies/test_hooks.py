@@ -3,10 +3,10 @@
 import pytest
 
 from harness.cli.parser import main
-from harness.fit.improvements import improvements
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.improvements import improvements
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
-from harness.search.turns import next_campaign
+from harness.search.scheduling.scheduler import next_campaign
 from harness.subjects.claims import claims_of
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_VALID
 from tests.further_cases import nightly

@@ -8,13 +8,13 @@ from harness.explain.event_words import EventWords
 from harness.explain.render import failing_anomalies
 from harness.explain.schedule import schedule_lines
 from harness.explain.summary import summary_lines
-from harness.fit.service_stops import why_service_may_stop
+from harness.fit.availability.service_stops import why_service_may_stop
 from harness.outcome.rules import RULES, Attempt, rule_for
 from harness.plan.campaign import parse_campaign
 from harness.plan.plan import byzantine_seats, encode_plan
 from harness.plan.stored_plan import read_plan
 from harness.report.diagram import diagram
-from harness.run.store import read_messages
+from harness.run.records.store import read_messages
 from harness.shrink.frozen import frozen, is_reactive
 from harness.shrink.simpler import without_last_node
 from harness.shrink.smallest import anomaly_of, find_smallest

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 import knhk
 from harness.backends.simulator.lockstep.servers.wall_start import WallStart
 from harness.cli.parser import main
-from harness.fit import images
+from harness.fit.cluster import images
 from harness.run.execution import execute
 from harness.subjects import certificates
 from harness.subjects.certificates import certificates_at

@@ -9,7 +9,7 @@ from harness.explain.timeline import message_rows
 from harness.report.run_page import run_page
 from harness.report.stored import read_run
 from harness.run.execution import execute
-from harness.run.store import read_messages
+from harness.run.records.store import read_messages
 from harness.subjects.subject import read_subject
 from harness.support.output import plain
 from tests.harness.lockstep import test_server_runs

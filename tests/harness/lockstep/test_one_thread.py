@@ -11,7 +11,7 @@ from faults.planned import At, PlannedFault
 from harness.backends.registry import BACKENDS
 from harness.fit.fit import Where, plan_for
 from harness.run.execution import execute
-from harness.run.recorder import fault_entry
+from harness.run.records.recorder import fault_entry
 from harness.subjects.subject import REFERENCE, read_subject
 from tests.harness.lockstep.odd_subject import odd_subject
 from tests.harness.lockstep.test_server_runs import anomalies_of, pytestmark  # noqa: F401

@@ -12,7 +12,7 @@ import psutil
 import pytest
 
 from harness.backends.simulator.lockstep.kernel.isolation import COVERED, why_not_isolated
-from harness.run.store import LOG
+from harness.run.records.store import LOG
 from harness.support.places import ROOT
 from tests.harness.lockstep.odd_subject import NODE, lives_of, needs_virtual_time, odd_campaign, odd_subject, run_odd
 from tests.waiting import wait_for

@@ -21,7 +21,7 @@ from harness.backends.simulator.lockstep.servers import program
 from harness.backends.simulator.lockstep.servers.disk import Directory
 from harness.backends.simulator.loop import Loop
 from harness.backends.simulator.tcpip.stack import Lan
-from harness.run import failed_start
+from harness.run.extra_runs import failed_start
 from harness.subjects.adapter.cluster import cluster_of
 from tests.harness.lockstep.odd_subject import needs_virtual_time, odd_campaign
 

@@ -12,9 +12,9 @@ from harness.backends.simulator.lockstep.kernel.isolation import why_not_isolate
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import parse_campaign
 from harness.plan.work import WorkBudget
-from harness.run import failed_start
 from harness.run.execution import execute
-from harness.run.store import read_messages
+from harness.run.extra_runs import failed_start
+from harness.run.records.store import read_messages
 from harness.subjects.subject import default_backend, read_subject
 from harness.support.errors import BadInput
 from tests.harness.lockstep.odd_subject import lives_of, needs_virtual_time

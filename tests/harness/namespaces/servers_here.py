@@ -4,9 +4,9 @@ from pathlib import Path
 import pytest
 
 from harness.backends.namespaces.doctor import namespaces
-from harness.fit.abilities import skipped_faults
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.abilities import skipped_faults
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.campaign import parse_campaign
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject

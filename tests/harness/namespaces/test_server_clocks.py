@@ -15,10 +15,10 @@ from harness.backends.local.slow_syncs import strace
 from harness.backends.namespaces import faketime, server_clocks
 from harness.backends.namespaces.programs import Launch, Programs
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import fault_support
+from harness.fit.runnable.obstacles import fault_support
 from harness.plan.campaign import parse_campaign
 from harness.plan.plan import nodes_at_risk
-from harness.run.nemesis import Faults
+from harness.run.faults.nemesis import Faults
 from tests.harness.backends.test_real_churn import proofs
 from tests.harness.backends.test_vdso_clock import needs_vdso
 from tests.harness.namespaces.servers_here import a_server, needs_namespaces, run

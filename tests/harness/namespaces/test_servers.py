@@ -12,9 +12,9 @@ import knhk
 from harness.backends.local.leftovers import leftover_directories, remove_leftovers
 from harness.backends.local.processes import started_at
 from harness.explain.render import failing_anomalies
-from harness.run.store import read_verdict
-from harness.run.where import where_to
-from harness.search.corpus import Entry, relapse
+from harness.run.records.store import read_verdict
+from harness.run.target import where_to
+from harness.search.known_bugs.corpus import Entry, relapse
 from harness.support.errors import BadInput
 from tests.further_cases import nightly
 from tests.harness.backends.test_real_churn import anomalies, proofs

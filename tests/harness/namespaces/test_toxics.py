@@ -9,7 +9,7 @@ import knhk
 from harness.backends.namespaces.proxies import missing_tool
 from harness.explain.summary import summary_lines
 from harness.fit.fit import Where
-from harness.fit.obstacles import fault_support
+from harness.fit.runnable.obstacles import fault_support
 from harness.subjects.subject import REFERENCE
 from harness.support.errors import BadInput
 from tests.harness.backends.test_real_churn import anomalies, proofs

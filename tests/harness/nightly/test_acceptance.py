@@ -17,9 +17,10 @@ from harness.plan.campaign import read_campaign
 from harness.plan.reading import append_line
 from harness.plan.stored_plan import read_plan
 from harness.report.nights import nights_until, sign
-from harness.run.store import HISTORY, PLAN, VERDICT
-from harness.search import seed, timed_sweep
-from harness.search.coverage import Coverage
+from harness.run.records.store import HISTORY, PLAN, VERDICT
+from harness.search import timed_sweep
+from harness.search.seeds import seed
+from harness.search.summary.coverage import Coverage
 from harness.search.work import CampaignProgress
 from harness.support.errors import EXIT_BAD_INPUT
 from tests.faults.relays import needs_toxiproxy
@@ -55,7 +56,7 @@ def sweeps(monkeypatch):
     monkeypatch.setattr(night_sweeps, "sweep_for", sweep_for)
     monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: None)
     monkeypatch.setattr(night, "_canary", lambda bugs: Part("canary", True, ""))
-    monkeypatch.setattr("harness.search.repeat_corpus.entry_files", lambda folder: [])
+    monkeypatch.setattr("harness.search.known_bugs.replay_corpus.entry_files", lambda folder: [])
     return begun
 
 

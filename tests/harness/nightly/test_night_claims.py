@@ -19,7 +19,7 @@ from harness.nightly.record import Part
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import ExpectedClaim, Ledger
 from harness.outcome.outcome import Judged
-from harness.search.coverage import Coverage
+from harness.search.summary.coverage import Coverage
 from harness.search.timed_sweep import ledger_before_runs
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.harness.nightly.totals import VALID_RUN, totals_with
@@ -108,7 +108,7 @@ def test_a_register_has_only_its_own_claims_and_the_same_counts_everywhere(night
 
 def test_the_reference_mesh_keeps_its_four_promises(nightly, monkeypatch):
     pretend_sweeps(monkeypatch)
-    monkeypatch.setattr("harness.search.repeat_corpus.entry_files", lambda folder: [])
+    monkeypatch.setattr("harness.search.known_bugs.replay_corpus.entry_files", lambda folder: [])
     output = nightly()
     assert any(name.startswith("convergence") for name in output.claims)
     assert {"quorum safety", "tick budgets", "CRDT laws"} <= output.claims.keys()

@@ -26,15 +26,15 @@ from harness.plan.campaign import parse_campaign
 from harness.plan.reading import append_line, read_lines
 from harness.report.nights import compare_last, sign
 from harness.run.execution import execute
-from harness.run.store import RETRIED, RunDirectory, seeds_run
-from harness.run.where import where_to
+from harness.run.records.store import RETRIED, RunDirectory, seeds_run
+from harness.run.target import where_to
 from harness.search import timed_sweep
-from harness.search.coverage import Coverage
-from harness.search.known_failures import Findings
-from harness.search.repeat_stored import _take_failing_again
-from harness.search.seed import run_seed
-from harness.search.skipped_runs import SKIPPED
-from harness.search.stored_failures import read_failure
+from harness.search.failures.stored_failures import read_failure
+from harness.search.known_bugs.known_failures import Findings
+from harness.search.known_bugs.replay_stored import _take_failing_again
+from harness.search.seeds.seed import run_seed
+from harness.search.seeds.skipped_runs import SKIPPED
+from harness.search.summary.coverage import Coverage
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.harness.nightly.totals import VALID_RUN, totals_with
 from tests.harness.report.test_report import text_of
@@ -54,7 +54,7 @@ def nightly(tmp_path, monkeypatch):
     names = iter(f"2026010{day}T010000Z" for day in range(1, 9))
     monkeypatch.setattr(night, "bundled", lambda: {"tiny": tmp_path / "tiny.toml"})
     monkeypatch.setattr(night, "REAL", ())
-    monkeypatch.setattr("harness.search.repeat_corpus.entry_files", lambda folder: [])
+    monkeypatch.setattr("harness.search.known_bugs.replay_corpus.entry_files", lambda folder: [])
     docker = BACKENDS["docker"]._replace(setup_obstacle=lambda subject: "no engine")
     monkeypatch.setitem(BACKENDS, "docker", docker)
     monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: None)

@@ -18,7 +18,7 @@ def nightly(tmp_path, monkeypatch):
     monkeypatch.setattr(night, "bundled", lambda: {"baseline": bundled()["baseline"]})
     monkeypatch.setattr(night, "_canary", lambda bugs: Part("canary", True, ""))
     monkeypatch.setattr(night_sweeps, "begin_laws", lambda *_: None)
-    monkeypatch.setattr("harness.search.repeat_corpus.entry_files", lambda folder: [])
+    monkeypatch.setattr("harness.search.known_bugs.replay_corpus.entry_files", lambda folder: [])
 
     def nightly(public, seconds=NIGHT_S_MIN):
         def sweep_for(seconds, options, **_):

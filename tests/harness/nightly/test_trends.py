@@ -7,8 +7,8 @@ from harness.backends.real.starvation import Ticks
 from harness.nightly import outside_load
 from harness.nightly.outside_load import LoadMeter, ProcessorTime, outside_share
 from harness.nightly.trends import night_figures
-from harness.run.measured import FULL_SHARE
-from harness.run.store import Counted, count_run
+from harness.run.records.measured import FULL_SHARE
+from harness.run.records.store import Counted, count_run
 from tests.harness.nightly.totals import totals_with
 
 

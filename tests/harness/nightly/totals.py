@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from harness.fit.fit import SIMULATOR
 from harness.outcome.outcome import Judged
 from harness.outcome.seed_result import SeedResult
-from harness.search.results import SweepTotals
+from harness.search.summary.results import SweepTotals
 
 VALID_RUN = SeedResult(0, "valid", as_expected=True, anomalies=[], virtual_s=1, wall_s=1, lines=[], faults=(1, 1))
 

@@ -86,7 +86,7 @@ def test_the_smallest_clusters_run(nodes):
 
 
 def test_a_mesh_that_converges_too_late_is_late(monkeypatch):
-    monkeypatch.setattr("harness.run.observer.DEADLINE_GRACE", 10**10)  # wait for it all the same
+    monkeypatch.setattr("harness.run.after_heal.observer.DEADLINE_GRACE", 10**10)  # wait for it all the same
     campaign = Campaign(name="x", shows="y", workloads=(WorkloadSpec(type="gset"),))
     plan = compile_campaign(campaign, 3, source="test")
     hurried = msgspec.structs.replace(plan, deadline=msgspec.structs.replace(plan.deadline, total_ns=1))

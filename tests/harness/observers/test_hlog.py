@@ -7,7 +7,7 @@ from hdrh.histogram import HdrHistogram
 from hdrh.log import HistogramLogReader
 
 from harness.observers.mesh.hlog import histogram_logs
-from harness.run.store import RunDirectory
+from harness.run.records.store import RunDirectory
 from tests.checkers.cost.test_ticks import SECOND, Mesh
 
 

@@ -11,14 +11,14 @@ from msgspec.structs import replace
 from faults.kinds import kind_of
 from harness.cli.parser import main
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import campaign_obstacles, runnable_campaigns
+from harness.fit.runnable.obstacles import campaign_obstacles, runnable_campaigns
 from harness.outcome.conclusion import conclude
 from harness.outcome.evidence import facts_of_plan
 from harness.outcome.outcome import Judged
 from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
-from harness.search.seed import run_seed
+from harness.search.seeds.seed import run_seed
 from harness.subjects.claims import GUARANTEE, TABLE, claims_of
 from harness.subjects.subject import REFERENCE, Tolerated, read_subject
 from tests.further_cases import nightly

@@ -10,7 +10,7 @@ from harness.cli.parser import main
 from harness.nightly import night
 from harness.outcome.seed_result import left_out
 from harness.search import all_campaigns, sweep
-from harness.search.triage import Shrunk
+from harness.search.failures.triage import Shrunk
 from harness.subjects.claims import claims_of
 from tests.harness.aio.programs_here import a_program, starting_with
 from tests.harness.outcome.outcomes import run
@@ -39,7 +39,7 @@ def project(tmp_path, monkeypatch):
     monkeypatch.setattr("harness.project.bundled", dict)
     monkeypatch.setattr(night, "bundled", dict)
     monkeypatch.setattr(night, "_canary", lambda bugs: night.Part("canary", True, ""))
-    monkeypatch.setattr("harness.search.triage.store_and_shrink", keeps_nothing)
+    monkeypatch.setattr("harness.search.failures.triage.store_and_shrink", keeps_nothing)
     for module in (sweep, all_campaigns, search_commands):  # a module that is first imported here would keep the stub
         monkeypatch.setattr(module, "explain", explains_nothing)
 
@@ -56,7 +56,7 @@ def seeds_end_as(monkeypatch, result_of):
     def run_seed(campaign, seed, where, *_, **__):
         return result_of(campaign, seed, [claim.name for claim in claims_of(where.subject)])
 
-    monkeypatch.setattr("harness.search.seed.run_seed", run_seed)
+    monkeypatch.setattr("harness.search.seeds.seed.run_seed", run_seed)
 
 
 def by_pytest(*arguments):

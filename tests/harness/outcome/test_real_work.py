@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from harness.fit.availability.service_stops import NO_QUORUM
 from harness.fit.fit import Where, plan_for
-from harness.fit.service_stops import NO_QUORUM
 from harness.outcome.actions import ActionCount
 from harness.outcome.conclusion import conclude
 from harness.outcome.evidence import node_away
@@ -14,8 +14,8 @@ from harness.outcome.ledger import ExpectedClaim, Ledger
 from harness.outcome.oddities import Oddities
 from harness.outcome.outcome import Judged
 from harness.plan.campaign import campaign_from
-from harness.search.coverage import Coverage
-from harness.search.seed import run_seed
+from harness.search.seeds.seed import run_seed
+from harness.search.summary.coverage import Coverage
 from harness.subjects.claims import claims_of
 from harness.subjects.subject import read_subject
 from tests.harness.outcome.outcomes import ledger_with, run

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from checkers.verdict import CheckResult
-from harness.fit import service_stops as stops
+from harness.fit.availability import service_stops as stops
 from harness.fit.fit import plan_for
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Ledger

@@ -11,7 +11,7 @@ from checkers.traits import Property
 from checkers.verdict import Anomaly
 from harness.cli.parser import main
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.conclusion import conclude
 from harness.outcome.evidence import _claims_of_anomaly, facts_of_plan
 from harness.outcome.ledger import Ledger

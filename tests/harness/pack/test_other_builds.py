@@ -18,7 +18,7 @@ from harness.pack.tries import Tries, conclusion, tries_needed, variants
 from harness.plan.campaign import campaign_from
 from harness.run.programs.builds import sha256_of, version_of
 from harness.run.programs.record import programs_on
-from harness.run.versions import changes_since, versions
+from harness.run.records.versions import changes_since, versions
 from harness.subjects.subject import read_subject
 
 ONE_CUT = {

@@ -15,8 +15,8 @@ from harness.plan.compiler import compile_campaign
 from harness.plan.plan import PlannedOperation, requests_of
 from harness.plan.requests import REQUEST_BYTES_MAX
 from harness.plan.workloads.elements import HOT
-from harness.run.clients import Client
 from harness.run.execution import execute
+from harness.run.load.clients import Client
 from harness.support.errors import BadInput
 from knhk_mesh.formats.commits import BODY_BYTES_MAX
 

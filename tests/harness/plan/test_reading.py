@@ -18,8 +18,8 @@ from harness.plan.campaign import read_campaign
 from harness.plan.reading import JSON_BYTES_MAX, append_line, read_lines
 from harness.plan.stored_plan import read_plan
 from harness.report.stored import _verdict
-from harness.search.corpus import CORPUS, read_entry
-from harness.search.judge import stored_history
+from harness.search.known_bugs.corpus import CORPUS, read_entry
+from harness.search.recheck import stored_history
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
 from tests.node_process import ROOT

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign
-from harness.run.where import where_to
+from harness.run.target import where_to
 from harness.subjects.misplaced_keys import misplaced_keys
 from harness.subjects.subject import previous_of, read_subject
 from harness.support import toml_outline

@@ -18,7 +18,7 @@ from harness.cli.parser import main
 from harness.report.diagram import diagram
 from harness.report.run_page import run_page
 from harness.report.stored import read_run
-from harness.run.recorder import fault_entry
+from harness.run.records.recorder import fault_entry
 from tests.checkers.histories import Book, header
 
 HASTY = Path(__file__).resolve().parents[3] / "docs" / "examples" / "gossip-log" / "hasty.toml"

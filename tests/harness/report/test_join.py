@@ -10,7 +10,7 @@ import pytest
 from harness.cli.parser import main
 from harness.nightly import night
 from harness.search import timed_sweep
-from harness.search.search_record import read_record, write_record
+from harness.search.distributed.search_record import read_record, write_record
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.harness.search.one_set import ADAPTER, write_project
 

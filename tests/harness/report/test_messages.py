@@ -15,7 +15,7 @@ from harness.report.messages import DRAWN_MAX, listing
 from harness.report.run_page import run_page
 from harness.report.stored import read_run
 from harness.run.execution import execute
-from harness.run.store import MESSAGES, read_messages
+from harness.run.records.store import MESSAGES, read_messages
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program, run_alone, starting_with
 

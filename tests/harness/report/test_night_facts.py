@@ -12,7 +12,7 @@ from harness.nightly.trends import night_figures
 from harness.plan.reading import append_line
 from harness.report.nights import compared
 from harness.report.write import write_report
-from harness.run.store import HISTORY, count_run
+from harness.run.records.store import HISTORY, count_run
 from tests.harness.report.test_promises import CERTIFIED, answers, counted, real_run, simulated  # noqa: F401
 from tests.harness.report.test_report import HOSTILE, text_of
 

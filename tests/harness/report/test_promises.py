@@ -17,8 +17,8 @@ from harness.report.run_page import run_page
 from harness.report.stored import read_run
 from harness.report.ticks import NINES_STEP, percentile_curve
 from harness.report.write import write_report
-from harness.run.store import HISTORY, PLAN, VERDICT, Counted, count_run
-from harness.search.judge import stored_history
+from harness.run.records.store import HISTORY, PLAN, VERDICT, Counted, count_run
+from harness.search.recheck import stored_history
 from tests.checkers.cost.test_ticks import TICK, Mesh
 from tests.harness.report.test_report import HOSTILE, text_of
 

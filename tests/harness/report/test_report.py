@@ -25,7 +25,7 @@ from harness.report.marks import marks_of
 from harness.report.serve import server_for
 from harness.report.stored import first_anomaly, read_run
 from harness.report.write import write_report
-from harness.run.store import VERDICT
+from harness.run.records.store import VERDICT
 from knhk_mesh.crdt.lwwregister import LWWRegister
 from tests.checkers.histories import MS, Book, header
 

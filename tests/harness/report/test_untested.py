@@ -10,7 +10,7 @@ from checkers.verdict import Verdict, actions_not_tested, not_tested, result
 from harness.cli.parser import main
 from harness.explain.untested import untested, untested_actions
 from harness.report.write import write_report
-from harness.run.store import read_verdict
+from harness.run.records.store import read_verdict
 from tests.checkers.histories import Book, header
 from tests.harness.report.test_report import text_of
 

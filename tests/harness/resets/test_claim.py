@@ -6,14 +6,14 @@ from pathlib import Path
 import pytest
 
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import runnable_campaigns
+from harness.fit.runnable.obstacles import runnable_campaigns
 from harness.outcome.conclusion import conclude
 from harness.outcome.ledger import Ledger
 from harness.outcome.outcome import Judged
 from harness.outcome.testable import claims_to_test
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
-from harness.search.seed import run_seed
+from harness.search.seeds.seed import run_seed
 from harness.subjects.claims import RESETS_RUN, claims_of
 from harness.subjects.subject import REFERENCE, read_subject
 

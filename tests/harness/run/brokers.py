@@ -11,7 +11,7 @@ from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan
 from harness.run.execution import Result, execute
-from harness.run.where import where_to
+from harness.run.target import where_to
 
 PROGRAM = Path(__file__).with_name("broker_program.py")
 OWN_TYPE = "own_jobs:JOBS"

@@ -4,7 +4,7 @@ import pytest
 
 import knhk
 from harness.run.runner import Runner
-from harness.search.judge import judge
+from harness.search.recheck import judge
 from harness.support.errors import RunBroken
 
 

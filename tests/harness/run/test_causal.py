@@ -9,7 +9,7 @@ from msgspec.structs import replace
 import knhk
 from harness.cli.parser import main
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.report.cycle import finding

@@ -13,8 +13,8 @@ from harness.explain.schedule import schedule_lines
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import Plan, PlannedOperation, encode_plan
-from harness.run.chain import TRIALS
 from harness.run.execution import execute
+from harness.run.load.chain import TRIALS
 from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import read_subject
 from harness.support.places import ROOT

@@ -8,10 +8,16 @@ import pytest
 from msgspec.structs import replace
 
 from harness.dev.mutants import planted
-from harness.fit.abilities import skipped_faults
-from harness.fit.changed_keys import with_noted_keys
 from harness.fit.fit import SIMULATOR, Where, fault_kinds, plan_for
-from harness.fit.obstacles import campaign_obstacles, fault_support, plan_obstacles, runnable_campaigns, situations_for
+from harness.fit.replay.changed_keys import with_noted_keys
+from harness.fit.runnable.abilities import skipped_faults
+from harness.fit.runnable.obstacles import (
+    campaign_obstacles,
+    fault_support,
+    plan_obstacles,
+    runnable_campaigns,
+    situations_for,
+)
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign

@@ -12,7 +12,7 @@ from harness.plan.bounds import Allowance
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign
-from harness.run.header import OFFERS, contradiction, header_for
+from harness.run.records.header import OFFERS, contradiction, header_for
 from harness.subjects.subject import REFERENCE
 
 

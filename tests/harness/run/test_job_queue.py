@@ -28,7 +28,7 @@ workloads = [{ type = "job-queue", objects = 1, rate = 10, reads = 0.0 }]
 @pytest.fixture(autouse=True)
 def in_a_new_folder_with_a_short_wait(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("harness.fit.long_wait.EVENTS", 5000)
+    monkeypatch.setattr("harness.fit.checks.long_wait.EVENTS", 5000)
 
 
 def run(bug, claims="", campaign="jobs.toml"):

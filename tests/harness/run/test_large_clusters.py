@@ -17,7 +17,7 @@ from harness.plan.compiler import IDLE_WRITERS_MAX, SMALL_CLUSTER_NODES_MAX, com
 from harness.plan.plan import encode_plan
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import execute
-from harness.run.store import RunDirectory
+from harness.run.records.store import RunDirectory
 from harness.subjects.subject import read_subject
 from knhk_mesh.effects import Reply
 from knhk_mesh.ledger.replica import Replica

@@ -3,12 +3,12 @@
 import pytest
 
 from harness.fit.fit import Where
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.plan import encode_plan
 from harness.plan.stored_plan import read_plan
-from harness.run.header import contradiction
-from harness.run.leader import elected
-from harness.run.where import where_to
+from harness.run.faults.leader import elected
+from harness.run.records.header import contradiction
+from harness.run.target import where_to
 from harness.shrink.shrink import Shrinker
 from harness.support.errors import BadInput
 from tests.harness.run.led_runs import planned, result_of, run, subject

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 import knhk
 from checkers.history import FaultEvent
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute

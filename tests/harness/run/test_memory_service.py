@@ -138,7 +138,7 @@ def test_a_backlog_hides_no_lost_write(run):
 
 
 def test_the_wait_for_a_backlog_has_a_limit(run, monkeypatch):
-    monkeypatch.setattr("harness.run.observer.BACKLOGS_MAX", 0)
+    monkeypatch.setattr("harness.run.after_heal.observer.BACKLOGS_MAX", 0)
     monkeypatch.setattr("harness.run.forked._has_code_of_user", lambda plan: True)  # keeps the runner in this process
     assert "durability/late" in failing_anomalies(run(options=SLOW_WORKER).verdict)
 

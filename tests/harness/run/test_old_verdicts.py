@@ -11,7 +11,7 @@ from harness.explain.untested import untested, untested_actions
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign
-from harness.run.store import VERDICT, read_verdict
+from harness.run.records.store import VERDICT, read_verdict
 
 LEFT_OUT = "ticks was not checked: it takes no time"
 NOT_JUDGED = "bank has no checker, so its results were not judged"

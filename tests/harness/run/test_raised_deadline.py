@@ -12,7 +12,7 @@ from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.plan.limits import SECOND
 from harness.plan.stored_plan import check_plan
-from harness.run.where import read_replay, where_to, with_changed_subject, with_raised_deadline
+from harness.run.target import read_replay, where_to, with_changed_subject, with_raised_deadline
 from tests.harness.search.test_swarms import campaign, example
 
 LATE = '''"""A set that shows each element after 15 s."""

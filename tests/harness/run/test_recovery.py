@@ -11,7 +11,7 @@ import knhk
 from checkers.compose import check
 from checkers.history import NetworkEntry
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.campaign import read_campaign
 from harness.run.execution import execute
 from harness.subjects.subject import read_subject

@@ -8,9 +8,9 @@ from msgspec.structs import replace
 import knhk
 from checkers.history import CheckEntry
 from faults.kinds.disk import Disk
-from harness.fit.claims import with_least_answers
+from harness.fit.checks.claims import with_least_answers
 from harness.fit.fit import Where, plan_for, transports_for
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.claim import wiped_by

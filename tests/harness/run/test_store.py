@@ -7,7 +7,7 @@ import pytest
 
 from harness.cli.parser import main
 from harness.plan.bundled import bundled
-from harness.run.store import RunDirectory
+from harness.run.records.store import RunDirectory
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID
 
 HALVES = bundled()["halves"]

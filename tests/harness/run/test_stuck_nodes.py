@@ -11,8 +11,8 @@ from checkers.compose import check
 from checkers.history import History, NodeEvent
 from harness.fit.fit import Where, plan_for
 from harness.run.execution import execute, retry_reason
-from harness.run.recorder import Recorder
-from harness.search.neighbours import needs_try_alone
+from harness.run.records.recorder import Recorder
+from harness.search.seeds.neighbours import needs_try_alone
 from harness.subjects.subject import read_subject
 from tests.harness.aio.programs_here import a_program
 

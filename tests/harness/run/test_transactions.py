@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from harness.cli.parser import main
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.workloads.transactions import WRITES_PER_KEY

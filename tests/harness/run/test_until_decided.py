@@ -9,7 +9,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.run import execution
 from harness.run.execution import TRIES, Result, until_decided
-from harness.search import seed
+from harness.search.seeds import seed
 from tests.harness.search.test_timed_sweep import TINY
 
 PLANS = {name: compile_campaign(read_campaign(bundled()[name]), 0, source=name) for name in ("baseline", "beyond-f")}

@@ -18,7 +18,7 @@ SLOW_WORKERS = {"type": "job-queue", "fault": KILL, "deadline_s": 10, "boot_s": 
 
 @pytest.fixture(autouse=True)
 def with_a_short_wait_for_lost_jobs(monkeypatch):
-    monkeypatch.setattr("harness.fit.long_wait.EVENTS", 5000)
+    monkeypatch.setattr("harness.fit.checks.long_wait.EVENTS", 5000)
 
 
 def warm_up_of(run):

@@ -8,9 +8,9 @@ from msgspec.structs import replace
 
 from faults.kinds import kind_of
 from faults.kinds.scene_script import ROW_OF, End, Event, FaultKind, Means, Victim, draw_scenes
+from harness.fit.faults.scenes import USED
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
-from harness.fit.scenes import USED
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import encode_plan

@@ -5,9 +5,9 @@ from pathlib import Path
 
 from checkers.compose import CHECKERS
 from harness.plan.bundled import bundled
-from harness.run.where import where_to
+from harness.run.target import where_to
 from harness.search import all_campaigns
-from harness.search.breadth import broadest_first, coverage_of
+from harness.search.scheduling.breadth_first import broadest_first, coverage_of
 from harness.search.work import CampaignProgress
 
 ROOT = Path(__file__).parents[3]

@@ -13,8 +13,8 @@ from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.plan import encode_plan
 from harness.run.execution import execute
-from harness.run.where import where_to
-from harness.search import corpus, retest
+from harness.run.target import where_to
+from harness.search.known_bugs import corpus, retest
 from knhk_mesh.crdt.lwwregister import LWWRegister
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -13,11 +13,11 @@ from harness.cli.parser import main
 from harness.fit.fit import plan_for
 from harness.outcome.seed_result import SeedResult
 from harness.plan.campaign import read_campaign
-from harness.run.store import read_verdict
-from harness.run.where import where_to
-from harness.search import loop
-from harness.search.seed import run_seed
-from harness.search.shard import Shard
+from harness.run.records.store import read_verdict
+from harness.run.target import where_to
+from harness.search.loops import loop
+from harness.search.scheduling.shard import Shard
+from harness.search.seeds.seed import run_seed
 from harness.shrink import tries
 from harness.shrink.smallest import find_smallest
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
@@ -37,7 +37,7 @@ def at_any_speed(campaign, seed, *_, **__):
 @pytest.fixture
 def sweep(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("harness.search.seed.run_seed", at_any_speed)
+    monkeypatch.setattr("harness.search.seeds.seed.run_seed", at_any_speed)
     for name in WORK_S:
         Path(f"{name}.toml").write_text(TINY.replace("tiny", name))
     return lambda options: main(["sweep", "cheap.toml", "costly.toml", *options.split()])
@@ -63,7 +63,7 @@ def test_campaigns_share_the_counted_work_and_not_the_time(sweep, limit):
 
 @pytest.mark.parametrize("limit", ["--seeds 5-24", "--for 0.3s"])
 def test_no_two_shards_have_the_same_seed(sweep, monkeypatch, limit):
-    monkeypatch.setattr("harness.search.seed.run_seed", run_seed)
+    monkeypatch.setattr("harness.search.seeds.seed.run_seed", run_seed)
     for number in (1, 2):
         sweep(f"{limit} --shard {number}/2 --store shard{number}")
     first, second = traces_in("shard1"), traces_in("shard2")
@@ -86,7 +86,7 @@ def test_a_run_that_hangs_makes_the_sweep_unknown_and_the_others_count(sweep, mo
         time.sleep(600 if (campaign.name, seed) == ("costly", 1) else 0)
         return at_any_speed(campaign, seed)
 
-    monkeypatch.setattr("harness.search.seed.run_seed", hangs_once)
+    monkeypatch.setattr("harness.search.seeds.seed.run_seed", hangs_once)
     monkeypatch.setattr(loop, "HANG_S", 2.0)
     monkeypatch.setattr(loop, "LATE_S", 1.0)
     assert sweep("--runs 40 --jobs 2") == EXIT_UNKNOWN

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.search.cover import LOST_OR_LATE, Cover
+from harness.search.known_bugs.cover import LOST_OR_LATE, Cover
 
 
 @pytest.mark.parametrize(

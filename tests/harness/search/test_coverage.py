@@ -7,12 +7,12 @@ import pytest
 
 from harness.api.pytest_plugin import summary_lines
 from harness.fit.fit import SIMULATOR, Where
-from harness.fit.obstacles import fault_support
+from harness.fit.runnable.obstacles import fault_support
 from harness.outcome.outcome import Judged
 from harness.plan.campaign import parse_campaign
-from harness.search.coverage import NO_PEER_MESSAGES, Coverage
-from harness.search.seed import SeedResult
-from harness.search.triage import Shrunk
+from harness.search.failures.triage import Shrunk
+from harness.search.seeds.seed import SeedResult
+from harness.search.summary.coverage import NO_PEER_MESSAGES, Coverage
 from harness.search.work import CampaignProgress
 from harness.subjects.subject import REFERENCE
 from tests.harness.search.test_timed_sweep import TINY

@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from harness.cli.parser import main
-from harness.run.store import read_verdict
+from harness.run.records.store import read_verdict
 from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.harness.search.dask_machines import Machines, obstacle, wait_until
 from tests.harness.search.one_set import traces_in, write_project

@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from harness.fit.improvements import Improvement
+from harness.fit.runnable.improvements import Improvement
 from harness.outcome.ledger import CampaignTally, ExpectedClaim
 from harness.outcome.outcome import Judged, LeftOut, Lost
-from harness.search.coverage import Coverage
-from harness.search.ending import ending_lines
-from harness.search.results import SweepTotals
+from harness.search.summary.coverage import Coverage
+from harness.search.summary.ending import ending_lines
+from harness.search.summary.results import SweepTotals
 from tests.harness.outcome.outcomes import ledger_with, run
 
 CHANGES = [Improvement("offer this", ["a", "b"]), Improvement("offer that", ["c"])]

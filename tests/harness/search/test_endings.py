@@ -12,10 +12,11 @@ from harness.cli.parser import main
 from harness.nightly import night
 from harness.nightly.night_sweeps import sweep_part
 from harness.outcome.ledger import CampaignTally
-from harness.run.store import VERDICT, RunDirectory
-from harness.search import all_campaigns, loop, timed_sweep, workers
-from harness.search.coverage import LEFT_OUT
-from harness.search.seed import run_seed
+from harness.run.records.store import VERDICT, RunDirectory
+from harness.search import all_campaigns, timed_sweep
+from harness.search.loops import loop, workers
+from harness.search.seeds.seed import run_seed
+from harness.search.summary.coverage import LEFT_OUT
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN
 from harness.workers.pool import worker_pool
 from tests.further_cases import nightly
@@ -107,7 +108,7 @@ def hangs(campaign, seed, where, store, **_):
 @pytest.mark.parametrize("command", [["campaigns"], ["sweep", "--jobs", "1"], ["sweep", "--jobs", "2"]])
 def test_a_run_that_hangs_is_abandoned_and_leaves_nothing(command, monkeypatch, capsys):
     set_grace(monkeypatch, 0.5)
-    monkeypatch.setattr("harness.search.seed.run_seed", hangs)
+    monkeypatch.setattr("harness.search.seeds.seed.run_seed", hangs)
     assert main([*command, "pair.toml", "--for", "0.1s", "--store", "store"]) == EXIT_UNKNOWN
     assert "abandoned, because the time was over: pair" in capsys.readouterr().out
     assert not Path("store/pair").exists()
@@ -120,9 +121,9 @@ def test_a_failure_outlives_a_hang_in_its_batch_and_in_its_search(monkeypatch, c
     monkeypatch.setattr(timed_sweep._NewSeeds, "take", lambda *given: (take(*given), set_grace(monkeypatch, 0.5)))
     monkeypatch.setattr("harness.search.work.islice", lambda seeds, size: range(2))
     monkeypatch.setattr(
-        "harness.search.seed.run_seed", lambda *given, **more: (hangs if given[1] else run_seed)(*given, **more)
+        "harness.search.seeds.seed.run_seed", lambda *given, **more: (hangs if given[1] else run_seed)(*given, **more)
     )
-    monkeypatch.setattr("harness.search.triage.find_smallest", lambda *_, **__: time.sleep(120))
+    monkeypatch.setattr("harness.search.failures.triage.find_smallest", lambda *_, **__: time.sleep(120))
     assert main(["sweep", "wrong.toml", "--for", "0.1s", "--jobs", "1", "--store", "store"]) == EXIT_INVALID
     output = capsys.readouterr().out
     assert "failed, but not shrunk to the end: wrong seed 0" in output and "the whole schedule, not shrunk" in output

@@ -11,9 +11,9 @@ from harness.fit.fit import plan_for
 from harness.plan.campaign import read_campaign
 from harness.plan.check import check_plan
 from harness.project import bundled
-from harness.run.where import where_to
-from harness.search.cover import Cover, kinds_in, with_only_kinds
-from harness.search.known_bug import read_entry
+from harness.run.target import where_to
+from harness.search.known_bugs.cover import Cover, kinds_in, with_only_kinds
+from harness.search.known_bugs.known_bug import read_entry
 from harness.support.errors import EXIT_INVALID, EXIT_VALID
 from tests.harness.search.test_known_failures import project as project
 

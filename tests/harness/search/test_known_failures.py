@@ -13,9 +13,10 @@ import pytest
 from harness.cli.parser import main
 from harness.nightly import night, stored_nights
 from harness.plan.stored_plan import read_plan
-from harness.run.where import where_to
-from harness.search import known_failures, nearby, retest, timed_sweep
-from harness.search.known_bug import read_entry
+from harness.run.target import where_to
+from harness.search import timed_sweep
+from harness.search.known_bugs import known_failures, nearby, retest
+from harness.search.known_bugs.known_bug import read_entry
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.further_cases import nightly
 
@@ -326,8 +327,8 @@ def test_a_run_with_two_accepted_bugs_is_accepted(project):
 def test_a_failure_that_only_looks_like_a_fixed_one_stays_red(project, monkeypatch):
     older = project.fail("kill", "keeps eight")
     newer = project.fail("kill", "forgets")
-    monkeypatch.setattr("harness.search.stored_failures._is_duplicate", lambda *_: True)
-    monkeypatch.setattr("harness.search.known_bug.plan_before_shrinking", lambda _: None)
+    monkeypatch.setattr("harness.search.failures.stored_failures._is_duplicate", lambda *_: True)
+    monkeypatch.setattr("harness.search.known_bugs.known_bug.plan_before_shrinking", lambda _: None)
     project.build("keeps eight")
     (newer / "plan.json").write_text((newer / "smallest/plan.json").read_text())
     assert project.sweep() == EXIT_INVALID

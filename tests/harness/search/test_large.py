@@ -4,11 +4,11 @@ import pytest
 
 from harness.cli import search_commands
 from harness.fit.fit import SIMULATOR
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.plan import bundled
 from harness.plan.campaign import read_campaign
 from harness.plan.reading import read_lines
-from harness.run.store import COUNTED, Counted
+from harness.run.records.store import COUNTED, Counted
 from harness.search import timed_sweep
 from tests.harness.search.test_timed_sweep import TINY
 

@@ -8,7 +8,7 @@ import pytest
 from harness.cli.parser import main
 from harness.fit.fit import SIMULATOR
 from harness.search.search import search
-from harness.search.seed import SeedResult
+from harness.search.seeds.seed import SeedResult
 from harness.search.sweep import one_seed_each
 from harness.search.work import CampaignProgress, Until, Work
 from tests.harness.search.test_timed_sweep import TINY
@@ -24,7 +24,7 @@ def stand_in(campaign, seed, *_, **__):
 @pytest.fixture
 def paths(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("harness.search.seed.run_seed", stand_in)
+    monkeypatch.setattr("harness.search.seeds.seed.run_seed", stand_in)
     for name in ("first", "second"):
         Path(f"{name}.toml").write_text(TINY.replace("tiny", name))
     return [Path("first.toml"), Path("second.toml")]

@@ -13,11 +13,12 @@ from checkers.verdict import Anomaly, CheckResult, Verdict
 from harness.fit.fit import Where
 from harness.plan.campaign import Expect, parse_campaign
 from harness.run.execution import TRIES, Result, until_decided
-from harness.run.store import RETRIED, RunDirectory
-from harness.search import loop, neighbours, seed
-from harness.search.neighbours import needs_try_alone
+from harness.run.records.store import RETRIED, RunDirectory
+from harness.search.loops import loop
 from harness.search.search import search
-from harness.search.seed import SeedResult
+from harness.search.seeds import neighbours, seed
+from harness.search.seeds.neighbours import needs_try_alone
+from harness.search.seeds.seed import SeedResult
 from harness.search.work import CampaignProgress, Until, Work
 from harness.support.errors import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput
 from tests.checkers.test_load import served

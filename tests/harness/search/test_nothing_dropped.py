@@ -11,12 +11,13 @@ import knhk
 from harness.cli.parser import main
 from harness.fit.fit import SIMULATOR, Where, plan_for
 from harness.plan.campaign import parse_campaign
+from harness.run.after_heal.observer import Observer
 from harness.run.execution import execute
-from harness.run.observer import Observer
-from harness.search import loop, seed, workers
+from harness.search.loops import loop, workers
+from harness.search.scheduling.scheduler import next_campaign
 from harness.search.search import search
-from harness.search.seed import SeedResult
-from harness.search.turns import next_campaign
+from harness.search.seeds import seed
+from harness.search.seeds.seed import SeedResult
 from harness.search.work import CampaignProgress, Until, Work
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, BadInput, NotReady

@@ -12,17 +12,17 @@ from faults.kinds.kill import Kill
 from faults.partial.runs import list_of
 from harness.cli.parser import main
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.listed import tally_of
 from harness.plan.bundled import bundled_file
 from harness.plan.campaign import read_campaign
 from harness.plan.check import check_plan
 from harness.plan.plan import Plan, encode_plan
 from harness.run.execution import execute
-from harness.search.list_walk import ListWalk
-from harness.search.seed import run_seed
-from harness.search.shard import Shard
-from harness.search.turns import next_campaign
+from harness.search.scheduling.partial_fault_seeds import ListWalk
+from harness.search.scheduling.scheduler import next_campaign
+from harness.search.scheduling.shard import Shard
+from harness.search.seeds.seed import run_seed
 from harness.subjects.subject import read_subject
 from harness.support.errors import EXIT_VALID
 from tests.harness.fit.test_role_turns import shop

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from checkers.verdict import Anomaly, Verdict, result
 from harness.run.execution import execute
-from harness.search import corpus, known_bug, retest
+from harness.search.known_bugs import corpus, known_bug, retest
 
 ENTRY = replace(corpus.read_entry(corpus.CORPUS / "halves-lost-write.json"), anomalies=["durability/lost-write"])
 REAL = replace(ENTRY, backend="local", subject="")

@@ -19,17 +19,18 @@ from msgspec.structs import replace
 from harness.backends.local.leftovers import leftover_directories
 from harness.cli.parser import main
 from harness.plan.campaign import read_campaign
-from harness.run.store import HISTORY, RunDirectory
-from harness.run.where import where_to
-from harness.search import remote_parcel, remote_project
-from harness.search.project_files import project_files
-from harness.search.remote_parcel import pack_answer, unpack
-from harness.search.remote_project import Mirror, pack_project
-from harness.search.remote_trial import Trial
-from harness.search.remote_worker import _Session
-from harness.search.seed import SeedResult
+from harness.run.records.store import HISTORY, RunDirectory
+from harness.run.target import where_to
+from harness.search.distributed import project_transfer as remote_project
+from harness.search.distributed import run_transfer as remote_parcel
+from harness.search.distributed.dask_worker import _Session
+from harness.search.distributed.project_files import project_files
+from harness.search.distributed.project_transfer import Mirror, pack_project
+from harness.search.distributed.run_transfer import pack_answer, unpack
+from harness.search.distributed.trial_run import Trial
+from harness.search.loops.workers import Inline
+from harness.search.seeds.seed import SeedResult
 from harness.search.work import CampaignProgress
-from harness.search.workers import Inline
 from harness.support.errors import EXIT_UNKNOWN, EXIT_VALID, BadInput
 from tests.harness.search.one_set import write_project
 from tests.harness.search.test_timed_sweep import TINY

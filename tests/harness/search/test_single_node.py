@@ -4,10 +4,10 @@ import pytest
 from msgspec.structs import replace
 
 from harness.explain.schedule import schedule_lines
+from harness.fit.availability.single_node import DOES_NOT_SERVE
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import campaign_obstacles
-from harness.fit.single_node import DOES_NOT_SERVE
-from harness.search.seed import run_seed
+from harness.fit.runnable.obstacles import campaign_obstacles
+from harness.search.seeds.seed import run_seed
 from harness.shrink.shrink import Shrinker
 from harness.subjects.subject import read_subject
 from tests.further_cases import nightly

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from harness.backends.kind import Finding
 from harness.backends.local import disks
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import campaign_obstacles
+from harness.fit.runnable.obstacles import campaign_obstacles
 from harness.outcome.conclusion import NO_EFFECT, conclude
 from harness.plan.bundled import bundled
 from harness.plan.campaign import campaign_from, read_campaign

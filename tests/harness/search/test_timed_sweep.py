@@ -12,9 +12,10 @@ from harness.cli.parser import main
 from harness.fit.fit import SIMULATOR
 from harness.plan.campaign import parse_campaign
 from harness.plan.reading import read_lines
-from harness.run.store import COUNTED, HISTORY, VERDICT, Counted, count_run
-from harness.search import loop, timed_sweep
-from harness.search.seed import run_batch
+from harness.run.records.store import COUNTED, HISTORY, VERDICT, Counted, count_run
+from harness.search import timed_sweep
+from harness.search.loops import loop
+from harness.search.seeds.seed import run_batch
 from harness.search.timed_sweep import SweepOptions, SweepTotals
 from harness.support.errors import EXIT_BAD_INPUT, EXIT_INTERRUPTED, EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.harness.subjects.test_own_mesh import NODE
@@ -115,7 +116,7 @@ def interrupts_and_cleans_up_slowly(store, **_):
 
 
 def test_an_interrupted_sweep_waits_for_its_workers_and_names_what_has_failed(sweep, tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr("harness.search.triage.store_and_shrink", interrupts_and_cleans_up_slowly)
+    monkeypatch.setattr("harness.search.failures.triage.store_and_shrink", interrupts_and_cleans_up_slowly)
     assert sweep(TINY + WRONG) == EXIT_INTERRUPTED
     assert (tmp_path / "cleaned").exists()
     assert "failed, but not shrunk to the end: tiny seed 0" in capsys.readouterr().out

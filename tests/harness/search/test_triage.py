@@ -15,15 +15,15 @@ from harness.outcome.outcome import Judged
 from harness.outcome.seed_result import SeedResult
 from harness.plan.campaign import parse_campaign
 from harness.plan.reading import read_lines
-from harness.run.store import COUNTED, Counted
-from harness.search import shrink_time
-from harness.search import triage as triage_module
-from harness.search.ending import problem_lines
-from harness.search.results import SweepTotals
-from harness.search.shrink_time import ShrinkTime
-from harness.search.signature import Shape, Signature, Symptom
-from harness.search.stored_failures import StoredFailure
-from harness.search.triage import NOT_COMPARED_MAX, Shrunk, Triage
+from harness.run.records.store import COUNTED, Counted
+from harness.search.failures import shrink_time
+from harness.search.failures import triage as triage_module
+from harness.search.failures.shrink_time import ShrinkTime
+from harness.search.failures.signature import Shape, Signature, Symptom
+from harness.search.failures.stored_failures import StoredFailure
+from harness.search.failures.triage import NOT_COMPARED_MAX, Shrunk, Triage
+from harness.search.summary.ending import problem_lines
+from harness.search.summary.results import SweepTotals
 from harness.search.work import CampaignProgress
 from harness.shrink.target import Target
 from tests.harness.search.test_timed_sweep import TINY

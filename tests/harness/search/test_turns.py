@@ -14,16 +14,16 @@ from harness.plan.bundled import bundled
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.reading import read_lines
 from harness.run.execution import execute
-from harness.run.store import COUNTED, Counted
-from harness.search.costly_turns import CLASSES
-from harness.search.covered import without_covered
-from harness.search.restarts import restart_time
-from harness.search.results import SweepTotals
+from harness.run.records.store import COUNTED, Counted
+from harness.search.failures.triage import Shrunk
+from harness.search.scheduling.redundant_campaigns import without_covered
+from harness.search.scheduling.scheduler import next_campaign, unfinished_opening
+from harness.search.scheduling.time_shares import CLASSES
 from harness.search.search import search
-from harness.search.seed import SeedResult, run_seed
+from harness.search.seeds.restarts import restart_time
+from harness.search.seeds.seed import SeedResult, run_seed
+from harness.search.summary.results import SweepTotals
 from harness.search.timed_sweep import _NewSeeds, for_option, opening_needs_s
-from harness.search.triage import Shrunk
-from harness.search.turns import next_campaign, unfinished_opening
 from harness.search.work import CampaignProgress, Until
 from harness.subjects.claims import TABLE
 from harness.subjects.subject import read_subject
@@ -134,8 +134,8 @@ def test_second_runs_become_rare(seed, has_agreed, is_repeated):
 
 def test_nothing_is_shrunk_before_the_opening_has_ended(tmp_path, monkeypatch):
     steps = tmp_path / "steps"
-    monkeypatch.setattr("harness.search.seed.run_seed", partial(fails_at_first, steps))
-    monkeypatch.setattr("harness.search.triage.store_and_shrink", partial(shrinks, steps))
+    monkeypatch.setattr("harness.search.seeds.seed.run_seed", partial(fails_at_first, steps))
+    monkeypatch.setattr("harness.search.failures.triage.store_and_shrink", partial(shrinks, steps))
     campaigns = [CampaignProgress(c.campaign, c.where, iter([0]), 1, opens=True) for c in progress_of(OPENING, Where())]
     list(search(_NewSeeds(campaigns, store=tmp_path, triage=triage_in(tmp_path)), Until(60)))
     assert steps.read_text().split() == [*["run"] * len(OPENING), "shrink"]

@@ -6,10 +6,10 @@ import pytest
 
 from checkers.history import Phase
 from harness.cli.parser import main
-from harness.run.recorder import Recorder
-from harness.run.store import PLAN, RunDirectory, seeds_run
-from harness.search import unfinished
-from harness.search.results import SweepTotals
+from harness.run.records.recorder import Recorder
+from harness.run.records.store import PLAN, RunDirectory, seeds_run
+from harness.search.seeds import unfinished
+from harness.search.summary.results import SweepTotals
 from harness.support.errors import EXIT_INTERRUPTED, EXIT_VALID
 from tests.harness.namespaces.servers_here import needs_namespaces
 from tests.harness.outcome.outcomes import ledger_with

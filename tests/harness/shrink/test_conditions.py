@@ -8,7 +8,7 @@ from harness.explain.schedule import schedule_lines
 from harness.fit.fit import SIMULATOR, plan_for
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
-from harness.run.where import where_to
+from harness.run.target import where_to
 from harness.shrink.smallest import find_smallest, found_lines
 from tests.further_cases import nightly
 

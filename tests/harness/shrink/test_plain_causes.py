@@ -7,7 +7,7 @@ import pytest
 import knhk
 from faults.kinds.kill import Kill
 from harness.cli.parser import main
-from harness.run.where import where_to
+from harness.run.target import where_to
 from harness.shrink.shrink import Shrinker
 
 SOURCE = (Path(__file__).parents[3] / "docs/examples/gossip-log/gossip_log.py").read_text()

@@ -13,7 +13,7 @@ from harness.plan.compiler import compile_campaign
 from harness.plan.stored_plan import read_plan
 from harness.run.execution import execute
 from harness.search import sweep
-from harness.search.seed import SeedResult
+from harness.search.seeds.seed import SeedResult
 from harness.shrink.shrink import Shrinker
 from harness.shrink.smallest import SMALLEST
 from knhk_mesh.crdt.lwwregister import LWWRegister
@@ -83,7 +83,7 @@ def test_a_run_without_an_anomaly_has_nothing_to_shrink(tmp_path, capsys):
 def test_a_sweep_shrinks_the_first_run_with_an_anomaly(monkeypatch):
     found = [([], "unknown"), ([ANOMALY], "invalid")]
     runs = [SeedResult(seed, validity, False, names, 0, 0, []) for seed, (names, validity) in enumerate(found)]
-    monkeypatch.setattr("harness.search.seed.run_seed", lambda _, seed, *given, **more: runs[seed])
+    monkeypatch.setattr("harness.search.seeds.seed.run_seed", lambda _, seed, *given, **more: runs[seed])
     monkeypatch.setattr(sweep, "explain", lambda _path, result, *_: [f"seed {result.seed}"])
     assert sweep.sweep_campaign(bundled()["baseline"], seeds=range(2), shrink_s=1).smallest == ["seed 1"]
 

@@ -17,7 +17,7 @@ from harness.plan.campaign import read_campaign
 from harness.plan.compiler import compile_campaign
 from harness.plan.scheduling import Scheduling
 from harness.run.execution import execute
-from harness.run.store import RunDirectory
+from harness.run.records.store import RunDirectory
 from harness.shrink import budget, shrink, smallest, tries
 from harness.shrink.bookmark import UNFINISHED, Bookmark, read_bookmark, write_bookmark
 from harness.shrink.budget import Budget

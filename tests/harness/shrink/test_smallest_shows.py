@@ -11,7 +11,7 @@ from harness.explain.render import failing_anomalies
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
-from harness.run.store import RunDirectory, read_verdict
+from harness.run.records.store import RunDirectory, read_verdict
 from harness.shrink import smallest
 from harness.shrink.budget import Budget
 from harness.shrink.real_shrink import RealShrinker

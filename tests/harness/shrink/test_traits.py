@@ -11,9 +11,9 @@ from harness.explain.schedule import size, targets
 from harness.fit.fit import Where, plan_for
 from harness.plan.campaign import campaign_from
 from harness.run.execution import execute
-from harness.run.store import RunDirectory, read_verdict
-from harness.search.judge import judge
-from harness.search.neighbours import needs_try_alone
+from harness.run.records.store import RunDirectory, read_verdict
+from harness.search.recheck import judge
+from harness.search.seeds.neighbours import needs_try_alone
 from harness.shrink.smallest import find_smallest
 from harness.shrink.target import Target
 from harness.subjects.subject import read_subject

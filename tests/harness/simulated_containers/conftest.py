@@ -1,6 +1,6 @@
 import pytest
 
-from harness.fit import images
+from harness.fit.cluster import images
 from tests.harness.simulated_containers.busybox import Project
 
 

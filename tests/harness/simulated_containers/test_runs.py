@@ -7,12 +7,12 @@ import pytest
 from msgspec.structs import replace
 
 import knhk
+from harness.fit.availability.service_stops import POOR_NETWORK, why_service_may_stop
 from harness.fit.fit import Where, plan_for
-from harness.fit.service_stops import POOR_NETWORK, why_service_may_stop
 from harness.plan.bundled import bundled
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.plan.commands import DIRECTORY
-from harness.search.seed import run_seed
+from harness.search.seeds.seed import run_seed
 from harness.subjects.subject import read_subject
 from harness.support.errors import NotStarted
 from tests.harness.simulated_containers.busybox import (

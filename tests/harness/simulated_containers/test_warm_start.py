@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from harness.backends.simulated_containers import warm_start
-from harness.fit import images
+from harness.fit.cluster import images
 from tests.harness.simulated_containers.busybox import CLIENT, log_of, needs_busybox, script
 from tests.harness.subjects.images.archives import file
 

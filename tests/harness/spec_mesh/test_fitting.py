@@ -4,7 +4,7 @@ import pytest
 
 from faults.kinds import kind_of
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.outcome.attacks import STRATEGY, WRONG_KEY, attack_words
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign

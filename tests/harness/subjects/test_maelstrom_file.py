@@ -9,8 +9,8 @@ from faults.kinds.link import Link
 from faults.link import LinkPolicy
 from faults.planned import capabilities_needed
 from harness.explain.conditions import condition_lines
-from harness.fit.abilities import capability_obstacles
 from harness.fit.fit import Where, plan_for
+from harness.fit.runnable.abilities import capability_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import parse_campaign, read_campaign
 from harness.subjects.subject import default_backend, read_subject

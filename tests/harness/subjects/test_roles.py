@@ -11,12 +11,12 @@ import knhk
 from faults.kinds.kind import LinksFault
 from faults.roles import exposed
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import CAMPAIGNS
 from harness.plan.campaign import campaign_from, read_campaign
 from harness.plan.plan import encode_plan
 from harness.plan.stored_plan import read_plan
-from harness.run.leader import aimed
+from harness.run.faults.leader import aimed
 from harness.subjects.subject import read_subject
 from harness.support.errors import BadInput
 from tests.harness.namespaces.servers_here import a_server, needs_namespaces

@@ -9,7 +9,8 @@ only a cache: a run has the same trace with and without them.  So a single run, 
 3. When a life imports a module that its spare has, it gets that import and all earlier ones.  It makes any other
    import itself, and so does a life without a spare.
 
-`import_effects` cannot see everything.  So `harness.run.repeat` also compares runs with and without spares.
+`import_effects` cannot see everything.  So `harness.run.extra_runs.determinism` also compares runs with and without
+spares.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ and these reads, because a write can hide a loss.  If the nodes do not serve aga
 once.  A later restart could otherwise mend them, and the checkers would find a healthy cluster after the heal.
 
 Scenes send their own load, because a planned write could come between a fault and the reads that show its harm.
-`harness.fit.scenes` says which faults they may use, and `harness.shrink.smaller_script` deletes scenes.
+`harness.fit.faults.scenes` says which faults they may use, and `harness.shrink.smaller_script` deletes scenes.
 
 Each act is an ordinary fault or operation.  So `harness.shrink.frozen` can replace the scenes by fixed steps.
 """

@@ -5,7 +5,7 @@ import pytest
 from faults.kinds.kill import Kill
 from harness.backends import registry
 from harness.fit.fit import Where, plan_for
-from harness.fit.obstacles import plan_obstacles
+from harness.fit.runnable.obstacles import plan_obstacles
 from harness.plan.bundled import bundled
 from harness.plan.campaign import read_campaign
 from harness.subjects.adapter.cluster import cluster_of

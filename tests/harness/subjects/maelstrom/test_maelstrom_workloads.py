@@ -13,7 +13,7 @@ from harness.plan.campaign import Campaign, Cluster, Load, WorkloadSpec
 from harness.plan.compiler import compile_campaign
 from harness.plan.custom import object_of, workload_named, workload_of
 from harness.plan.fault_writes import fault_writes
-from harness.run.recovery import FIRST_VALUE
+from harness.run.after_heal.recovery import FIRST_VALUE
 from harness.subjects.maelstrom.conversations import Memory
 from harness.subjects.maelstrom.workloads import NAMES, stand_ins
 

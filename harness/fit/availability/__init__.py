@@ -1,0 +1,1 @@
+"""Decides whether a correct subject must serve under a plan's faults."""

@@ -1,0 +1,1 @@
+"""Adapts a plan's checks to what the subject claims."""

@@ -1,0 +1,1 @@
+"""Adapts a campaign's cluster and timing to the subject."""

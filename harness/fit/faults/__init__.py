@@ -1,0 +1,1 @@
+"""Adapts a campaign's faults to the subject."""

@@ -1,0 +1,1 @@
+"""Adapts a campaign's load to the subject."""

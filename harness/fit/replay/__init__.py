@@ -1,0 +1,1 @@
+"""Updates a stored plan after the subject file has changed."""

@@ -1,0 +1,1 @@
+"""Decides whether a campaign can run on a subject and a backend."""

@@ -1,0 +1,1 @@
+"""The steps of a run after all faults have ended."""

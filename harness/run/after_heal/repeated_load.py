@@ -1,0 +1,309 @@
+"""Sends the real load once more, with one client: each action that has succeeded, on each key that the load has used.
+
+A new write to a new key shows only that a node serves.  It misses a key that stays locked, a shard that has no owner,
+and an action that alone is broken.  `recovery` and `failover` therefore end with these requests.
+
+A *series* is a request with those that it needs before and after it, such as a write and then a `cas` from that value.
+No other client is active, so a correct system has no reason to refuse.  Any one node may serve a series, because a
+node need not have each key.  But a key may also be stuck in the memory of one node.  So if nodes serve side by side,
+those that have met errors on a key must now at least answer for it.  The same holds for a kind of read that `recovery`
+does not send to each node anyway, such as a poll.  `checkers.service.repeated_load` is the judge.
+
+Transactions write the keys of the load again, and a bank gets a transfer from each account.  If a lock is refused, and
+a client may still hold it, the harness tries a lock with a new name.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from itertools import count, islice
+from typing import Any, NamedTuple
+
+from checkers.evidence.evidence import Evidence
+from checkers.evidence.operations import Operation
+from checkers.history import ObjectEntry
+from checkers.service.absent_nodes import TRIES_MIN
+from checkers.service.errors import is_error
+from harness.backends.backend import Answer, Backend, Op
+from harness.plan.custom import workload_of
+from harness.plan.plan import Plan
+from harness.plan.workloads import BY_TYPE
+from harness.plan.workloads.workload import NEW_NUMBER, Draft
+from harness.run.after_heal.spare_stock import Stock, Stocks, stocks_of
+from harness.run.tasks import sleep
+from harness.support.named import is_reference
+
+OBJECTS_MAX = 16
+"""Of each type.  Those whose last writes have failed come first."""
+FOR_ONE_NODE_MAX, KEYS_ON_ONE_NODE_MAX = 12, 4
+"""The series of each type that are for a certain node, and those of them for one object on one node."""
+OTHER_VALUES_MAX = 8
+SENDS_MAX = 4
+"""A request that follows a write is sent so often.  On a lossy network, two requests in a row may seldom succeed."""
+
+Send = Callable[[int, int, Op], Awaitable[Answer]]
+"""Sends an operation of the series with this number to a node."""
+
+
+class Series(NamedTuple):
+    """`request` is None if the new write is all.  With `follows_write`, a new write to the same object comes first.
+
+    The request of a `spare` series only names the action.  Each try takes the plan's next spare operation for it.
+    With a `node`, no other one is asked, and a refusal is enough.
+    """
+
+    entry: ObjectEntry
+    request: Draft | None
+    follows_write: bool
+    spare: bool = False
+    node: int | None = None
+
+
+class RepeatedLoad:
+    """Sends series to `nodes`.  Those in `serving` have just served, and take turns.  The others are asked last.
+
+    `spare` has what an earlier repetition has left of the plan's spare operations.
+    """
+
+    def __init__(
+        self,
+        plan: Plan,
+        backend: Backend,
+        send: Send,
+        values: Iterator[int],
+        nodes: Sequence[int],
+        serving: set[int],
+        spare: Stocks | None = None,
+    ) -> None:
+        self._plan, self._backend, self._send, self._values = plan, backend, send, values
+        self._nodes, self._serving = nodes, serving
+        self._numbers = count()
+        self._spare = stocks_of(plan) if spare is None else spare
+        self._last_outcome = ""
+        self._known: dict[str, Any] = {}
+        self._maybe_held: set[str] = set()  # the locks that a client, or an earlier try, may still hold
+        self._replaced: set[str] = set()  # those of them that were refused, and that new locks stand in for
+
+    def series_of(self, load: Evidence, objects: Sequence[ObjectEntry]) -> list[Series]:
+        """Return the series that repeat what the load has done to these objects."""
+        by_workload: dict[str, dict[ObjectEntry, list[Operation]]] = {}
+        for entry in objects:
+            sent = [op for operations in load.on(entry.name) for op in operations if op.invoke.by_client]
+            if sent:
+                by_workload.setdefault(entry.workload or entry.type, {})[entry] = sent
+            if _may_be_held(entry, load):
+                self._maybe_held.add(entry.name)
+        series: list[Series] = []
+        for name, sent_to in by_workload.items():
+            served = {op.action for sent in sent_to.values() for op in sent if op.ok}
+            by_suspicion = sorted(sent_to, key=lambda entry: -_last_failures(entry, sent_to[entry]))
+            for entry in by_suspicion[:OBJECTS_MAX]:
+                series += _series_on(entry, sent_to[entry], served, spare=self._spare.get(name, {}))
+            workload = workload_of(by_suspicion[0])
+            if len(self._serving) >= 2 and by_suspicion[0].has_code and workload.example[0]:
+                reads = served.intersection(self._spare.get(name, {}), workload.reads)
+                series += islice(self._where_errors_were(sent_to, served), FOR_ONE_NODE_MAX)
+                series += islice(self._where_reads_had_errors(sent_to, reads), FOR_ONE_NODE_MAX)
+        return series
+
+    def _where_errors_were(self, sent_to: dict[ObjectEntry, list[Operation]], served: set[str]) -> Iterator[Series]:
+        """Yield writes for each object and node whose writes have ended in errors, first where these were most."""
+        write = workload_of(next(iter(sent_to))).a_write[0]
+        errors: dict[tuple[ObjectEntry, int], list[Operation]] = {}
+        for entry, sent in sent_to.items():
+            for op in sent:
+                if op.action == write and op.node in self._serving and is_error(op):
+                    errors.setdefault((entry, op.node), []).append(op)
+        for (entry, node), failed in sorted(errors.items(), key=lambda item: -len(item[1])):
+            series = [found for found in _series_on(entry, failed, served, spare=()) if _is_write(found)]
+            yield from (found._replace(node=node) for found in series[:KEYS_ON_ONE_NODE_MAX])
+
+    def _where_reads_had_errors(self, sent_to: dict[ObjectEntry, list[Operation]], reads: set[str]) -> Iterator[Series]:
+        """Yield each of `reads` where it has ended in errors.  It follows a write, because it may wait for news."""
+        errors = Counter(
+            (entry, op.action, op.node)
+            for entry, sent in sent_to.items()
+            for op in sent
+            if op.action in reads and op.node in self._serving and is_error(op)
+        )
+        for (entry, action, node), _ in errors.most_common():
+            yield Series(entry, (action, None, None), follows_write=True, spare=True, node=node)
+
+    async def is_served(
+        self, series: Series, *, within_ns: int, pause_ns: int, goes_on: Callable[[], bool] = lambda: False
+    ) -> bool:
+        """Try one node after the other, until one has served or the time is over.  `goes_on` can add a round."""
+        number, until = next(self._numbers), self._backend.now() + within_ns
+        stock = self._stock_of(series)
+        if stock and not stock.allows_new_series:
+            return True
+        for rounds in count(1):
+            left_before = len(stock.left) if stock else 0
+            for node in self._in_order(series, number):
+                if await self._try(series, number, node):
+                    self._serving.add(node)
+                    return True
+                if stock and not stock.left:
+                    return False
+            if series.node is not None and self._last_outcome == "fail":
+                return True
+            if not self._in_order(series, number):
+                return True
+            if rounds >= TRIES_MIN and self._backend.now() >= until and not goes_on():
+                break
+            saving_ns = stock.pause_ns(left_before - len(stock.left), until - self._backend.now()) if stock else 0
+            await sleep(self._backend, max(pause_ns, saving_ns))
+        return False
+
+    async def serves_another_value(self, series: Series) -> bool:
+        """Try a refused series with the next spare operations.  Its own value may be at fault, as a taken seat is."""
+        number, stock = next(self._numbers), self._stock_of(series)
+        for _ in range(OTHER_VALUES_MAX):
+            if not stock or not stock.allows_new_series:
+                break
+            stock.advance(may_repeat=True)
+            for node in self._in_order(series, number):
+                if stock.left and await self._try(series, number, node):
+                    return True
+        return False
+
+    def _stock_of(self, series: Series) -> Stock | None:
+        if not series.spare or series.request is None:
+            return None
+        return self._spare[series.entry.workload][series.request[0]]
+
+    def _in_order(self, series: Series, number: int) -> list[int]:
+        """Return the nodes that may get the series.  There is none if no new lock can replace one that is held."""
+        entry, workload = series.entry, workload_of(series.entry)
+        if entry.name in self._replaced and not (self._plan.recovery and self._plan.recovery.new_objects):
+            return []
+        if series.node is not None:
+            return [series.node]
+        is_read = series.request is not None and series.request[0] in workload.reads
+        nodes = [node for node in self._nodes if is_read or workload.may_write(node, entry.name)]
+        serving = [node for node in nodes if node in self._serving]
+        first = number % len(serving) if serving else 0
+        return [*serving[first:], *serving[:first], *(node for node in nodes if node not in serving)]
+
+    async def _try(self, series: Series, number: int, node: int) -> bool:
+        entry, workload = series.entry, workload_of(series.entry)
+        if not series.follows_write:
+            return await self._main_request(series, entry.name, number, node)
+        value = next(self._values)
+        name = f"{entry.name}-{value}" if entry.name in self._replaced else entry.name
+        action, written = workload.new_write(value)
+        outcome = await self._request(entry, name, (action, written, None), number, node)
+        if outcome != "ok":
+            if workload.turn and outcome == "info":
+                self._maybe_held.add(entry.name)
+            elif entry.name in self._maybe_held:
+                self._replaced.add(entry.name)
+            return False
+        if series.request is None:
+            return True
+        action, after_write = series.request[0], workload.after(written)
+        if not series.spare:
+            series = series._replace(request=(action, after_write[action], None))
+        is_served = is_given_back = await self._main_request(series, name, number, node)
+        if workload.turn and (release := workload.turn[1]) != action and release in after_write:
+            giving_back = Series(entry, (release, after_write[release], None), follows_write=True)
+            is_given_back = await self._main_request(giving_back, name, number, node)
+        if workload.turn and not is_given_back:
+            self._maybe_held.add(entry.name)
+        return is_served
+
+    async def _main_request(self, series: Series, name: str, number: int, node: int) -> bool:
+        """Only its author knows when a user's action is refused.  So it is served if the workload allows that."""
+        assert series.request is not None
+        entry, action = series.entry, series.request[0]
+        stock = self._stock_of(series)
+        may_repeat = action in workload_of(entry).reads or not is_reference(entry.workload)
+        for _ in range(SENDS_MAX if series.follows_write else 1):
+            outcome = await self._request(entry, name, stock.left[0] if stock else series.request, number, node)
+            if stock and outcome != "fail":
+                stock.advance(may_repeat=may_repeat)
+            if outcome != "info" or (stock and not stock.left):
+                break
+        refusable = BY_TYPE.get(entry.type, workload_of(entry)).refusable
+        may_refuse = series.spare and is_reference(entry.workload) and action in refusable
+        return outcome == "ok" or (outcome == "fail" and may_refuse)
+
+    async def _request(self, entry: ObjectEntry, name: str, request: Draft, number: int, node: int) -> str:
+        """Return the outcome.  It is "ok" if a client of the load would send nothing with what this one knows."""
+        workload = workload_of(entry)
+        action, value, seen = request
+        value = _with_new_numbers(value, self._values)
+        if seen is not None and workload.chooses:
+            chosen = workload.chooses(self._known.get(name), action, value, seen)
+            if chosen is None:
+                return "ok"
+            action, value = chosen
+        answer = await self._send(number, node, Op(name, entry.type, action, value))
+        self._last_outcome = answer.outcome
+        if answer.outcome == "ok" and workload.knows:
+            self._known[name] = workload.knows(self._known.get(name), action, value, answer.value)
+        return answer.outcome
+
+
+def _series_on(
+    entry: ObjectEntry, sent: Sequence[Operation], served: set[str], *, spare: Iterable[str]
+) -> Iterator[Series]:
+    """`served` has the actions that have succeeded on any object of this type, and `spare` those of the plan."""
+    workload = workload_of(entry)
+    others = [action for action in spare if action in served]
+    if not (entry.has_code and workload.example[0]):
+        yield from (Series(entry, (action, None, None), follows_write=False, spare=True) for action in others)
+        return
+    for op in entry.finals:
+        if op.reads and op.action in served:
+            yield Series(entry, (op.action, op.value, None), follows_write=False)
+    for action in others:
+        if action in workload.reads:  # before the writes, which may need what a read has shown
+            yield Series(entry, (action, None, None), follows_write=False, spare=True)
+    write, written = workload.a_write
+    if write not in served:
+        return
+    writes = [
+        Series(entry, (action, None, None), follows_write=True, spare=action in others)
+        for action in (*others, *workload.after(written))
+        if action not in workload.reads and (action in served or workload.turn)
+    ]
+    yield from writes or [Series(entry, None, follows_write=True)]
+    if workload.covering_writes:
+        covering = workload.covering_writes([(op.value, op.ok) for op in sent if op.action == write])
+        yield from (Series(entry, (write, value, None), follows_write=False) for value in covering)
+
+
+def _is_write(series: Series) -> bool:
+    return series.follows_write or series.request is None or not workload_of(series.entry).is_read(*series.request[:2])
+
+
+def _with_new_numbers(value: Any, numbers: Iterator[int]) -> Any:
+    if value is NEW_NUMBER:
+        return next(numbers)
+    return [_with_new_numbers(item, numbers) for item in value] if isinstance(value, list) else value
+
+
+def _last_failures(entry: ObjectEntry, sent: Sequence[Operation]) -> int:
+    """Return how many writes to the object have failed since the last one that succeeded."""
+    workload = workload_of(entry)
+    writes = [op for op in sent if not workload.is_read(op.action, op.value)]
+    return next((failures for failures, op in enumerate(reversed(writes)) if op.ok), len(writes))
+
+
+def _may_be_held(entry: ObjectEntry, load: Evidence) -> bool:
+    """Whether a client may hold this lock.  An acquire without an answer may take effect at any time."""
+    turn = workload_of(entry).turn
+    if turn is None:
+        return False
+    acquire, release = turn
+    holders = []
+    for op in load.ops(object=entry.name):
+        if op.action == acquire and op.outcome == "info":
+            return True
+        if op.action == acquire and op.ok:
+            holders.append(op.value)
+        elif op.action == release and op.ok:
+            holders = [holder for holder in holders if holder != op.value]
+    return bool(holders)

@@ -1,0 +1,1 @@
+"""Further runs that confirm or explain the result of a run."""

@@ -1,0 +1,1 @@
+"""Starts and ends the faults of a run."""

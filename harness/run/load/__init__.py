@@ -1,0 +1,1 @@
+"""Sends the plan's operations, and the harness's own questions, to the nodes."""

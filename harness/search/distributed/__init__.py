@@ -1,0 +1,1 @@
+"""Lets several machines share one search."""

@@ -1,0 +1,1 @@
+"""Groups, shrinks and stores the failures of a sweep."""

@@ -1,0 +1,1 @@
+"""Keeps failures as regression tests, and reproduces them."""

@@ -1,0 +1,1 @@
+"""The loops that give seeds to workers, and collect the results."""

@@ -1,0 +1,1 @@
+"""Chooses the campaign and the seeds that a sweep runs next."""

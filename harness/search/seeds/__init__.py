@@ -1,0 +1,1 @@
+"""Runs one seed in a worker, and stores or counts the run."""

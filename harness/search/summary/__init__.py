@@ -1,0 +1,1 @@
+"""Adds up the runs of a search, and prints its summary."""
